@@ -180,7 +180,7 @@ def open_database(path: str, how: str = "mode=ro", timeout: float = 5.0) -> sqli
     from urllib.parse import quote
 
     uri = f"file:{quote(os.path.abspath(path))}?{how}"
-    connection = sqlite3.connect(uri, timeout, uri=True, isolation_level=None, check_same_thread=False)
+    connection = sqlite3.connect(uri, timeout=timeout, uri=True, isolation_level=None, check_same_thread=False)
     connection.text_factory = lambda data: data.decode("utf-8", "surrogateescape")
     return connection
 
