@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 import pytest
 from hypothesis import HealthCheck, settings
+from hypothesis.internal.conjecture import providers
 
 from dqshell.errors import Error
 from tests.interrupt import listening
@@ -48,6 +49,12 @@ settings.load_profile("dqshell")
 
 # All that is imported and collected is there to stay, and need not be looked through again and again.
 gc.disable()
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    """Keep hypothesis from drawing constants of our modules: which are imported depends on the order of the tests."""
+    if not config.getoption("hypothesis_profile"):
+        providers.is_local_module_file = lambda path: False
 
 
 def pytest_collection_finish() -> None:
