@@ -77,7 +77,8 @@ def history(
             return ExitCode.OK
         if isinstance(log.files, PackedFolder) and last is None and (gap := log.files.missing()):
             console.notice(f"there is a gap before entry {gap[1] + 1}; --until {gap[0] - 1} shows what was before it")
-        steps = _watched(console, log, found)
+        notices: list[str] = []
+        steps = _watched(log, found, notices)
         if format is not None:
             _show_table(console, steps)
         else:
@@ -85,6 +86,8 @@ def history(
                 for line in _lines(step, database is None, _LONGEST if console.is_for_a_person else None):
                     console.line(line)
                 console.shown()
+        for notice in notices:
+            console.notice(notice)
         if log.loss is None:
             return ExitCode.OK
         console.say(f"warning: lost because of damage: {log.loss.described(database)}")
@@ -92,15 +95,15 @@ def history(
         return ExitCode.FAILED
 
 
-def _watched(console: Console, log: Log, steps: Iterable[Step]) -> Iterator[Step]:
-    """The steps, with a notice if the last ones may not be committed."""
-    committed, open_since = log.committed, 0
+def _watched(log: Log, steps: Iterable[Step], notices: list[str]) -> Iterator[Step]:
+    """Yield the steps. Add to `notices` if there are none, or if the last ones may not be committed."""
+    committed, step = log.committed, None
     for step in steps:
-        if step.event.index > committed and step.database:
-            open_since = open_since or step.event.index
+        if step.event.index > committed and step.database and not notices:
+            notices.append(f"entries from {step.event.index} on may not be committed yet: only the leader knows")
         yield step
-    if open_since:
-        console.notice(f"entries from {open_since} on may not be committed yet: only the leader knows")
+    if step is None:
+        notices.append(f"no changes in entries {log.first} to {log.last} match")
 
 
 def _show_table(console: Console, steps: Iterable[Step]) -> None:
@@ -159,11 +162,21 @@ def _values(change: Change, longest: int | None) -> str:
     names = dict.fromkeys([*before, *after])
     if before and after:
         return ", ".join(
-            f"{name} {_shown(before.get(name), longest)} -> {_shown(after.get(name), longest)}"
+            f"{name} {_difference(before.get(name), after.get(name), longest)}"
             for name in names
             if not is_same(before.get(name), after.get(name))
         )
     return ", ".join(f"{name} {_shown((before or after)[name], longest)}" for name in names)
+
+
+def _difference(old: Key, new: Key, longest: int | None) -> str:
+    """Both values. Long ones are shown from where they differ."""
+    both = [_shown(old, None), _shown(new, None)]
+    if longest is not None and max(map(len, both)) > longest:
+        same = next((place for place, pair in enumerate(zip(*both, strict=False)) if pair[0] != pair[1]), 0)
+        if same > longest // 2:
+            both = [f"...{text[same - longest // 3 :]}" for text in both]
+    return " -> ".join([_cut(text, longest) for text in both])
 
 
 def _unknown(changes: list[Change], longest: int | None) -> str:
@@ -185,4 +198,8 @@ def _shown(value: Key, longest: int | None) -> str:
         text = blob_literal(value if longest is None else value[:longest])
     else:
         text = "NULL" if value is None else real_text(value) if isinstance(value, float) else str(value)
+    return _cut(text, longest)
+
+
+def _cut(text: str, longest: int | None) -> str:
     return text if longest is None or len(text) <= longest else f"{text[: longest - 3]}..."

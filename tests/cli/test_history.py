@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.commands.history import lines_of
+from dqshell.past.changes import Change
 from dqshell.storage.configuration import encode_configuration
 from dqshell.storage.segments import CONFIGURATION
 from tests.cli.program import within
@@ -137,3 +139,17 @@ def test_an_sqlite_file_opens_by_its_name(tmp_path: Path) -> None:
 def test_undoing_selects_nothing_else(tmp_path: Path) -> None:
     done = within("history", "--directory", str(tmp_path), "--undo", "5", "--table", "t")
     assert (done.code, "--undo" in done.first) == (2, True)
+
+
+def test_a_selection_without_changes_is_said(home: str) -> None:
+    done = within("history", "library", "--directory", home, "--table", "boks")
+    assert (done.code, done.stdout) == (0, "")
+    assert "no changes" in done.stderr
+
+
+@pytest.mark.parametrize("same", ["x" * 200, b"x" * 200])
+def test_long_values_are_shortened_to_where_they_differ(same) -> None:
+    old, new = ("1", "2") if isinstance(same, str) else (b"\x11", b"\x22")
+    [line] = lines_of([Change("t", "update", 7, {"a": same + old + same}, {"a": same + new + same})])
+    before, after = line.split(" -> ")
+    assert ("1" in before, "2" in after, len(line) < 150) == (True, True, True)
