@@ -71,7 +71,7 @@ class SheetRecords(Records):
         except ImportError:
             raise InterfaceError(
                 "reading spreadsheets needs openpyxl, which is not installed",
-                advice="Install it: pip install 'dqshell[xlsx]', or pipx inject dqshell openpyxl. Or save it as csv.",
+                advice="Install it: pip install openpyxl, or pipx inject dqshell openpyxl. Or save it as csv.",
             ) from None
         try:
             size, is_ours = _checked(source.path)
