@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 
 
 COMPLETE = "_DQSHELL_COMPLETE"  # set by a shell's completion script (see completion.py)
+_ALSO_DATABASES = ("archive", "compare", "history", "report")  # commands that came after the first release
 
 
 def main() -> None:
@@ -132,6 +133,11 @@ def _version() -> str:
 def _call(environment: Environment, arguments: Sequence[str]) -> int:
     """Run a command, and return its exit code. Raises Error."""
     name, rest = split(arguments)
+    if name in _ALSO_DATABASES:
+        from .namesakes import is_database
+
+        if is_database(name, rest, environment.stdin):
+            name, rest = "sql", list(arguments)
     command = COMMANDS[name]
     is_named = len(rest) < len(arguments)
     values, words = parse(rest, (*command.options, HELP), f"dqshell {name}" if is_named else "dqshell")

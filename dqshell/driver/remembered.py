@@ -92,6 +92,10 @@ class Databases:
         """Whether the cluster with these members is known to have the database."""
         return name in _OF_PRODUCTS or name in self._found(members)
 
+    def has_anywhere(self, name: str) -> bool:
+        """Whether any cluster is known to have the database."""
+        return any(line.endswith(f" {name.encode().hex()}") for line in self._file.read())
+
     def names(self, members: Sequence[ServerInfo]) -> list[str]:
         """All known and configured names for the cluster with these members."""
         return list(dict.fromkeys([*self._usual, *self._found(members)]))

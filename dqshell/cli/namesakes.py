@@ -1,0 +1,66 @@
+"""Tell a database from a command of the same name that earlier releases did not have.
+
+Scripts such as `generate | dqshell archive` must go on working. None of these commands takes SQL, so SQL decides.
+"""
+
+from __future__ import annotations
+
+import os
+import stat
+from select import POLLIN
+
+from ..commands.declared import COMMANDS
+from ..commands.options import is_to_be_run, scan
+from ..config import settings
+from ..driver.remembered import Databases
+from ..interrupts import wait
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from typing import BinaryIO
+
+_PATIENCE = 0.5  # seconds to wait for input: ssh gives each command a pipe, in which nothing may ever arrive
+_BEGINNING = 4096  # bytes
+
+
+def is_database(name: str, arguments: Sequence[str], stdin: BinaryIO) -> bool:
+    """Whether SQL comes with `name`: in the other words of the command line, or on standard input."""
+    found = list(scan(arguments, COMMANDS["sql"].options))
+    options = {option.name if option else "" for _, flag, option, _ in found if flag not in ("", "--")}
+    if not options.isdisjoint(("", "directory")):  # no such script has them
+        return False
+    if not options.isdisjoint(("execute", "read")):
+        return True
+    if words := [word or "" for _, flag, _, word in found if not flag]:
+        return _is_sql(words[0]) and not os.path.exists(words[0])
+    was_used = Databases(settings.databases()).has_anywhere(name)
+    return _is_sql(_peek(stdin, None if was_used else _PATIENCE).decode("utf-8-sig", "replace"))
+
+
+def _is_sql(text: str) -> bool:
+    """Whether this begins like a script, and not like a name or a path."""
+    first = next(iter(text.split()), "")
+    if first.startswith(("--", "/*", "\\")) or first.upper() == "BEGIN;":
+        return True
+    return "/" not in first and is_to_be_run(text.lstrip())
+
+
+def _peek(stdin: BinaryIO, seconds: float | None) -> bytes:
+    """The beginning of a file or a pipe. It stays there, because it may be for the shell that has started us."""
+    try:
+        file = stdin.fileno()
+        mode = os.fstat(file).st_mode
+        if stat.S_ISREG(mode):
+            return os.pread(file, _BEGINNING, os.lseek(file, 0, os.SEEK_CUR))
+    except OSError:
+        return b""
+    if not (stat.S_ISFIFO(mode) and wait(file, POLLIN, seconds)):
+        return b""
+    from ctypes import CDLL, c_size_t
+
+    reader, writer = os.pipe()
+    CDLL(None).tee(file, writer, c_size_t(_BEGINNING), os.SPLICE_F_NONBLOCK)
+    os.close(writer)
+    with open(reader, "rb") as copy:
+        return copy.read()
