@@ -44,6 +44,8 @@ TABLES = {
 INTEGERS = (0, -1, 2**63 - 1, -(2**63), 2**53 + 1, 10**15, 10**15 - 1, 1234567890123456789)
 REALS = (0.1 + 0.2, 1 / 3, 3.0, 1e15, 1e16, 123456789012345680.0, 1e300, -2.5e-7, 5e-324, 1.7976931348623157e308)
 REALS += (inf, -inf, 2.2250738585072014e-308, 4.35, 0.1, 9007199254740993.0, 1e22, 1e23)
+# SQLite 3.40 or 3.46 reads these digits as a neighbour.
+REALS += (33.324268, 7.800983, 0.937327172721863, 7.302197548185505e68, -1.4469645353928485e-296, 7.57247068982417e-306)
 TEXTS = (
     *("", " ", "NULL", "null", "\\N", "\\", "\\\\", "\\n", "a\\", "\\x41", "\\x", "x'41'", "'", '"', '""', "''", "`"),
     *("=1+1", "+1", "-1", "@x", "007", "1e5", "1.50", "123e4567", "+4930123456", "12345678901234567890", "true", "Inf"),
@@ -201,6 +203,24 @@ def test_sql(script: str, databases: Databases, database: str) -> None:
         shell.run(text)
         assert shell.errors == ""
     databases.check(database)
+
+
+@pytest.mark.parametrize("dump", [".dump", ".dump --newlines"])
+def test_many_reals_as_sql(dump: str, databases: Databases, database: str) -> None:
+    """SQLite misreads the shortest digits of about one number in 3,000."""
+    chance = random.Random(3)
+    reals = [chance.randrange(10**9) / 10 ** chance.randrange(10) for _ in range(20_000)]
+    reals += [chance.random() * 10.0 ** chance.randrange(-323, 308) for _ in range(20_000)]
+    with databases.open(database) as session:
+        session.run("CREATE TABLE t (r)")
+        session.run("BEGIN")
+        for at in range(0, len(reals), 250):
+            session.run(f"INSERT INTO t VALUES {','.join(['(?)'] * 250)}", reals[at : at + 250])
+        session.run("COMMIT")
+        script = within("-s", databases.servers, database, dump, "DROP TABLE t").stdout
+        assert within("-s", databases.servers, database, stdin=script).code == 0
+        found = session.run("SELECT r FROM t ORDER BY rowid").fetchall()
+    assert [real for real, (back,) in zip(reals, found, strict=True) if real != back] == []
 
 
 def test_a_backup(databases: Databases, database: str, tmp_path: Path) -> None:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
+from decimal import Decimal
 from itertools import chain, count
+from math import isfinite, ulp
 
 from .delimited import List
 from .renderer import CellRenderer
@@ -19,6 +21,8 @@ if TYPE_CHECKING:
 
 
 _SURROGATES = re.compile("[\ud800-\udfff]")  # invalid UTF-8
+_TINY = 1e-288  # SQLite 3.40 misreads many smaller numbers, however many digits they have
+_SCALE = 2.0**-512
 
 
 class Quote(List):
@@ -31,6 +35,9 @@ class Quote(List):
 
     def form(self) -> Form | None:
         return None
+
+    def _reals(self, column: Sequence[float]) -> Sequence[str]:
+        return list(map(_real_literal, column))
 
     def _texts(self, column: Sequence[str]) -> Sequence[str]:
         return self._literals(column, text_literal)
@@ -58,8 +65,13 @@ class Insert(Quote):
 
     def form(self) -> Form | None:
         ends = (self._start.encode("utf-8", "surrogateescape"), *[b","] * (len(self._names) - 1), self._end.encode())
-        on_one_line: Callable[[str], str] = lambda text: self._texts([text])[0]  # noqa: E731
-        return None if self._settings.for_terminal else ("insert", ends, b"", b"NULL", 0, on_one_line)
+        return None if self._settings.for_terminal else ("insert", ends, b"", b"NULL", 0, self._cell)
+
+    def _cell(self, value: str | float) -> str:
+        return self._texts([value])[0] if isinstance(value, str) else _real_expression(value)
+
+    def _reals(self, column: Sequence[float]) -> Sequence[str]:
+        return list(map(_real_expression, column))
 
     def _head(self) -> str:
         return ""
@@ -85,10 +97,6 @@ class Statements(Insert):
     def _prepare(self) -> None:
         pass
 
-    def form(self) -> Form | None:
-        form = super().form()
-        return (*form[:-1], None) if form and self._raw else form
-
     def _texts(self, column: Sequence[str]) -> Sequence[str]:
         return Quote._texts(self, column) if self._raw else super()._texts(column)
 
@@ -99,7 +107,25 @@ def expression(value: Value) -> str:
         return _exactly(value, _text_on_one_line)
     if isinstance(value, bytes):
         return blob_literal(value)
-    return "NULL" if value is None else real_text(value) if isinstance(value, float) else str(value)
+    return "NULL" if value is None else _real_expression(value) if isinstance(value, float) else str(value)
+
+
+def _real_literal(x: float) -> str:
+    """A REAL with the digits that SQLite needs to read it back.
+
+    Older versions round twice. So they may take the shortest digits for a neighbour if those lie nearly halfway to it,
+    as 33.324268 does. Neither 17 digits ever lie there, nor a number below 1e12 with three decimal places.
+    """
+    text = real_text(x)
+    if not isfinite(x) or (abs(x) < 1e12 and "." in text[-4:]):
+        return text
+    is_near = abs(float(Decimal(text) - Decimal(x))) <= 0.485 * ulp(x)
+    return text if is_near else format(x, ".16e" if "e" in text else "#.17g")
+
+
+def _real_expression(x: float) -> str:
+    """A REAL as a literal, or a tiny one as a product that needs no rounding."""
+    return f"{_real_literal(x / _SCALE)}*{_real_literal(_SCALE)}" if 0 < abs(x) < _TINY else _real_literal(x)
 
 
 def _exactly(text: str, literal: Callable[[str], str]) -> str:

@@ -17,7 +17,7 @@ BLOB = "\\x"  # begins a blob in text; hex digits follow, as in PostgreSQL
 def real_text(x: float) -> str:
     """A REAL as text, with as many digits as it takes to read the same number back: `0.1`, `3.0`, `1.0e+300`.
 
-    This is also valid in SQL and JSON, where 1e999 is infinity.
+    This is also valid in JSON, where 1e999 is infinity. SQLite may need more digits: see literals.py.
     """
     text = repr(x)
     if "n" in text:

@@ -17,7 +17,7 @@
      null        bytes for a NULL
      separator   csv: the ASCII code of the separator, which has to be quoted
      special     makes the text of a blob; for list and csv, only if it is not plain text itself, and None for \x and hex
-                 digits. insert: that of a text with line ends; None to write them as they are */
+                 digits. insert: that of a text with line ends, or of a REAL that is not short */
 
 #define PY_SSIZE_T_CLEAN
 #define Py_LIMITED_API 0x030a0000
@@ -234,15 +234,15 @@ static void put_integer(text *out, int64_t number)
     put_digits(out, number < 0 ? -(uint64_t)number : (uint64_t)number, 1);
 }
 
-/* Write x if it is a number of at most 15 digits that needs no exponent. Each of these is another double, so there is one
-   way to write it, on which all formats agree. */
-static int put_short_real(text *out, double x)
+/* Write x if it is a number of at most 15 digits and `most` decimal places that needs no exponent. Each of these is
+   another double, so there is one way to write it. */
+static int put_short_real(text *out, double x, int most)
 {
     double size = fabs(x), power = 1.0;
     uint64_t tens = 1;
     if (!(size >= 1e-4 && size < 1e15))
         return 0;
-    for (int places = 0; size * power < 1e15; places++) {
+    for (int places = 0; places <= most && size * power < 1e15; places++) {
         uint64_t number = (uint64_t)(size * power + 0.5);
         if ((double)number / power == size) {
             if (x < 0)
@@ -265,7 +265,7 @@ static void put_real(text *out, double x)
         put(out, "null", 4);
     } else if (isinf(x)) {
         put(out, x < 0 ? "-1e999" : "1e999", x < 0 ? 6 : 5);
-    } else if (!put_short_real(out, x)) {
+    } else if (!put_short_real(out, x, 19)) {
         char *digits = PyOS_double_to_string(x, 'r', 0, Py_DTSF_ADD_DOT_0, NULL);
         if (!digits) {
             out->broken = 1;
@@ -414,6 +414,10 @@ static int put_value(text *out, const form *how, const value *found)
         put_integer(out, (int64_t)found->word);
         return 1;
     case FLOAT:
+        if (format == INSERT) {
+            double x = as_double(found->word);
+            return (fabs(x) < 1e12 && put_short_real(out, x, 3)) || put_special(out, how->special, found);
+        }
         put_real(out, as_double(found->word));
         return 1;
     case BLOB:
@@ -448,7 +452,7 @@ static int put_value(text *out, const form *how, const value *found)
             put(out, "\"", 1);
             return 1;
         case INSERT:
-            if (how->special != Py_None && (memchr(data, '\n', (size_t)size) || memchr(data, '\r', (size_t)size)))
+            if (memchr(data, '\n', (size_t)size) || memchr(data, '\r', (size_t)size))
                 return put_special(out, how->special, found);
             put_quoted(out, data, size, '\'');
             return 1;
