@@ -80,12 +80,14 @@ def export(
         tell(f"texts are cut off at a NUL in {cut}; the formats json, jsonl and insert write them completely")
         whole.cut = []
     result = whole.run()
-    is_utf_8 = True
+    is_utf_8 = is_clear = True
+    columns = names or result.columns or []
     try:
-        renderer.columns(names or result.columns or [])
+        renderer.columns(columns)
         for page in whole.pages(result, renderer.form):
             look()
             is_utf_8 = is_utf_8 and _is_utf_8(page)
+            is_clear = is_clear and (settings.mode != "list" or _is_clear(page, settings.separator, len(columns)))
             if isinstance(page, str):
                 renderer.text(page)
             else:
@@ -97,6 +99,16 @@ def export(
     renderer.finish()
     if not is_utf_8 and settings.mode != "insert":
         tell("some texts are not UTF-8; only the format insert writes them so that they can be read back")
+    if not is_clear:
+        tell("some texts contain a separator, a line end or a quote; to read them back, use -f csv instead of list")
+
+
+def _is_clear(page: str | Page, separator: str, columns: int) -> bool:
+    """Whether the cells of these rows can be told apart without quotes."""
+    if isinstance(page, str):
+        return '"' not in page and page.count(separator) == page.count("\n") * (columns - 1)
+    texts = "".join([cell for row in page for cell in row if isinstance(cell, str)])
+    return not any(mark in texts for mark in (separator, "\n", '"'))
 
 
 def _is_utf_8(page: str | Page) -> bool:

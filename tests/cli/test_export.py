@@ -259,3 +259,12 @@ def test_a_full_disk_is_an_error(servers: str, database: str, tmp_path: Path) ->
     assert list(tmp_path.iterdir()) == []
     done = within("-s", servers, "export", database, "t", "-o", "/nowhere/at/all")
     assert (done.code, done.first) == (1, "error: cannot write /nowhere/at/all.partial: no such file or directory")
+
+
+@pytest.mark.parametrize("row", [1, 5000])
+@pytest.mark.parametrize("text", ["a|b", "a\nb", '"a"', "plain"])
+def test_a_list_that_cannot_be_read_back_is_reported(servers: str, database: str, text: str, row: int) -> None:
+    query = f"{COUNTING}SELECT n, iif(n = {row}, '{text}', 'x') FROM c LIMIT 5000"
+    done = within("-s", servers, "export", database, "--query", query)
+    assert done.code == 0
+    assert ("-f csv" in done.stderr) is (text != "plain")
