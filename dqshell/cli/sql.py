@@ -13,8 +13,9 @@ from .main import collect_garbage
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
+    from ..commands.command import Command
     from ..commands.options import Values
     from ..driver import Session
     from ..environment import Environment
@@ -142,7 +143,7 @@ def _is_offline(call: Call, words: Sequence[str]) -> bool:
 
 def _run_offline(call: Call, words: Sequence[str]) -> int:
     """Run SQL on files instead of a cluster."""
-    from ..commands.offline import Offline
+    from ..commands.offline import OFFLINE_COMMANDS, Offline
     from ..past.opened import session_on
 
     environment, values = call.environment, call.values
@@ -159,7 +160,8 @@ def _run_offline(call: Call, words: Sequence[str]) -> int:
         readonly = bool(data.readonly) or _is_prompt(environment, values, statements) or call.readonly
         with session_on(data.node, database or os.path.basename(path), output, readonly=readonly) as session:
             environment.in_flight = session.in_flight
-            code = feed(_interpreter(environment, values, statements, session, output), values, statements)
+            interpreter = _interpreter(environment, values, statements, session, output, OFFLINE_COMMANDS)
+            code = feed(interpreter, values, statements)
         if code == ExitCode.OK:
             data.write_changes(may_shrink=values["unsafe"])
         elif code == ExitCode.REFUSED and data.readonly:
@@ -170,7 +172,12 @@ def _run_offline(call: Call, words: Sequence[str]) -> int:
 
 
 def _interpreter(
-    environment: Environment, values: Values, statements: Sequence[str], session: Session, output: Console
+    environment: Environment,
+    values: Values,
+    statements: Sequence[str],
+    session: Session,
+    output: Console,
+    commands: Mapping[str, Command] | None = None,
 ) -> Interpreter:
     """The interpreter for these options. Raises ConfigurationError."""
     if values["transaction"] and values["keep_going"]:
@@ -180,6 +187,7 @@ def _interpreter(
     return Interpreter(
         session,
         output,
+        commands=commands,
         keep_going=values["keep_going"],
         one_transaction=values["transaction"],
         first=values["resume_from"],

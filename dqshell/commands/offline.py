@@ -8,10 +8,12 @@ from time import localtime, strftime
 
 from ..cluster.data_owner import why_running
 from ..cluster.data_places import find_data
-from ..errors import ConfigurationError, Refused
+from ..errors import ConfigurationError, InterfaceError, Refused
 from ..past.log import Log, open_newest
 from ..past.opened import is_sqlite_file, open_file, open_moment
 from ..past.selection import during, entry_of
+from .command import Command
+from .dot_commands import COMMANDS
 from .history import lines_of
 
 TYPE_CHECKING = False
@@ -19,9 +21,33 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from ..output.console import Console
+    from .command import Shell
 
 _SHOWN = 20  # changed rows
 _SHRUNK = "dqlite before 1.18.2 (except 1.17.3) never makes a snapshot of a database that has become smaller"
+
+
+class _NeedsCluster(Command):
+    """Stands for a command that would take the file for a healthy cluster, or for any other database."""
+
+    def __init__(self, command: Command) -> None:
+        super().__init__(command.name, command.group, lambda *_: None, offline=True)
+
+    @property
+    def text(self) -> str:
+        return "Needs a running cluster."
+
+    def run(self, shell: Shell, words: Sequence[str]) -> bool:
+        raise InterfaceError(
+            f".{self.name} needs a running cluster, and this database was opened from files",
+            advice="Start another dqshell for that.",
+        )
+
+
+OFFLINE_COMMANDS = {
+    name: _NeedsCluster(one) if one.group == "Cluster" or name in ("cluster", "connect", "restore", "use") else one
+    for name, one in COMMANDS.items()
+}
 
 
 class Offline:

@@ -153,3 +153,10 @@ def test_long_values_are_shortened_to_where_they_differ(same) -> None:
     [line] = lines_of([Change("t", "update", 7, {"a": same + old + same}, {"a": same + new + same})])
     before, after = line.split(" -> ")
     assert ("1" in before, "2" in after, len(line) < 150) == (True, True, True)
+
+
+@pytest.mark.parametrize("line", [".health", ".nodes", ".cluster", ".use other", ".connect 127.0.0.1:1 library"])
+def test_a_directory_does_not_pass_for_a_cluster(home: str, line: str) -> None:
+    done = within("--directory", home, "library", line)
+    assert (done.code, done.stdout) == (1, "")
+    assert "running cluster" in done.stderr
