@@ -10,7 +10,7 @@ from __future__ import annotations
 from ..driver.statement import fold
 from ..errors import InterfaceError
 from ..render.literals import expression, identifier
-from ..render.values import text_literal
+from ..render.values import sanitize, text_literal
 from .changes import DELETE, INSERT, SCHEMA, UNKNOWN, UPDATE, is_same, rows_at
 from .moment import Moment
 
@@ -46,7 +46,12 @@ def undo(log: Log, index: int, wanted: str | None = None) -> Iterator[str]:
                 f"entry {index} cannot be taken back: the node has removed what its rows were before",
                 advice=f"Entries from {moment.known_from + 1} on can.",
             )
-        yield f"-- takes entry {index} of {database} back"
+        if lost := next(_lost_columns(rows, changes), ""):
+            raise InterfaceError(
+                f"entry {index} cannot be taken back: it has dropped or renamed {lost}",
+                advice=f"The old values are there: open the database with --at {index - 1}.",
+            )
+        yield f"-- takes entry {index} of {sanitize(database)} back"
         yield "BEGIN IMMEDIATE;"
         yield "PRAGMA defer_foreign_keys=ON;"
         yield from _Undo(rows, old).lines(changes)
@@ -54,6 +59,13 @@ def undo(log: Log, index: int, wanted: str | None = None) -> Iterator[str]:
     finally:
         rows.close()
         moment.close()
+
+
+def _lost_columns(rows: Rows, changes: Sequence[Change]) -> Iterator[str]:
+    """Yield the columns that changed rows had, and their tables have no more."""
+    for name, before in {one.table: one.before for one in changes if one.change != SCHEMA and one.before}.items():
+        if now := rows.schema.all.get(("table", name)):
+            yield from [f"the column {one} of {name}" for one in before if one not in rows.table(now).columns]
 
 
 class _Undo:
@@ -65,6 +77,10 @@ class _Undo:
         self._tables = {
             one.name: rows.table(one) for schema in (self._new, old) for one in schema.all.values() if one.has_rows
         }
+        self._triggers: dict[str, list[str]] = {}  # their SQL by table, both folded
+        for one in self._new.all.values():
+            if one.kind == "trigger":
+                self._triggers.setdefault(fold(one.table), []).append(fold(one.sql))
 
     def lines(self, changes: Sequence[Change]) -> Iterator[str]:
         by_table: dict[str, list[Change]] = {}
@@ -74,12 +90,12 @@ class _Undo:
                 by_table.setdefault(one.table, []).append(one)
         gone = list(map(_dropped, definitions))
         dropped = [one for key, one in self._old.all.items() if one.sql and key in gone]
-        yield from [f"{one.sql};" for one in dropped if one.kind == "table"]
+        yield from [_ended(one.sql) for one in dropped if one.kind == "table"]
         for name in self._sorted(by_table):
             made, changed, deleted = ([one for one in by_table[name] if one.change == kind] for kind in _ORDER)
             for one in [*reversed(made), *_without_collisions(changed), *deleted]:
                 yield from self._row(self._tables[name], one)
-        yield from [f"{one.sql};" for one in dropped if one.kind != "table"]
+        yield from [_ended(one.sql) for one in dropped if one.kind != "table"]
         for one in definitions:
             if one.after is not None:
                 what = "changed" if one.before else "new"
@@ -106,8 +122,7 @@ class _Undo:
 
     def _writes(self, table: str, other: str) -> bool:
         """Whether a trigger of a table may write to the other one."""
-        triggers = [one for one in self._new.all.values() if one.kind == "trigger" and fold(one.table) == fold(table)]
-        return table != other and any(fold(other) in fold(one.sql) for one in triggers)
+        return table != other and any(fold(other) in sql for sql in self._triggers.get(fold(table), ()))
 
     def _row(self, table: Table, change: Change) -> Iterator[str]:
         name = identifier(table.name)
@@ -136,6 +151,9 @@ class _Undo:
             )
         what = f"{table.name} {_shown(change.key)} stays as it is: it was changed since"
         yield f"SELECT {text_literal(what)} WHERE changes() = 0 AND {stays};"
+        if fold(table.name) in self._triggers:
+            what = f"{table.name} {_shown(change.key)} was taken back, and a trigger has changed it again"
+            yield f"SELECT {text_literal(what)} WHERE changes() > 0 AND {stays};"
 
     def _key(self, table: Table, change: Change, row: Fields | None = None) -> str:
         """The condition for the row with this key."""
@@ -183,6 +201,11 @@ def _without_collisions(changes: Sequence[Change]) -> list[Change]:
             one = next((other for each in wanted if (other := holders.get(each)) and id(other) not in seen), None)
         order += reversed(path)
     return order
+
+
+def _ended(sql: str) -> str:
+    """A statement with a semicolon that no comment hides."""
+    return f"{sql}\n;" if "--" in sql.rpartition("\n")[2] else f"{sql};"
 
 
 def _dropped(change: Change) -> tuple[object, Key] | None:

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import sqlite3
+from contextlib import closing
 from random import Random
 from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.cluster.data_places import DataPlace
+from dqshell.errors import InterfaceError
 from dqshell.past.log import open_log
 from dqshell.past.opened import write_moment
 from dqshell.past.undo import undo
@@ -89,3 +91,34 @@ def test_keys_that_are_null_and_rows_that_depend_on_each_other(tmp_path: Path) -
             assert after.execute(everything).fetchall() == before.execute(everything).fetchall()
             after.close()
             before.close()
+
+
+def taken_back(tmp_path: Path, *statements: str) -> tuple[list[str], list[str]]:
+    """Take the last statement back. Returns what the script says, and the database as SQL."""
+    (tmp_path / "home").mkdir()
+    home = Home(tmp_path / "home")
+    database = Recorded(tmp_path / "library")
+    home.write(1, [database.run(statement) or b"" for statement in statements])
+    with open_log(DataPlace(str(home), "home")) as log, closing(reopened(log, tmp_path / "now", log.last)) as now:
+        return list(run(now, list(undo(log, log.last)))), list(now.iterdump())
+
+
+def test_a_dropped_column_is_refused_with_the_entry_that_has_it(tmp_path: Path) -> None:
+    with pytest.raises(InterfaceError, match="column b") as refused:
+        taken_back(tmp_path, "CREATE TABLE t(a, b)", "INSERT INTO t VALUES (1, 2)", "ALTER TABLE t DROP COLUMN b")
+    assert "--at 2" in refused.value.advice
+
+
+def test_a_row_that_a_trigger_changes_again_is_named(tmp_path: Path) -> None:
+    trigger = "CREATE TRIGGER g AFTER UPDATE OF a ON t BEGIN UPDATE t SET n = n + 1; END"
+    [said], dump = taken_back(
+        tmp_path, "CREATE TABLE t(a, n)", trigger, "INSERT INTO t VALUES (5, 0)", "UPDATE t SET a = 6"
+    )
+    assert "trigger" in said
+    assert 'INSERT INTO "t" VALUES(5,1);' in dump
+
+
+def test_a_definition_may_end_with_a_comment(tmp_path: Path) -> None:
+    said, dump = taken_back(tmp_path, "CREATE TABLE t(a)", "CREATE VIEW v AS SELECT a FROM t -- all\n", "DROP VIEW v")
+    assert said == []
+    assert any(line.startswith("CREATE VIEW v") for line in dump)
