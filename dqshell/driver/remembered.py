@@ -73,7 +73,8 @@ class Remembered:
         for line in reversed(self._file.read()):
             named, _, words = line.partition(" ")
             pairs = [word.partition("@") for word in words.split(",")]
-            if not set(servers).isdisjoint([*named.split(","), *(address for _, _, address in pairs)]):
+            # Only one of the servers that were named then is known to lead here. Others may be of another cluster.
+            if set(named.split(",")) <= set(servers) or any(address in servers for _, _, address in pairs):
                 try:
                     return [ServerInfo(int(id, 16), address, VOTER) for id, _, address in pairs]
                 except ValueError:  # an incomplete line

@@ -36,6 +36,13 @@ def test_the_newest_members_count(tmp_path: Path) -> None:
     assert known.others(["a:1"]) == []
 
 
+def test_a_server_that_was_only_named_beside_a_member_is_none(tmp_path: Path) -> None:
+    known = Remembered(str(tmp_path / "members"))
+    known.note(["staging:1", "prod:1"], members("1a", "2b"))
+    assert known.others(["staging:1"]) == []
+    assert known.others(["prod:1", "staging:1"]) == members("1a", "2b")
+
+
 def test_a_damaged_file_and_a_full_disk_do_no_harm(tmp_path: Path) -> None:
     path = tmp_path / "members"
     path.write_bytes(b"a:1 1@a:1,2@b:1\n\n\xff\xfe\na:1 zz@a:1\na:1 1@a:1,")
