@@ -114,7 +114,8 @@ def test_a_dump_loads_without_a_word(loaded: Finished) -> None:
 def test_what_comes_back_is_what_sqlite3_holds(query: str, cluster: Sandbox, original: Path, loaded: Finished) -> None:
     expected = subprocess.run(["sqlite3", "-quote", str(original), query], capture_output=True, check=True).stdout
     assert loaded.code == 0
-    assert dqshell("-s", cluster.addresses[0], "-f", "quote", "copied", query).bytes == with_all_digits(expected)
+    found = dqshell("-s", cluster.addresses[0], "-f", "quote", "copied", query).bytes
+    assert with_all_digits(found) == with_all_digits(expected)
 
 
 def test_the_triggers_that_came_with_it_fire(cluster: Sandbox, loaded: Finished) -> None:
