@@ -17,6 +17,7 @@ from dqshell.errors import Cancelled, ExitCode
 from dqshell.interpreter import Interpreter
 from dqshell.interrupts import note
 from dqshell.sql.executor import RunOptions
+from tests.cli.program import within
 from tests.facts import Facts
 from tests.memory import Shell, console, said
 
@@ -398,3 +399,12 @@ def test_a_script_without_statements_can_be_interrupted(shell: Shell) -> None:
     shell.interpreter.run_lines(comments())
     assert shell.errors == "error: interrupted\n"
     assert shell.interpreter.exit_code == 130
+
+
+@pytest.mark.parametrize("mode", ["list", "csv", "tsv", "insert", "json", "table"])
+def test_queries_that_are_sent_together_look_as_they_do_alone(cluster, database, mode) -> None:
+    queries = ["SELECT 1 a", "SELECT 2 a", "SELECT 3 a", "SELECT 4 a", "SELECT 5 b, 'x y' c", "SELECT 6 d WHERE 0"] * 2
+    words = "-s", cluster.addresses[0], "-H", "-f", mode, database
+    together = within(*words, stdin="".join(f"{query};\n" for query in queries))
+    assert together.code == 0
+    assert together.stdout == "".join(within(*words, query).stdout for query in queries)

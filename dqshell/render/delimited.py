@@ -20,6 +20,8 @@ class List(CellRenderer):
     these must not contain a separator of another format, or what begins JSON.
     """
 
+    is_reusable = True
+
     def __init__(self, settings: Settings, write: Write) -> None:
         super().__init__(settings, write)
         self._separator = settings.separator
@@ -56,13 +58,16 @@ class List(CellRenderer):
         return self._separator.join(self._texts(self._names)) + self._row_separator
 
     def _page(self, page: Page) -> str:
+        if len(page) == 1:
+            convert = self._convert
+            return self._separator.join([convert[type(cell)]((cell,))[0] for cell in page[0]]) + self._row_separator
         rows = map(self._separator.join, zip(*self._cells(page), strict=True))
         return self._row_separator.join(rows) + self._row_separator
 
     def _integers(self, column: Sequence[int]) -> Sequence[str]:
         if self._settings.big_integers_as_text and (max(column) >= ROUNDED or min(column) <= -ROUNDED):
             return [str(value) if -ROUNDED < value < ROUNDED else f"'{value}" for value in column]
-        return super()._integers(column)
+        return list(map(repr, column))
 
 
 def _encoded(text: str) -> bytes:

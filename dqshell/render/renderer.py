@@ -34,6 +34,8 @@ class Renderer:
     _nul = "\0"
     # Whether the format can write a NUL if `lossless` is set.
     keeps_nul = False
+    # Whether `columns` can begin another result after `finish`.
+    is_reusable = False
     # Whether cells must be sanitized for a terminal.
     _sanitizes = True
     # Whether a terminal shows only the beginning of a blob.
@@ -51,6 +53,9 @@ class Renderer:
 
     def columns(self, names: Sequence[str]) -> None:
         """Set the names of the columns, before the first rows."""
+        self._started = False
+        if self._names and tuple(names) == self._names:
+            return
         if self._settings.for_terminal and self._sanitizes:
             names = [sanitize(name) for name in names]
         self._names = tuple([name.partition("\0")[0] for name in names])

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from ..driver import Result, Session, Value
     from ..output.console import Console
     from ..output.report import Place
+    from ..render.renderer import Renderer
     from .batches import Batches, CombinedStatements
     from .one_transaction import OneTransaction
     from .parameters import Parameters
@@ -80,6 +81,7 @@ class Executor:
         self._parameters: Parameters | None = None
         # Statements that were sent in advance and not run yet, with their original text.
         self._sent: deque[tuple[str, Statement]] = deque()
+        self._renderer: Renderer | None = None  # for all of them, because no command can come in between
         self._was_quick = False  # whether the last answer was
         if one_transaction:
             from .one_transaction import OneTransaction
@@ -109,6 +111,7 @@ class Executor:
             statement = self._sent.popleft()[1]
         else:
             self._sent.clear()
+            self._renderer = None
             statement = _checked(sql)
             if params is None:
                 along = self._along(statement, behind)
@@ -140,7 +143,7 @@ class Executor:
             self._was_quick = done.seconds < _QUICK
             done.changed = result.rows_affected
             if result.columns is not None:
-                done.rows = self._show(statement, result)
+                done.rows = self._show(statement, result, was_sent)
         except Error as error:
             done.failed(error)
             raise
@@ -207,7 +210,7 @@ class Executor:
 
     # Results.
 
-    def _show(self, statement: Statement, result: Result) -> int | None:
+    def _show(self, statement: Statement, result: Result, was_sent: bool) -> int | None:
         """Show a result. Returns the number of rows, if they were counted."""
         columns = result.columns or []
         if statement.verb == "EXPLAIN" and columns[3:] == ["detail"] and self.console.is_for_a_person:
@@ -218,7 +221,9 @@ class Executor:
                 self.console.line(line)
             return len(rows)
         count: int | None = 0
-        renderer = self.console.renderer()
+        renderer = self._renderer or self.console.renderer()
+        if was_sent and renderer.is_reusable:
+            self._renderer = renderer
         try:
             renderer.columns(columns)
             for page in result.pages_made_by(renderer.form):
