@@ -5,12 +5,11 @@ from __future__ import annotations
 from datetime import date, time
 from typing import TYPE_CHECKING
 
+import pandas as pd
 import pytest
 import sqlalchemy as sa
 
 from dqshell import driver
-
-pd = pytest.importorskip("pandas")
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
