@@ -1,8 +1,7 @@
 """Inspecting a large data directory, with liblz4 and in plain Python:  ./dev bench inspect [MB]
 
 The directory has one snapshot and a log, with half of the MB each. The databases hold JSON, as Kubernetes keeps it. The
-rate is that of the snapshot's content, in CPU time, without what the log and the start of Python take. Then come logs
-of many damaged segments, whose time must grow no faster than they do.
+rate is that of the snapshot's content, in CPU time, without what the log and the start of Python take.
 """
 
 from __future__ import annotations
@@ -61,16 +60,6 @@ def build(path: Path, size: int, data: bytes, count: int) -> int:
     return len(content)
 
 
-def damaged(path: Path, count: int) -> Path:
-    """A log of so many segments, of which all but the first are damaged."""
-    path.mkdir()
-    home = Home(path)
-    data = home.closed(1, 1).read_bytes()
-    for number in range(2, count + 1):
-        (path / f"{number:016}-{number:016}").write_bytes(data[:-1] + b"x")
-    return path
-
-
 def main() -> None:
     size = int(sys.argv[1]) if len(sys.argv) > 1 else 1000
     with tempfile.TemporaryDirectory() as directory:
@@ -83,10 +72,6 @@ def main() -> None:
             without, run = (Run([*program, "inspect", str(path)]) for path in (small, large))
             rate = content / 1e6 / (run.cpu - without.cpu)
             print(f"{name:13} {run.wall:6.1f} s, {run.memory:4.0f} MiB; the snapshot: {rate:5.0f} MB/s")
-        for count in 4_000, 16_000, 64_000:
-            words = [PROGRAM, "inspect", str(damaged(Path(directory, str(count)), count))]
-            run = Run(["sh", "-c", '"$@" || true', "sh", *words])  # it exits with 1, because there is damage
-            print(f"{count:6} damaged segments: {run.cpu:5.1f} s of CPU time, {run.memory:4.0f} MiB")
 
 
 if __name__ == "__main__":

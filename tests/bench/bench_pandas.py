@@ -2,7 +2,7 @@
 
     python -m tests.bench.bench_pandas [ROWS]
 
-Needs pandas. CPU time of this process, on a sandbox with one node. All take turns, and the best turn counts.
+CPU time of this process, on a sandbox with one node. All take turns, and the best turn counts.
 """
 
 from __future__ import annotations
@@ -67,6 +67,7 @@ def main(sandbox: Sandbox, rows: int) -> None:
             "Session": by_session,
             "to_sql, connection": lambda: frame.to_sql(f"t{next(numbers)}", connection, index=False),
             "to_sql, SQLAlchemy": lambda: frame.to_sql(f"t{next(numbers)}", engine, index=False),
+            "to_sql, SQLite in memory": lambda: frame.to_sql("t", sa.create_engine("sqlite://"), index=False),
         },
     )
     query = "SELECT * FROM t0"

@@ -32,6 +32,7 @@ GOALS = {
         ("read   read_sql, SQLAlchemy", "s", ">=", 80),
     ],
     "archive": [("500 small writes a second", "CPU time each,", "<=", 10)],  # percent of a core
+    "growth": [("ten times the size", "at most", "<=", 15)],
     "failover": [("in the median", "", "<=", 100)],  # milliseconds
 }
 
