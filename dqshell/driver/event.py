@@ -9,7 +9,7 @@ from select import POLLIN
 from time import monotonic
 
 from ..errors import OperationalError
-from ..interrupts import wait
+from ..interrupts import look, wait
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -27,29 +27,53 @@ def start_thread(function: Callable[..., object], arguments: tuple[Any, ...]) ->
         ) from None
 
 
-class Event:
-    """An event that resets itself once somebody has waited for it. It has a file descriptor, so that interrupts end the
-    wait."""
+class _Bell:
+    """A file descriptor that stays open as long as any thread may ring it."""
+
+    descriptor = -1
 
     def __init__(self) -> None:
-        self._descriptor = os.eventfd(0, os.EFD_CLOEXEC | os.EFD_NONBLOCK)
+        self.descriptor = os.eventfd(0, os.EFD_CLOEXEC | os.EFD_NONBLOCK)
 
     def __del__(self) -> None:
-        os.close(self._descriptor)
+        if self.descriptor >= 0:
+            os.close(self.descriptor)
+
+
+class Event:
+    """An event that resets itself once somebody has waited for it.
+
+    A wait uses a file descriptor, so that interrupts end it. The event keeps none: errors hold hundreds of events until
+    the garbage collector runs.
+    """
+
+    def __init__(self) -> None:
+        self._token: deque[bool] = deque(maxlen=1)  # only one thread can take it
+        self._bells: list[_Bell] = []
 
     def set(self) -> None:
-        os.eventfd_write(self._descriptor, 1)
+        self._token.append(True)
+        for bell in self._bells[:]:
+            os.eventfd_write(bell.descriptor, 1)
 
     def wait(self, timeout: float) -> bool:
         """Wait at most `timeout` seconds, or not at all if it is negative. Returns whether the event was set. Raises
         Cancelled."""
-        if not wait(self._descriptor, POLLIN, max(timeout, 0.0)):
-            return False
+        end = monotonic() + timeout
+        bell = _Bell()
+        self._bells.append(bell)  # before the first look, so that no `set` is missed
         try:
-            os.eventfd_read(self._descriptor)
-        except BlockingIOError:  # another thread took the event first
-            return False
-        return True
+            look()
+            while True:
+                try:
+                    return self._token.pop()
+                except IndexError:
+                    pass
+                if not wait(bell.descriptor, POLLIN, max(end - monotonic(), 0.0)):
+                    return False
+                os.eventfd_read(bell.descriptor)
+        finally:
+            self._bells.remove(bell)
 
 
 class Inbox:
