@@ -85,6 +85,6 @@ def test_a_row_that_does_not_fit_leaves_nothing(place: object) -> None:
     else:
         with place:
             place.execute(run)
-    with pytest.raises((pd.errors.DatabaseError, driver.IntegrityError), match="UNIQUE"):
+    with pytest.raises((pd.errors.DatabaseError, driver.IntegrityError, sa.exc.IntegrityError), match="UNIQUE"):
         pd.DataFrame({"a": [*range(500), 0]}).to_sql("t", place, if_exists="append", index=False)
     assert pd.read_sql("SELECT count(*) AS n FROM t", place)["n"].tolist() == [0]

@@ -175,7 +175,10 @@ def test_queries_that_are_sent_ahead_are_not_run_again_when_their_node_dies(
     cluster = fresh_cluster()
     servers = ",".join(cluster.addresses)
     script = tmp_path / "script.sql"
-    script.write_text(f"SELECT 1;\n{COUNTING} SELECT n, zeroblob(500) FROM c;\nSELECT 'later';\nSELECT 'last';\n")
+    quick = "SELECT 0 WHERE 0;" * 20  # queries are sent ahead only after a quick answer, and the first one connects
+    script.write_text(
+        f"{quick}SELECT 1;\n{COUNTING} SELECT n, zeroblob(500) FROM c;\nSELECT 'later';\nSELECT 'last';\n"
+    )
     with Running("-s", servers, "--read", str(script), "db") as running:
         shown = b""
         while not shown.startswith(b"1\n1|"):
