@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 # Third-party packages, and the costly modules of the standard library.
 NEVER_IN_A_SCRIPT = frozenset(
     "argparse asyncio csv dataclasses importlib.metadata inspect json logging pathlib "
-    "prompt_toolkit pygments shlex sqlite3 ssl subprocess tabulate tempfile typing unittest yaml".split()
+    "prompt_toolkit pygments shlex socket sqlite3 ssl subprocess tabulate tempfile typing unittest yaml".split()
 )
 NEVER_TO_COMPLETE_A_WORD = frozenset("re selectors socket struct threading".split())
 NEVER_BEFORE_THE_FIRST_PROMPT = frozenset("csv json pathlib pygments sqlite3 tabulate yaml".split())

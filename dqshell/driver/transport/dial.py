@@ -6,9 +6,9 @@ An address is `host:port`, `[ipv6]:port` or `unix:/path`. Other transports start
 
 from __future__ import annotations
 
+import _socket as socket  # the module around it would make a short run 10 % longer
 import errno
 import os
-import socket
 from select import POLLOUT
 from time import monotonic
 
@@ -86,7 +86,7 @@ def _resolve(address: str, host: str, port: int, deadline: float) -> list[tuple[
     def look_up(flags: int) -> list[tuple[int, Any]] | str:
         """The addresses, or why there are none."""
         try:
-            answers = socket.getaddrinfo(name, port, type=socket.SOCK_STREAM, flags=flags)
+            answers = socket.getaddrinfo(name, port, 0, socket.SOCK_STREAM, 0, flags)
             return [(family, sockaddr) for family, _, _, _, sockaddr in answers]
         except (OSError, UnicodeError) as error:
             return getattr(error, "strerror", None) or str(error)

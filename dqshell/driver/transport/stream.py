@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import socket
+import _socket as socket  # see dial.py
 from select import POLLIN, POLLOUT, poll
 from time import monotonic
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import errno
 import os
 import re
+import socket
 import ssl
 from contextlib import contextmanager, suppress
 from select import POLLIN, POLLOUT
@@ -326,7 +327,8 @@ class Client:
 
 
 def _shake_hands(context: ssl.SSLContext, address: str, name: str | None, deadline: float) -> ssl.SSLSocket:
-    sock = connect(address, deadline)
+    sock = socket.socket(fileno=connect(address, deadline).detach())
+    sock.setblocking(False)
     try:
         secured = context.wrap_socket(sock, server_hostname=name, do_handshake_on_connect=False)
     except BaseException as error:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import _socket
 import errno
 import socket
 import struct
@@ -93,7 +94,7 @@ def test_a_silent_address_of_a_name_leaves_time_for_the_next(monkeypatch: pytest
     with listener(answers(LEADS)) as address, full() as silent:
         endpoints = [(host, int(port)) for host, _, port in (silent.rpartition(":"), address.rpartition(":"))]
         answer = [(socket.AF_INET, socket.SOCK_STREAM, 0, "", endpoint) for endpoint in endpoints]
-        monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: answer)
+        monkeypatch.setattr(_socket, "getaddrinfo", lambda *_, **__: answer)
         with Connection.connect("two.addresses:1", 4.0) as connection:
             assert connection.leader().id == 7
 
@@ -132,12 +133,12 @@ def test_a_host_name_that_cannot_be_one(host: str) -> None:
 def test_a_resolver_that_hangs(monkeypatch: pytest.MonkeyPatch) -> None:
     over = threading.Event()
 
-    def hang(*_: object, flags: int = 0, **__: object) -> list[object]:
-        if not flags & socket.AI_NUMERICHOST:
+    def hang(*arguments) -> list[object]:
+        if not arguments[-1] & socket.AI_NUMERICHOST:
             over.wait(10.0)
         raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
 
-    monkeypatch.setattr(socket, "getaddrinfo", hang)
+    monkeypatch.setattr(_socket, "getaddrinfo", hang)
     error = failure("a.name:9001", SOON)
     over.set()
     assert isinstance(error, NodeUnreachable)
@@ -152,21 +153,25 @@ def test_a_port_where_nobody_listens() -> None:
 
 
 def test_a_network_that_cannot_be_reached(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(socket.socket, "connect_ex", lambda *_: errno.EHOSTUNREACH)
+    class Unrouted(_socket.socket):
+        def connect_ex(self, _):
+            return errno.EHOSTUNREACH
+
+    monkeypatch.setattr(_socket, "socket", Unrouted)
     error = failure("127.0.0.1:9001")
     assert isinstance(error, NodeUnreachable)
     assert error.message == "cannot connect: no route to host"
 
 
 def test_a_machine_without_ipv6(monkeypatch: pytest.MonkeyPatch) -> None:
-    real = socket.socket
+    real = _socket.socket
 
     def no_ipv6(family: int, *more: int) -> socket.socket:
         if family == socket.AF_INET6:
             raise OSError(errno.EAFNOSUPPORT, "Address family not supported by protocol")
         return real(family, *more)
 
-    monkeypatch.setattr(socket, "socket", no_ipv6)
+    monkeypatch.setattr(_socket, "socket", no_ipv6)
     assert isinstance(failure("[::1]:9001"), NodeUnreachable)
 
 
