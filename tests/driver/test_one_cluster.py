@@ -56,6 +56,9 @@ def test_nothing_is_written_to_a_node_that_was_recovered_alone_while_the_others_
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
     number = leader_of(cluster) % 3 + 1
     alone, others = cluster.addresses[number - 1], [a for a in cluster.addresses if a != cluster.addresses[number - 1]]
+    # A recovered node that hears from its old cluster gives up the leadership, or crashes. Nobody talks to a spare.
+    done = within("-s", ",".join(others), "assign", alone, "spare", "--yes", "--force")
+    assert done.code == 0, done
     cluster.stop(number)
     done = within("recover", cluster.nodes[number - 1].home, "--keep", alone, "--yes", "--force")
     assert done.code == 0, done
@@ -70,13 +73,8 @@ def test_nothing_is_written_to_a_node_that_was_recovered_alone_while_the_others_
             cluster.resume(node)
         wait_until(lambda: any(leads(address) for address in others), "the others have no leader")
         assert session.node == alone
-        is_refused = False
-        try:
+        with pytest.raises(Refused, match="belong to two clusters"):
             session.run("CREATE TABLE t (x)")
-        except Refused:
-            is_refused = True
-        # It gives up when it hears from the others. Then there is only one cluster.
-        assert is_refused or not leads(alone), "there are two clusters, and one of them was chosen in silence"
     with Session([alone], database) as session:
         session.run("CREATE TABLE t (x)")
 
