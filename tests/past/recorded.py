@@ -31,7 +31,7 @@ class Recorded:
 
     def __init__(self, path: Path) -> None:
         self.path = path
-        self.connection = sqlite3.connect(path, isolation_level=None)
+        self.connection = sqlite3.connect(path, isolation_level=None, check_same_thread=False)  # for __del__
         self.connection.text_factory = lambda data: data.decode("utf-8", "surrogateescape")
         self.connection.execute(f"PRAGMA page_size={SIZE}")
         self.connection.execute("PRAGMA journal_mode=WAL")
