@@ -24,7 +24,7 @@ _NUMBER = re.compile(r"[+-]?(?:(?:0|[1-9][0-9]*)(\.[0-9]*)?|(\.[0-9]+))([eE][+-]
 _BLOB = re.compile(r"[xX]'((?:[0-9a-fA-F]{2})*)'")
 _TEXT = re.compile(r"'([^']*(?:''[^']*)*)'")
 # EXPLAIN works without values, and a server has a better message for anything else, such as MySQL's SET @a = 1.
-_ABOUT_ROWS = re.compile(r"(?i)(?:SELECT|VALUES|INSERT|REPLACE|UPDATE|DELETE|WITH)\b")
+_ABOUT_ROWS = re.compile(r"(?i)(?:SELECT|VALUES|INSERT|REPLACE|UPDATE|DELETE|WITH|CREATE\b[^(]*\bTABLE\b[^(]*\bAS)\b")
 _SIGNS = ":@$?"
 _SHOWN = 3  # names in a message
 
@@ -136,7 +136,7 @@ def argument(text: str) -> Value:
     """The value of an argument: a number if SQLite writes it exactly so, 'text' and x'blob' as in SQL, or this text."""
     _, value = literal(text)
     is_other = isinstance(value, (int, float)) and _as_literal(value + 0) != text  # SQLite writes -0.0 as 0.0
-    return text if value is None or is_other else value
+    return text if value is None or is_other or text != text.strip() else value
 
 
 def literal(text: str) -> tuple[bool, Value]:

@@ -34,6 +34,7 @@ def test_a_number_as_sqlite_writes_it_and_a_quoted_value_are_what_they_say(text:
         *("123e4567", "123e45", "1e3", "+4930123456", "12345678901234567890", "-9223372036854775809", "007", "-0"),
         *("-0.0", "1.50", ".5", "5.", "0x10", "1_000", " 7", "7\n", "Inf", "nan", "١", "9" * 5000, "0." + "3" * 400),
         *("NULL", "null", "Ada", "", "2024-01-01", "1+1", "'open", "x'0'", "x'0g'", "two words", "1 2"),
+        *(" 'a'", "'a'\n", "x'00' "),
     ],
 )
 def test_everything_else_is_this_text(text: str) -> None:
@@ -154,3 +155,9 @@ def test_a_script_ends_where_a_value_is_missing(shell: Shell) -> None:
     assert shell.run("SELECT '12:30 ?';\nSELECT :forgotten;\nSELECT 1;\n") == "12:30 ?\n"
     assert shell.errors.startswith("error: line 2: :forgotten has no value; not applied\n")
     assert shell.interpreter.exit_code == 2
+
+
+@pytest.mark.parametrize("sql", ["CREATE TABLE t AS SELECT :a", "create temp table if not exists t as\nvalues (?)"])
+def test_a_table_is_not_created_from_a_missing_value(sql: str) -> None:
+    with pytest.raises(NoValue):
+        Parameters().of(sql)
