@@ -29,7 +29,7 @@ _MARKS = (  # longer ones first, because one begins like another
     (BOM_UTF16_BE, "utf-16"),
 )
 # A carriage return, or what may contain one.
-_RETURN = rb"""(?s)'[^']*'?|"[^"]*"?|`[^`]*`?|\[[^\]]*\]?|--[^\r]*|/\*.*?(?:\*/|\Z)|\r"""
+_RETURN = rb"""(?s)'[^']*'?|"[^"]*"?|`[^`]*`?|\[[^\]]*\]?|--[^\r\n]*|/\*.*?(?:\*/|\Z)|\r\n?"""
 
 
 def check_script(path: str) -> None:
@@ -131,23 +131,31 @@ def _decoded(data: Iterable[bytes], encoding: str) -> Iterator[bytes]:
 
 
 def _with_newlines(data: Iterator[bytes]) -> Iterator[bytes]:
-    """Replace the line ends of old Macs. Their scripts have no newlines, but carriage returns, also outside of
-    strings."""
+    """Replace the line ends of old Macs, if the first line end outside of strings is a carriage return alone."""
     held: list[bytes] = []
     size = 0
     most = PIECE  # until there is a carriage return
+    is_of_mac = False
     for piece in data:
         held.append(piece)
         size += len(piece)
         if b"\r" in piece:
             most = _LARGEST_OF_MACS
-        if b"\n" in piece or size > most:
-            yield from chain(held, data)
-            return
+        if not is_of_mac and (b"\n" in piece or size > most):
+            first = b"".join(held).partition(b"\n")[0].rstrip(b"\r")
+            is_of_mac = b"\r" in first and b"\n" in re.sub(_RETURN, _with_newline, first)
+            if not is_of_mac:
+                yield from chain(held, data)
+                return
+        if size > most:
+            raise InterfaceError(
+                f"the script's lines end with carriage returns, and it has more than {most >> 20} MiB",
+                advice="Save it with newlines.",
+            )
     if held:
         yield re.sub(_RETURN, _with_newline, b"".join(held))
 
 
 def _with_newline(token: re.Match[bytes]) -> bytes:
     text = token[0]
-    return text if text[:1] in b"'\"`[" else text.replace(b"\r", b"\n")
+    return text if text[:1] in b"'\"`[" else text.replace(b"\r\n", b"\n").replace(b"\r", b"\n")

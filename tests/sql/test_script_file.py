@@ -24,7 +24,8 @@ def test_a_return_is_a_line_end_except_in_a_string(encoding: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "text", [UNIX.replace("\n", "\r\n"), UNIX, "SELECT 'a\rb';\n", "SELECT 'é'", "SELECT 'a\rb'", "\n", ""]
+    "text",
+    [UNIX.replace("\n", "\r\n"), UNIX, "SELECT 'a\rb';\n", "SELECT 'é'", "SELECT 'a\rb'", "\n", "", "--\r\r\n"],
 )
 def test_other_line_ends_stay(text: str) -> None:
     for size in (1, 3, 1000):
@@ -35,3 +36,16 @@ def test_other_line_ends_stay(text: str) -> None:
 def test_half_a_character_at_the_end_is_an_error() -> None:
     with pytest.raises(InterfaceError, match="in the middle of a character"):
         converted("SELECT 1;".encode("utf-16")[:-1], 100)
+
+
+@pytest.mark.parametrize("end", ["\n", "\r\n", "\rSELECT 'a\nb';\r", "\r-- c\nSELECT 1;\r"])
+def test_the_first_line_end_tells_a_script_of_an_old_mac(end: str) -> None:
+    for size in (1, 3, 1000):
+        found = converted(f"{MAC}SELECT 1;{end}".encode(), size).decode()
+        assert found == f"{UNIX}SELECT 1;" + end.replace("\r\n", "\n").replace("\r", "\n")
+
+
+def test_such_a_script_is_refused_if_it_is_too_large_to_convert(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("dqshell.sql.script_file._LARGEST_OF_MACS", 50)
+    with pytest.raises(InterfaceError, match="carriage returns"):
+        converted(MAC.encode(), 10)
