@@ -96,7 +96,7 @@ def _has_escapes(sql: str) -> bool:
     if not re.match(_INSERT, sql):
         return False
     escapes = set(re.findall(r"\\(.)", sql, re.DOTALL))
-    return escapes <= _ESCAPES if escapes else bool(re.search(r"[(,]\s*0x[0-9A-F]{2}", "".join(sql.split("'")[::2])))
+    return escapes <= _ESCAPES if escapes else bool(re.search(r"[(,]\s*0x\w\w", "".join(sql.split("'")[::2])))
 
 
 def _foreign(product: str, line: int, is_first: bool) -> UnreadableScript:

@@ -28,6 +28,7 @@ def check(*pieces: bytes) -> None:
         b"DROP TABLE t;\nCREATE TABLE t (\n id int,\n KEY k (id)\n) ENGINE=InnoDB DEFAULT CHARSET=utf8;\n",
         ROW,
         b"REPLACE INTO `t` VALUES (1,0x0A0B);\n",
+        b"INSERT INTO `t` (`id`, `picture`) VALUES\n(1, 0xffd8ffe0);\n",
         b"insert ignore into `t` values (1,'it\\'s','');\n",
     ],
 )
