@@ -597,3 +597,48 @@ def test_integers_that_are_rounded_are_counted(into: Into) -> None:
     assert into.sql("SELECT a, b FROM t WHERE a > 0") == (
         "9223372036854775807,'1'\n1.2345678901234567e+19,'12345678901234567890'\n"
     )
+
+
+def spreadsheet(old: bytes = b"", new: bytes = b"", shown_as: str = "General") -> bytes:
+    """A spreadsheet of 50 numbers, the last with this format, in whose sheet `old` is replaced by `new`."""
+    book, file = Workbook(), io.BytesIO()
+    assert book.active is not None
+    for value in ("a", *range(49), 10**10):
+        book.active.append([value])
+    book.active["A51"].number_format = shown_as
+    book.save(file)
+    with zipfile.ZipFile(file) as archive:
+        parts = {name: archive.read(name) for name in archive.namelist()}
+    parts["xl/worksheets/sheet1.xml"] = parts["xl/worksheets/sheet1.xml"].replace(old, new)
+    return zipped(**{name: part.decode() for name, part in parts.items()})
+
+
+@pytest.mark.parametrize(
+    ("data", "name", "options", "cause"),
+    [
+        (spreadsheet(b"</sheetData>", b"<"), "a.xlsx", (), "cannot be read as a spreadsheet"),
+        (spreadsheet(b"<v>3</v>", b"<v>x</v>"), "a.xlsx", (), "cannot be read as a spreadsheet"),
+        (spreadsheet(b"<v>40</v>", b"<v>x</v>"), "a.xlsx", (), "cannot be read as a spreadsheet"),
+        (spreadsheet(shown_as="yyyy-mm-dd"), "a.xlsx", (), "A51 is marked as a date"),
+        (zipped(inside=PLAIN).replace(b"Anna", b"Anne"), "a.zip", (), "cannot be unpacked"),
+        (PLAIN.encode("utf-16")[:-1], "a.csv", (), "is not in the encoding utf-16"),
+        (PLAIN.encode(), "a.csv", ("--encoding", "utf-16"), "is not in the encoding utf-16"),
+        ("a\n日".encode("shift_jis")[:-1], "a.csv", ("--encoding", "shift_jis"), "line 2 is not in the encoding"),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
+def test_damage_in_a_file_is_not_blamed_on_the_server(
+    data: bytes, name: str, options: tuple[str, ...], cause: str, into: Into
+) -> None:
+    done = into.run(data, "-H", *options, name=name)
+    assert done.code in (1, 2), done
+    assert cause in done.stderr
+    assert "unexpected" not in done.stderr
+    assert into.sql("SELECT name FROM sqlite_schema") == ""
+
+
+def test_parts_of_a_spreadsheet_without_values_bring_no_warning(into: Into) -> None:
+    validation = b'<extLst><ext uri="{CCE6A557-97BC-4b89-ADB6-D9C93CAAB3DF}"/></extLst></worksheet>'
+    done = into.run(spreadsheet(b"</worksheet>", validation), "-H", name="a.xlsx")
+    assert done.code == 0, done
+    assert "Warning" not in done.stderr

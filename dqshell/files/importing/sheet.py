@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import warnings
 from itertools import chain, islice
 
 from ...errors import InterfaceError
@@ -19,6 +20,8 @@ if TYPE_CHECKING:
 
     from ...driver import Value
     from .source import ImportSource
+
+    Row = tuple[int, Sequence[Value]]  # its number, and its values
 
 _MOST_TEXTS = 1 << 28  # bytes of unpacked texts, which are loaded together
 _MOST = 1 << 30  # bytes of an unpacked sheet
@@ -62,58 +65,71 @@ class SheetRecords(Records):
     def __init__(
         self, source: ImportSource, name: str, skip_lines: int, names_columns: bool, tell: Callable[[str], object]
     ) -> None:
-        if not source.path:
-            raise InterfaceError("a spreadsheet must be a file, not a stream")
-        from zipfile import ZipFile
-
-        try:
-            from openpyxl import load_workbook
-        except ImportError:
-            raise InterfaceError(
-                "reading spreadsheets needs openpyxl, which is not installed",
-                advice="Install it: pip install openpyxl, or pipx inject dqshell openpyxl. Or save it as csv.",
-            ) from None
-        try:
-            size, is_ours = _checked(source.path)
-            if size > _MUCH:
-                tell(f"{source.name} has {size >> 20} MiB when unpacked, which takes a while to read")
-            book = load_workbook(source.again(), read_only=True, data_only=True)
-        except InterfaceError:
-            raise
-        except Exception as error:  # damaged files raise many kinds of errors
-            raise InterfaceError(f"{source.name} cannot be read as a spreadsheet: {error}") from None
-        sheets = book.worksheets
-        names = [sheet.title for sheet in sheets]
-        if name.isdecimal() and name not in names:
-            place = int(name) - 1
-        elif name:
-            place = names.index(name) if name in names else -1
-        else:
-            visible = [place for place, sheet in enumerate(sheets) if sheet.sheet_state == "visible"]
-            place = next((place for place in visible if _has_values(sheets[place])), [*visible, 0][0])
-            if len(names) > 1:
-                tell(f"the sheet {names[place]!r} is imported, one of {len(names)} (--sheet)")
-        if not 0 <= place < len(sheets):
-            raise InterfaceError(f"there is no sheet {name!r}", advice=f"There are: {', '.join(names)}.")
-        sheet = sheets[place]
-        with ZipFile(source.path) as archive, archive.open(sheet._worksheet_path) as part:  # type: ignore[attr-defined]
-            _check_formulas(part)
-        sheet.reset_dimensions()  # some programs write wrong ones, and openpyxl would read no further
-        rows = enumerate(sheet.iter_rows(min_row=skip_lines + 1, values_only=True), skip_lines + 1)
-        records = _records(rows, is_ours, tell)
+        records = _undamaged(_read(source, name, skip_lines, tell), source.name)
         first = list(islice(records, _LOOK))
         if names_columns:
             check_header(first, tell)
         self._records = chain(first, records)
 
-    def __next__(self) -> tuple[int, Sequence[Value]]:
+    def __next__(self) -> Row:
         return next(self._records)
 
-    def fields(self, record: tuple[int, Sequence[Value]]) -> Sequence[Value]:
+    def fields(self, record: Row) -> Sequence[Value]:
         return record[1]
 
     def at_hand(self) -> int:
         return 1 << 20  # it never has to be waited for
+
+
+def _undamaged(records: Iterator[Row], name: str) -> Iterator[Row]:
+    """The same records. Raises InterfaceError for the many kinds of errors that damaged files cause."""
+    try:
+        yield from records
+    except InterfaceError:
+        raise
+    except Exception as error:
+        reason = str(error).removesuffix(" The cell will be treated as an error.")
+        raise InterfaceError(f"{name} cannot be read as a spreadsheet: {reason}") from None
+
+
+def _read(source: ImportSource, name: str, skip_lines: int, tell: Callable[[str], object]) -> Iterator[Row]:
+    if not source.path:
+        raise InterfaceError("a spreadsheet must be a file, not a stream")
+    from zipfile import ZipFile
+
+    try:
+        from openpyxl import load_workbook
+    except ImportError:
+        raise InterfaceError(
+            "reading spreadsheets needs openpyxl, which is not installed",
+            advice="Install it: pip install openpyxl, or pipx inject dqshell openpyxl. Or save it as csv.",
+        ) from None
+    # openpyxl warns about parts that it ignores, and about a number that it replaces with the text #VALUE!.
+    warnings.filterwarnings("ignore", module="openpyxl")
+    warnings.filterwarnings("error", r"Cell \w+ is marked as a date")
+    size, is_ours = _checked(source.path)
+    if size > _MUCH:
+        tell(f"{source.name} has {size >> 20} MiB when unpacked, which takes a while to read")
+    book = load_workbook(source.again(), read_only=True, data_only=True)
+    sheets = book.worksheets
+    names = [sheet.title for sheet in sheets]
+    if name.isdecimal() and name not in names:
+        place = int(name) - 1
+    elif name:
+        place = names.index(name) if name in names else -1
+    else:
+        visible = [place for place, sheet in enumerate(sheets) if sheet.sheet_state == "visible"]
+        place = next((place for place in visible if _has_values(sheets[place])), [*visible, 0][0])
+        if len(names) > 1:
+            tell(f"the sheet {names[place]!r} is imported, one of {len(names)} (--sheet)")
+    if not 0 <= place < len(sheets):
+        raise InterfaceError(f"there is no sheet {name!r}", advice=f"There are: {', '.join(names)}.")
+    sheet = sheets[place]
+    with ZipFile(source.path) as archive, archive.open(sheet._worksheet_path) as part:  # type: ignore[attr-defined]
+        _check_formulas(part)
+    sheet.reset_dimensions()  # some programs write wrong ones, and openpyxl would read no further
+    rows = enumerate(sheet.iter_rows(min_row=skip_lines + 1, values_only=True), skip_lines + 1)
+    yield from _records(rows, is_ours, tell)
 
 
 def _has_values(sheet: Any) -> bool:
@@ -124,7 +140,7 @@ def _has_values(sheet: Any) -> bool:
 
 def _records(
     rows: Iterable[tuple[int, Sequence[object]]], is_ours: bool, tell: Callable[[str], object]
-) -> Iterator[tuple[int, list[Value]]]:
+) -> Iterator[Row]:
     last = skipped = 0
     for number, row in rows:
         values = list(map(_as_value, row))

@@ -74,14 +74,11 @@ class _Unpacked:
         self._file = file
 
     def read(self, size: int) -> bytes:
-        from lzma import LZMAError
-        from zlib import error
-
         try:
             return self._file.read1(size) if hasattr(self._file, "read1") else self._file.read(size)
-        except (EOFError, OSError, LZMAError, error, RuntimeError, NotImplementedError) as reason:
-            if isinstance(reason, InterfaceError):
-                raise
+        except InterfaceError:
+            raise
+        except Exception as reason:  # each library has its own errors
             raise InterfaceError(f"{self._name} cannot be unpacked: {reason}") from None
 
 
@@ -175,10 +172,13 @@ class _Converted:
             data = self._file.read(size)
             try:
                 text = self._decode(data, not data)
-            except UnicodeDecodeError as error:
-                line = self._line + data.count(b"\n", 0, error.start)
+            except UnicodeError as error:
+                line, byte = self._line, ""
+                if isinstance(error, UnicodeDecodeError):  # its data include the rest of the previous piece
+                    line += error.object.count(b"\n", 0, error.start)
+                    byte = f" (byte 0x{error.object[error.start]:02x})"
                 raise InterfaceError(
-                    f"line {line} is not in the encoding {self._encoding} (byte 0x{data[error.start]:02x})",
+                    f"line {line} is not in the encoding {self._encoding}{byte}",
                     advice="Name its encoding with --encoding.",
                 ) from None
             self._line += text.count("\n")
