@@ -642,3 +642,15 @@ def test_parts_of_a_spreadsheet_without_values_bring_no_warning(into: Into) -> N
     done = into.run(spreadsheet(b"</worksheet>", validation), "-H", name="a.xlsx")
     assert done.code == 0, done
     assert "Warning" not in done.stderr
+
+
+@pytest.mark.parametrize(("count", "stdin"), [(2, True), (30_000, True), (30_000, False)])
+def test_records_under_a_key_are_found_in_a_pipe_and_in_a_long_line(count: int, stdin: bool, into: Into) -> None:
+    answer = json.dumps({"count": count, "results": [{"id": number} for number in range(count)]})
+    assert into.run(f"{answer}\n", name="answer", stdin=stdin).code == 0
+    assert into.sql("SELECT count(id) FROM t") == f"{count}\n"
+
+
+def test_an_empty_key_names_a_column_as_an_empty_header_does(into: Into) -> None:
+    assert into.run('[{"": 0, "a": 1}]', name="a.json").code == 0
+    assert into.sql('SELECT "?", a FROM t') == "0,1\n"

@@ -244,7 +244,7 @@ class Objects:
         return row
 
     def _place(self, key: str) -> int:
-        place = self._places.get(fold(key))
+        place = self._places.get(fold(key), None if key else self._places.get("?"))  # as a new table names it
         if place is None:
             raise DataError(f"there is no column {key!r} to import into")
         return place

@@ -66,8 +66,9 @@ def open_records(
         return SheetRecords(source, form.sheet, form.skip_lines, names_columns, tell)
     text = Text(source, form.encoding, tell)
     if form.is_guessed and form.format == "csv" and re.match(rb'\s*(?:\[\s*\{|\{\s*")', text.head):
-        is_line = source.size == source.total and b"\n" not in text.head.strip()  # the answer of a web service, perhaps
-        form.format = "json" if is_line else "jsonl"
+        # A single line may be the answer of a web service, with the records under a key.
+        may_be_all = source.size == source.total or re.search(rb'"\s*:\s*\[\s*\{', text.head)
+        form.format = "json" if may_be_all and b"\n" not in text.head.strip() else "jsonl"
         tell(f"the file is read as JSON (-f {form.format})")
     if form.format == "jsonl" and _is_one_value(text.head):
         form.format = "json"
