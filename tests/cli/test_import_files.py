@@ -654,3 +654,18 @@ def test_records_under_a_key_are_found_in_a_pipe_and_in_a_long_line(count: int, 
 def test_an_empty_key_names_a_column_as_an_empty_header_does(into: Into) -> None:
     assert into.run('[{"": 0, "a": 1}]', name="a.json").code == 0
     assert into.sql('SELECT "?", a FROM t') == "0,1\n"
+
+
+@pytest.mark.parametrize("data", ["1;1,5\n2;2,5\n", "1\tDoe, Jane\n2\tRoe, Richard\n", "1|1,000\n2|2,500\n"])
+def test_commas_that_may_belong_to_values_are_not_taken_for_separators(data: str, into: Into) -> None:
+    into.sql("CREATE TABLE t (a TEXT, b TEXT)")
+    done = into.run(data)
+    assert (done.code, done.stderr) == (2, Facts("separated by commas or", "--delimiter"))
+    assert into.run("1,a;b\n2,c;d\n").code == 0
+    assert into.sql("SELECT * FROM t") == "'1','a;b'\n'2','c;d'\n"
+
+
+@pytest.mark.parametrize("table", ["Date;Text;Sum\n1.1.2024;Bread;-1,20\n", "Text|Sum\nBread|-1\nWages|5\n"])
+def test_a_title_may_be_longer_than_its_table(table: str, into: Into) -> None:
+    done = into.run(f"Bank\nAccount\nof Anna\nJanuary\n{table}", "-H")
+    assert (done.code, done.stderr) == (2, Facts("does not name", "--skip-lines 4"))

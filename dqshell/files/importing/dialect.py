@@ -24,6 +24,7 @@ _DELIMITERS = ",;\t|"
 _NAMES = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "vertical bars"}
 _TYPED = {"\\t": "\t", "tab": "\t", "comma": ",", "semicolon": ";", "pipe": "|", "space": " "}
 _LINES = 200  # lines that are examined
+_SEPARATING_COMMA = re.compile(r"(?<![0-9]),(?! )|,(?![0-9 ])")  # unlike those in "1,5" and "Doe, Jane"
 _NUMBER = re.compile(r"\s*[-+]?[0-9][0-9.,' ]*%?\s*")
 
 
@@ -136,7 +137,7 @@ def _delimiter(lines: Sequence[str], quote: str, width: int, tell: Tell) -> str:
         likely = [one for one in likely if found[one].width == widest]
     if not likely and lines and re.fullmatch(r'"[^"]*"( "[^"]*")+', lines[0]):
         raise InterfaceError("the fields may be separated by blanks", advice="Then use --delimiter space.")
-    if not likely or "," in likely:
+    if not likely or likely == [","] or ("," in likely and any(map(_SEPARATING_COMMA.search, lines))):
         return ","
     if len(likely) > 1:
         names = " or ".join(_NAMES[one] for one in likely)
@@ -158,7 +159,8 @@ class _Shape:
         self.others = len(widths) - count
         title = widths.index(self.width) if count else 0
         is_steady = count >= (0.75 if title else 0.5) * (len(widths) - title)
-        self.is_table = is_steady and (2 * count > len(widths) or 2 * count == len(widths) > 2)
+        is_whole_rest = count == len(widths) - title > 1 and count * self.width > 4  # below a long title
+        self.is_table = is_whole_rest or (is_steady and (2 * count > len(widths) or 2 * count == len(widths) > 2))
 
 
 def _have_blanks(lines: Sequence[str], delimiter: str) -> bool:
