@@ -35,7 +35,9 @@ _BY_ENDING = {
     "ndjson": "jsonl",
     "sql": "insert",
     "md": "markdown",
+    "markdown": "markdown",
     "html": "html",
+    "htm": "html",
     "xlsx": "xlsx",
 }
 
@@ -99,6 +101,8 @@ def export(
     renderer.finish()
     if not is_utf_8 and settings.mode != "insert":
         tell("some texts are not UTF-8; only the format insert writes them so that they can be read back")
+    if settings.mode in ("json", "jsonl") and len(set(columns)) < len(columns):
+        tell("some columns have the same name, and readers of JSON keep only the last one; rename them with AS")
     if not is_clear:
         tell("some texts contain a separator, a line end or a quote; to read them back, use -f csv instead of list")
 

@@ -669,3 +669,17 @@ def test_commas_that_may_belong_to_values_are_not_taken_for_separators(data: str
 def test_a_title_may_be_longer_than_its_table(table: str, into: Into) -> None:
     done = into.run(f"Bank\nAccount\nof Anna\nJanuary\n{table}", "-H")
     assert (done.code, done.stderr) == (2, Facts("does not name", "--skip-lines 4"))
+
+
+@pytest.mark.parametrize("format", ["json", "jsonl"])
+def test_export_says_that_json_has_a_key_twice(format: str, into: Into) -> None:
+    into.sql("CREATE TABLE t (id); INSERT INTO t VALUES (1)")
+    assert into.export("--query", "SELECT * FROM t, t AS u", "-f", format).stderr == Facts("same name", "AS")
+    assert "same name" not in into.export("t", "-f", format).stderr
+
+
+@pytest.mark.parametrize(("name", "beginning"), [("t.htm", "<TR>"), ("t.markdown", "| id |")])
+def test_export_knows_both_endings_of_a_format(name: str, beginning: str, into: Into) -> None:
+    into.sql("CREATE TABLE t (id); INSERT INTO t VALUES (1)")
+    assert into.export("t", "-o", str(into.directory / name)).code == 0
+    assert (into.directory / name).read_text().startswith(beginning)
