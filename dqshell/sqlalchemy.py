@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import gc
 from functools import partial
+from operator import itemgetter
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from sqlalchemy import CursorResult
@@ -17,7 +18,7 @@ from . import driver
 from .errors import Error
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Mapping, Sequence
     from types import ModuleType
 
     from sqlalchemy import URL
@@ -69,10 +70,30 @@ class _Result(CursorResult[Any]):
         return rows
 
 
+def _is_plain_insert(compiled: Any, rows: Sequence[Mapping[str, object]]) -> bool:
+    """Whether this inserts many rows, each has a value for every parameter, and SQLAlchemy adds or returns nothing."""
+    if len(rows) < _SOME or not compiled.isinsert or compiled.insert_prefetch or compiled._insertmanyvalues:
+        return False
+    names = {*(compiled.positiontup or ())}
+    return bool(names) and all(row.keys() == names for row in rows)
+
+
 class _Context(SQLiteExecutionContext):
     @classmethod
     def _init_compiled(cls, *arguments: Any, **named: Any) -> Any:
-        return _make(partial(super()._init_compiled, *arguments, **named))
+        initialize: Any = partial(super()._init_compiled, **named)
+        *before, compiled, rows, statement, extracted = arguments
+        if not _is_plain_insert(compiled, rows):
+            return _make(partial(initialize, *arguments))
+        # SQLAlchemy looks for defaults and conversions value by value, which takes longer than sending the rows.
+        context = initialize(*before, compiled, rows[:2], statement, extracted)
+        columns = []
+        for name in compiled.positiontup:
+            values, convert = map(itemgetter(name), rows), compiled._bind_processors.get(name)
+            columns.append(values if convert is None else map(convert, values))
+        context.compiled_parameters = rows
+        context.parameters = _make(partial(list, zip(*columns, strict=True)))
+        return context
 
     def _setup_result_proxy(self) -> Any:
         result = super()._setup_result_proxy()  # type: ignore[no-untyped-call]

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 import sqlalchemy as sa
+from sqlalchemy.dialects import sqlite
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
 from dqshell.errors import Outcome, TransactionLost
@@ -56,6 +57,45 @@ def test_objects_come_back_as_they_were_stored(engine: sa.Engine) -> None:
         assert [book.id for book in books] == list(range(1, 301))
         assert {(book.bought, book.read) for book in books} == {(bought, read)}
     assert [column["name"] for column in sa.inspect(engine).get_columns("books")] == ["id", "title", "bought", "read"]
+
+
+@pytest.mark.parametrize("kind", ["plain", "default", "expression", "another key", "upsert"])
+def test_many_rows_are_stored_as_in_sqlite(kind: str, engine: sa.Engine) -> None:
+    table = sa.Table(
+        "many",
+        sa.MetaData(),
+        sa.Column("id", sa.Integer, primary_key=True),
+        sa.Column("a day", sa.Date),
+        sa.Column("facts", sa.JSON),
+        sa.Column("note", sa.Text, default="usual" if kind == "default" else None),
+    )
+    rows = [{"facts": {"n": [n]}, "a day": date.fromordinal(n) if n % 7 else None, "id": n} for n in range(1, 2501)]
+    statement = sqlite.insert(table)
+    if kind == "expression":
+        statement = statement.values(note=sa.func.upper("same"))
+    elif kind == "another key":
+        rows[-1]["note"] = "only the first row says which columns there are"
+    elif kind == "upsert":
+        statement = statement.on_conflict_do_update(["id"], set_={"facts": statement.excluded.facts})
+        rows += [{**row, "facts": None} for row in rows[::3]]
+    stored = []
+    for each in engine, (local := sa.create_engine("sqlite://")):
+        with each.begin() as connection:
+            table.create(connection)
+            count = connection.execute(statement, rows).rowcount
+            stored.append((count, connection.exec_driver_sql("SELECT * FROM many").all()))
+    local.dispose()
+    assert stored[0] == stored[1]
+    assert len(stored[0][1]) == 2500
+
+
+@pytest.mark.parametrize("last", [{"title": "z"}, {"title": "z", "bought": "yesterday"}])
+def test_a_bad_row_at_the_end_of_many_inserts_none(last: dict[str, object], engine: sa.Engine) -> None:
+    rows = [{"title": f"{number}", "bought": date(2026, 1, 1)} for number in range(2500)]
+    with engine.connect() as connection:
+        with pytest.raises(sa.exc.StatementError):
+            connection.execute(sa.insert(Book), [*rows, last])
+        assert connection.scalars(sa.select(Book.title)).all() == []
 
 
 def test_a_transaction_and_a_savepoint_are_what_they_say(engine: sa.Engine) -> None:
