@@ -59,7 +59,7 @@ def compare(
         console.show(columns, [_row(one) for one in found])
     states = {one.state for one in found}
     if DIFFERS in states:
-        console.notice(_advice(found))
+        console.notice(_advice(found, bool(directory)))
         return ExitCode.NOT_HEALTHY
     return ExitCode.FAILED if states & {BEHIND, UNKNOWN} else ExitCode.OK
 
@@ -104,14 +104,17 @@ def _lines(one: Compared) -> Iterator[str]:
         yield f"{about} was not compared: {one.problem}"
 
 
-def _advice(found: Sequence[Compared]) -> str:
-    """What to do about differences. If all others agree, the node that they were compared with is the wrong one."""
-    wrong = [one for one in found if one.state == DIFFERS]
-    first = wrong[0]
-    alike = [one for one in found if one.database == first.database]
+def _advice(found: Sequence[Compared], are_stopped: bool) -> str:
+    """What to do about differences. Blame a node only if two others agree."""
+    first = next(one for one in found if one.state == DIFFERS)
+    alike = [one for one in found if one.database == first.database and one.state in (SAME, DIFFERS)]
     if len(alike) > 1 and all((one.pages, one.changes) == (first.pages, first.changes) for one in alike):
         return f"the others agree with each other, so {first.other} may be the wrong one: do not copy its data to them"
+    if not any(one.state == SAME for one in alike):
+        return "no two nodes agree, so dqshell cannot tell which is right: keep the data of all, and check the rows"
+    node, whose = ("ADDRESS", "the node of ") if are_stopped else (first.node, "")
+    remove, add = shell_command("dqshell", "remove", node), shell_command("dqshell", "add", node, "--role", "voter")
     return (
-        f"back up first. Then give {first.node} new data: {shell_command('dqshell', 'remove', first.node)}, delete its "
-        f"data directory, start it as a new node, {shell_command('dqshell', 'add', first.node)}"
+        f"back up first. Then give {whose}{first.node} new data: {remove}, delete its data directory, start it as a "
+        f"new node, {add} (or its former role)"
     )

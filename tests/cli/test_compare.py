@@ -93,6 +93,7 @@ def test_an_altered_page_is_found_with_its_row(fresh_cluster: ClusterFactory, da
     text = within("-s", servers, "--wait", "4", "compare", database)
     assert f"{database}: {address} DIFFERS from " in text.stdout
     assert f"dqshell remove {address}" in text.stderr
+    assert f"dqshell add {address} --role voter" in text.stderr
     assert within("-s", servers, "transfer", "--yes", address).code == 0
     leading = within("-s", servers, "--wait", "4", "compare", database)
     assert (leading.code, leading.stdout.count(f"DIFFERS from {address}: in 1 page of table books")) == (6, 2), leading
@@ -102,6 +103,19 @@ def test_an_altered_page_is_found_with_its_row(fresh_cluster: ClusterFactory, da
     stopped = within("compare", "--directory", cluster.directory, "-f", "json")
     assert stopped.code == 6, stopped
     assert any("217" in row for one in json.loads(stopped.stdout) for row in one["rows"])
+    assert f"remove {cluster.directory}" not in stopped.stderr
+
+
+def test_no_node_is_blamed_without_a_third_one(fresh_cluster: ClusterFactory, database: str) -> None:
+    """Here the leader is the wrong one, and the other has the only good data that can be reached."""
+    cluster = fresh_cluster()
+    servers = ",".join(cluster.addresses)
+    assert within("-s", servers, database, stdin=SCHEMA).code == 0
+    address = alter_one(cluster, b"the title 217", b"The title 217")
+    assert within("-s", servers, "transfer", "--yes", address).code == 0
+    cluster.kill(1 + leader_of(cluster) % 3)
+    done = within("-s", servers, "--wait", "4", "compare", database)
+    assert (done.code, "cannot tell which" in done.stderr, "remove" in done.stderr) == (6, True, False), done
 
 
 def test_an_altered_snapshot_is_found(launcher: list[str], database: str) -> None:
