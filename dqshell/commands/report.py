@@ -67,7 +67,7 @@ def report(call: Call, *, directory: str | None, anonymous: bool) -> None:
         pass  # the parts that need the cluster say why
     page = Report(call, directory)
     for line in list(map(without_keys, page.lines())):
-        call.console.line(_anonymous(line, page.hosts) if anonymous else line)
+        call.console.line(_anonymous(line, page.hosts, directory) if anonymous else line)
 
 
 class Report:
@@ -269,12 +269,16 @@ def _table(columns: Sequence[str], rows: Iterable[Sequence[str | None]]) -> Line
 
 _ADDRESSES = re.compile(
     r"\[[0-9a-fA-F:.%\w]*:[0-9a-fA-F:.%\w]*\]|\b\d{1,3}(?:\.\d{1,3}){3}\b|\b(?:[\w-]+\.){2,}[A-Za-z][\w-]+\b"
+    r"|(?<![\w.-])(?!host\d+:|\d+:)[\w.-]+(?=:\d)"  # any name with a port, such as that of a former member
+    r"|(?<=it is not for ')[^']+"  # the name that was expected in a certificate
 )
 _PATHS = re.compile(r"(?<![\w/<])/[^\s|):]+")
 
 
-def _anonymous(text: str, hosts: Sequence[str]) -> str:
+def _anonymous(text: str, hosts: Sequence[str], directory: str | None) -> str:
     """Replace each of these hosts by the same name everywhere, and all other addresses and paths by a word."""
+    if directory:  # it may be relative, or contain spaces
+        text = re.sub(rf"(?<!\S){re.escape(_text(directory.rstrip('/')))}(?=[/:])", "/PATH", text)
     names = {host.lower(): f"host{number}" for number, host in enumerate(hosts, 1)}
     for host in sorted(names, key=len, reverse=True):
         text = re.sub(rf"(?<![\w.-])\[?{re.escape(host)}\]?(?![\w-]|\.\w)", names[host], text, flags=re.IGNORECASE)

@@ -49,6 +49,26 @@ def test_it_has_no_key_and_no_row(tls_cluster: Sandbox, database: str) -> None:
     assert home not in anonymous.stdout
 
 
+def test_anonymous_hides_expected_names_and_given_paths(tls_cluster: Sandbox) -> None:
+    tls = ("-s", tls_cluster.addresses[0], "-c", tls_cluster.cert, "-k", tls_cluster.key)
+    for directory in ("/home/ann acme/data", "acme/data"):
+        done = within("report", "--anonymous", *tls, "--server-name", "acme", "--directory", directory)
+        assert ("is not for" in done.stdout, "cannot read PATH:" in done.stdout) == (True, True), done
+        assert "acme" not in done.stdout
+
+
+def test_anonymous_hides_former_members(fresh_cluster: ClusterFactory) -> None:
+    cluster = fresh_cluster(spares=1)
+    servers, spare = ",".join(cluster.addresses[:3]), cluster.addresses[3]
+    named = spare.replace("127.0.0.1", "localhost")
+    for words in (("remove", spare), ("add", named, "--id", "77", "--force"), ("remove", named)):
+        done = within("-s", servers, "--yes", *words)
+        assert done.code == 0, done
+    done = within("-s", servers, "report", "--anonymous", "--directory", cluster.nodes[0].home)
+    assert "localhost" not in done.stdout
+    assert f"ADDRESS:{spare.partition(':')[2]}: spare -> no member" in done.stdout
+
+
 def test_it_is_quick_and_says_what_is_missing(fresh_cluster: ClusterFactory, database: str) -> None:
     cluster = fresh_cluster()
     servers = ",".join(cluster.addresses)
