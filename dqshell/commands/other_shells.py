@@ -21,18 +21,24 @@ _NAMES = dict(
     pair.split("=")
     for pair in (
         "?=help h=help help=help q=quit quit=quit !=shell e=edit i=read include=read ir=read o=output out=output c=use "
-        "connect=use echo=print qecho=print conninfo=show l=databases list=databases di=indexes dt=tables dv=tables "
+        "connect=use echo=print qecho=print conninfo=show l=databases list=databases di=indexes dt=tables "
         "pset=show s=last set=show"
     ).split()
 )
-_FORMATS = {"csv": "csv", "text": "tsv", "": "tsv"}
+# The arguments of \copy. Other options do not match, because ignoring them would change the data.
+_COPY = r"""(?isx)
+    (\(.*\) | (?![\w.]+\()\S+) \s+ (from|to) \s+ ('(?:[^']|'')*' | \S+)
+    (?: [\s(),]+ (?: with | format | text | encoding\s+'?utf-?8'? | (csv)
+                   | header\s+(?:false|off|0) | (header)(?:\s+(?:true|on|1))?
+                   | delimiter\s+(?:as\s+)?e?'(.|\\t)' | quote\s+'"' )
+    )* [\s)]*"""
 
 
 def command_for(text: str) -> str:
     """The dot-command that takes the same argument as this word of another shell; "" if there is none."""
     if not text.startswith("\\"):
         return {"use": "use", "desc": "schema", "describe": "schema"}.get(text.lower(), "")
-    return "schema" if text in ("\\d", "\\d+") else _NAMES.get(text[1:], "")
+    return "schema" if text in ("\\d", "\\d+", "\\dv") else _NAMES.get(text[1:], "")
 
 
 def lasts(line: str) -> bool:
@@ -50,7 +56,10 @@ def from_psql(shell: Shell, line: str) -> str:
     name = name.rstrip(";+S") or name
     if name == "d" and rest:
         return _describe(shell, _relation(rest))
-    if name in ("dt", "dv", "di", "l") and rest:
+    if name == "dv":
+        pattern = _literal(_relation(rest or "*").replace("*", "%"))
+        return f"SELECT name FROM sqlite_schema WHERE type = 'view' AND name LIKE {pattern} ORDER BY 1;"
+    if name in ("dt", "di", "l") and rest:
         rest = quoted(_relation(rest).replace("*", "%"))
     if name in ("d", "dp", "z"):
         return ".tables"
@@ -63,6 +72,8 @@ def from_psql(shell: Shell, line: str) -> str:
     if name == "pset" and (found := re.fullmatch(r"(null|format)\s+(\S+)", rest)):
         value = {"aligned": "table", "unaligned": "list"}.get(found[2], found[2])
         return f"{'.nullvalue' if found[1] == 'null' else '.mode'} {value}"
+    if name in ("set", "pset") and rest:
+        raise InterfaceError(f"\\{name} {rest} is unknown here", advice=".set and .show list the settings.")
     if name == "copy":
         return _copy(shell, rest)
     if name in _NAMES:
@@ -105,7 +116,7 @@ def _tell(shell: Shell, message: str) -> None:
 def _again(shell: Shell, name: str, rest: str) -> str:
     """Translate commands about the last statement, or about the form of results."""
     if name == "x":
-        is_on = {"on": True, "off": False}.get(rest, shell.console.settings.mode != "vertical")
+        is_on = {"on": True, "off": False, "auto": False}.get(rest, shell.console.settings.mode != "vertical")
         _tell(shell, f"expanded display is {'on' if is_on else 'off'}")
         return f".mode {'vertical' if is_on else 'auto' if shell.console.on_terminal else 'list'}"
     last = shell.recent.last(1, shell.session.transaction)
@@ -118,25 +129,32 @@ def _again(shell: Shell, name: str, rest: str) -> str:
 
 
 def _copy(shell: Shell, rest: str) -> str:
-    r"""\copy TABLE|(QUERY) from|to FILE [csv] [header]."""
-    found = re.fullmatch(r"(?is)(\(.*\)|\S+)\s+(from|to)\s+('(?:[^']|'')*'|\S+)\s*(.*)", rest)
-    if found is None:
-        raise InterfaceError(r"usage: \copy TABLE from|to FILE [csv] [header]")
-    what, direction, file, options = found.groups()
-    words = re.findall(r"\w+", options.lower())
-    format = next((_FORMATS[word] for word in words if word in _FORMATS), "tsv")
+    r"""\copy TABLE|(QUERY) from|to FILE [csv [delimiter 'CHAR']] [header]."""
+    from ..files.importing.table import TargetTable
+
+    found = re.fullmatch(_COPY, rest)
+    if found is None or not (found[4] or found[6] in (None, "\t", "\\t")):  # only csv has another delimiter
+        raise InterfaceError(
+            r"usage: \copy TABLE from|to FILE [csv [delimiter 'CHAR']] [header]",
+            advice="dqshell import and dqshell export have more options.",
+        )
+    what, direction, file, is_csv, has_header, delimiter = found.groups()
+    delimiter = "\t" if delimiter == "\\t" else delimiter
+    mode = f".mode csv\n.separator {quoted(delimiter or ',')}\n.nullvalue ''\n" if is_csv else ".mode tsv\n"
     if file[0] == "'":
         file = file[1:-1].replace("''", "'")
     path = quoted(file)
     if direction.lower() == "from":
-        if format != "csv":
+        if not is_csv:
             raise InterfaceError(
                 "only csv can be copied from here",
                 advice=shell_command("dqshell", "import", "--table", what, "--", shell.session.database, file),
             )
-        return f".import --csv {'--skip 1 ' if 'header' in words else ''}{path} {quoted(what)}"
+        table = _relation(what)
+        skips = has_header and TargetTable(shell.session, table).columns() is not None  # a new one takes its names
+        return f"{mode}.import {'' if delimiter else '--csv '}{'--skip 1 ' if skips else ''}{path} {quoted(table)}"
     sql = f"SELECT * FROM {what}" if what[0] != "(" else what[1:-1]
-    return f".mode {format}\n.headers {'on' if 'header' in words else 'off'}\n.once {path}\n{sql};"
+    return f"{mode}.headers {'on' if has_header else 'off'}\n.once {path}\n{sql};"
 
 
 def from_mysql(shell: Shell, sql: str) -> str:
@@ -159,4 +177,8 @@ def from_mysql(shell: Shell, sql: str) -> str:
 
 
 def _columns_of(table: str) -> str:
-    return _COLUMNS.format(table="'" + table.replace("'", "''") + "'") + ";"
+    return _COLUMNS.format(table=_literal(table)) + ";"
+
+
+def _literal(text: str) -> str:
+    return "'" + text.replace("'", "''") + "'"

@@ -39,6 +39,8 @@ def tables(shell: Shell) -> Shell:
         ("\\d t", COLUMNS + "i\n"),
         ("\\d+ public.t;", COLUMNS + "i\n"),
         ("\\di", "i\n"),
+        ("CREATE VIEW v AS SELECT 1;\n\\dv\n\\dv v*\n\\dv t", "v\nv\n"),
+        ("\\x auto\nSELECT 1;", "1\n"),
         ("\\echo a b", "a b\n"),
         ("SHOW TABLES;", "t\n"),
         ("show  tables like 't%';", "t\n"),
@@ -78,6 +80,53 @@ def test_copy_goes_both_ways(tables: Shell, tmp_path: Path) -> None:
     assert path.read_text() == "one\ntwo\n"
     tables.run("\\copy t\n")
     assert "usage: \\copy TABLE from|to FILE" in tables.errors
+
+
+@pytest.mark.parametrize(
+    ("options", "content"),
+    [
+        ("with (format csv, header false)", "1,one\n2,two\n"),
+        ("(FORMAT csv, HEADER on, ENCODING 'UTF8')", "a,b\n1,one\n2,two\n"),
+        ("delimiter ';' csv", "1;one\n2;two\n"),
+        ("(format csv, delimiter E'\\t')", "1\tone\n2\ttwo\n"),
+        ("WITH DELIMITER AS '|' CSV HEADER", "a|b\n1|one\n2|two\n"),
+    ],
+)
+def test_copy_obeys_its_options(options: str, content: str, tables: Shell, tmp_path: Path) -> None:
+    path = tmp_path / "t.csv"
+    tables.run(f"\\copy t to {path} {options}\n")
+    assert path.read_text() == content
+    again = f"DELETE FROM t;\n\\copy public.t from {path} {options}\nSELECT * FROM t;\n"
+    assert tables.run(again) == "1|one\n2|two\n"
+
+
+@pytest.mark.parametrize(
+    "rest", ["t to f csv null 'NA'", "t to program 'cat'", "t to f binary", "t to f delimiter ';'", "t(b) from f csv"]
+)
+def test_copy_refuses_what_it_cannot_obey(
+    rest: str, tables: Shell, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    tables.run(f"\\copy {rest}\n")
+    assert ("usage: \\copy" in tables.errors, list(tmp_path.iterdir())) == (True, [])
+
+
+def test_copy_writes_null_as_an_empty_field(tables: Shell, tmp_path: Path) -> None:
+    path = tmp_path / "t.csv"
+    assert tables.run(f"\\pset null -\n\\copy (SELECT 1, NULL) to {path} csv\nSELECT NULL;\n") == "-\n"
+    assert path.read_text() == "1,\n"
+
+
+def test_copy_names_the_columns_of_a_new_table_by_the_header(tables: Shell, tmp_path: Path) -> None:
+    path = tmp_path / "t.csv"
+    path.write_text("a,b\n1,one\n2,two\n")
+    assert tables.run(f"\\copy new from {path} csv header\nSELECT b FROM new;\n") == "one\ntwo\n"
+
+
+@pytest.mark.parametrize("typed", ["\\set ON_ERROR_STOP on", "\\pset pager off"])
+def test_settings_of_psql_lead_to_ours(typed: str, tables: Shell) -> None:
+    tables.run(f"{typed}\n")
+    assert tables.errors == Facts(f"{typed} is unknown", ".set")
 
 
 def test_a_line_of_another_shell_is_one_line_of_a_script(tables: Shell) -> None:
