@@ -72,7 +72,7 @@ class OnEvent:
         """Start waiting commands, and report those that have failed."""
         for process, message in self._running:
             if process.poll():
-                self._notice(f"--exec: the command for {message!r} failed with exit code {process.returncode}")
+                self._notice(f"--exec: the command failed with exit code {process.returncode}, for {message!r}")
         self._running = [one for one in self._running if one[0].returncode is None]
         while self._waiting and len(self._running) < most:
             facts = self._waiting.pop(0)

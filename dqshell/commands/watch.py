@@ -9,7 +9,6 @@ import termios
 import tty
 from collections import deque
 from contextlib import ExitStack
-from functools import partial
 from select import POLLIN
 from time import gmtime, localtime, monotonic, strftime, time
 
@@ -45,12 +44,18 @@ def watch(console: Console, target: Target, interval: float, command: str | None
     environment = console.environment
     is_screen = console.is_for_a_person and not environment.is_dumb
     seen = Watch()
+    notices: list[str] = []  # for the screen, where they appear among the events
+
+    def notice(message: str) -> None:
+        console.tell("notice", message, shown=not is_screen)
+        if is_screen:
+            notices.append(message)
+
     with ExitStack() as stack:
         on_event = None
         if command is not None:
             from .on_event import OnEvent
 
-            notice = partial(console.tell, "notice", shown=not is_screen)
             output = None if is_screen else environment.stderr.fileno()
             on_event = stack.enter_context(OnEvent(command, cluster, notice, output))
         watcher = stack.enter_context(Watcher(target, interval))
@@ -63,7 +68,8 @@ def watch(console: Console, target: Target, interval: float, command: str | None
             events = list(seen.see(view, begun))
             if screen is not None:
                 state = str(Health(view, {}, None, seen.leaderless(begun)))
-                screen.picture.add(view, state, map(str, events), time())
+                screen.picture.add(view, state, [*map(str, events), *notices], time())
+                notices.clear()
                 is_over = screen.show_until(begun + interval)
             else:
                 for event in events:

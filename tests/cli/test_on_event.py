@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from tests.cli.program import Running, dqshell, within
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of, wait_until
+from tests.repl.terminal import Terminal
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -66,6 +67,14 @@ def test_a_command_that_fails_is_reported(fresh_cluster: ClusterFactory, tmp_pat
     assert "failed with exit code 3" in done.stderr
     assert "to stdout" in done.stderr
     assert "to stdout" not in done.stdout
+
+
+def test_the_live_screen_shows_that_a_command_failed(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
+    cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
+    cluster.kill(leader_of(cluster) % 3 + 1)
+    words = ["-s", ",".join(cluster.addresses), "nodes", "--watch", "0.1", "--exec", "exit 3"]
+    with Terminal(*words, home=tmp_path, columns=80) as terminal:
+        terminal.wait_for(lambda: "failed with exit code 3" in terminal.text + terminal.below, "the failure")
 
 
 def test_it_needs_a_watch() -> None:
