@@ -6,6 +6,7 @@ import re
 from contextlib import nullcontext
 from typing import TYPE_CHECKING
 
+from ..cluster.quorum import Standing
 from ..commands.call import Quit
 from ..commands.command import named
 from ..commands.other_shells import from_mysql
@@ -213,8 +214,7 @@ class Prompt:
         """Reconnect before the next statement, unless a search has just failed, would be useless, or must not delay the
         user. Then the background does it."""
         view = self._console.view
-        nodes = view.nodes if view else []
-        in_vain = code is ExitCode.NO_LEADER or 2 * sum(node.is_online for node in nodes) < len(nodes)
+        in_vain = code is ExitCode.NO_LEADER or (view is not None and not Standing(view.members()).works)
         if self._interpreter.session.was_cut_off and not in_vain and not self._interpreter.interrupted:
             try:
                 self._interpreter.session.connect()

@@ -494,3 +494,12 @@ def test_whoever_could_not_commit_stays(cluster: Sandbox, database: str, tmp_pat
         assert terminal.wait_for_end() == 0
     with Session(cluster.addresses, database) as session:
         assert session.run("SELECT a FROM c").fetchall() == [(1,)]
+
+
+def test_spares_do_not_make_the_prompt_wait_for_a_leader(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
+    cluster = fresh_cluster(nodes=2, spares=1)
+    with Terminal("-s", ",".join(cluster.addresses), "--wait", "600", "--yes", "db", home=tmp_path) as terminal:
+        terminal.run("CREATE TABLE t(a); BEGIN; INSERT INTO t VALUES (1);")
+        cluster.kill(1 + cluster.addresses.index(terminal.run(".leader")[0]))
+        terminal.wait_for(lambda: terminal.lines[-1].endswith("(no leader)!>"), "the loss")
+        assert "ROLLBACK" in "".join(terminal.run("INSERT INTO t VALUES (2);"))
