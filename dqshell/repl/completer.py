@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+from string import ascii_letters
 from typing import TYPE_CHECKING
 
 from prompt_toolkit.completion import Completer, Completion
@@ -57,6 +58,8 @@ class ShellCompleter(Completer):
             found = self._shifted(self._command(f".{name} {borrowed[2]}"), cursor - len(f".{name} {borrowed[2]}"))
         elif text.lstrip().startswith("."):
             found = self._command(text[:cursor])
+        elif text[:cursor].rstrip(ascii_letters).endswith("\\"):  # the name of one of psql's commands
+            return []
         else:
             found = candidates(text, cursor, self._catalog(), requested)
         typed = [text[one.begin : cursor] for one in found[:1]]

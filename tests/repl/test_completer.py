@@ -71,6 +71,11 @@ def test_nothing_is_offered_where_nothing_fits(text: str) -> None:
     assert set(offered(text)) <= {".mode jsonl", ".mode json"}
 
 
+@pytest.mark.parametrize("text", ["\\d", "\\c", "SELECT 1 \\G", "SELECT 1\n\\d"])
+def test_no_sql_is_offered_for_a_command_of_psql(text: str) -> None:
+    assert offered(text) == []
+
+
 def test_files_are_completed_directory_by_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "scripts").mkdir()
     (tmp_path / "scripts" / "one.sql").touch()
