@@ -292,7 +292,7 @@ def _log(shell: Shell, arguments: Arguments) -> None:
 
 @_output("mode [MODE] [TABLE]", options=OF_MODES)
 def _mode(shell: Shell, arguments: Arguments) -> None:
-    """How results look: table, list, csv, json, ...
+    """How results look: table, list, csv, json, and others.
 
     TABLE is for insert mode. Options are --wrap N, --wordwrap on|off, --ww, --quote, --noquote and --exact-widths and
     --numbers right for tables, --big-ints text for JSON, csv and tsv, --blobs hex|base64|text, --formulas text for csv

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from textwrap import wrap
+import textwrap
+from functools import partial
 
 from ..errors import EXIT_CODE_MEANINGS, ExitCode, InterfaceError, known_codes, meanings_of
 from .declared import COMMANDS, Declared, text_of
@@ -17,6 +18,7 @@ if TYPE_CHECKING:
 
 _WIDEST = 100  # columns; longer lines are hard to read
 _NARROWEST = 40
+_wrap = partial(textwrap.wrap, break_on_hyphens=False)  # keep options whole
 
 _BEGIN = """\
 Usage: dqshell [OPTIONS] [COMMAND] ...
@@ -43,7 +45,7 @@ def _fitting(width: int) -> int:
 def _table(rows: Iterable[tuple[str, str]], width: int, term: int = 26) -> Iterator[str]:
     """Terms of at most `term` columns have their explanation beside them, longer ones below them."""
     for name, what in rows:
-        beside = wrap(what, width - term - 4) or [""]
+        beside = _wrap(what, width - term - 4) or [""]
         yield f"  {name:{term}}  {beside.pop(0) if len(name) <= term else ''}".rstrip()
         yield from (f"{'':{term + 4}}{line}" for line in beside)
 
@@ -53,7 +55,7 @@ def _paragraphs(text: str, width: int) -> Iterator[str]:
     for number, paragraph in enumerate(text.split("\n\n")):
         if number:
             yield ""
-        lines = paragraph.split("\n") if "\n  " in paragraph else wrap(paragraph, width - 2)
+        lines = paragraph.split("\n") if "\n  " in paragraph else _wrap(paragraph, width - 2)
         yield from (f"  {line}" for line in lines)
 
 
@@ -66,7 +68,7 @@ def overview(width: int) -> Iterator[str]:
         commands = [one for one in COMMANDS.values() if one.group == group and " " not in one.name]
         yield from _table([(one.name, one.help) for one in commands], width, 10)
         yield ""
-    yield from wrap(_END, width)
+    yield from _wrap(_END, width)
     yield from ("", "Exit codes:")
     yield from _table([(f"{int(code):>3}", what) for code, what in EXIT_CODE_MEANINGS.items()], width, 3)
 

@@ -104,6 +104,13 @@ def test_help_lists_all_commands_in_groups(shell: Shell) -> None:
     assert max(map(len, everything.splitlines())) <= 80
 
 
+def test_help_cuts_neither_a_summary_nor_an_option(shell: Shell) -> None:
+    for command in COMMANDS.values():
+        assert command.help == command.help.rstrip(", ")
+        lines = shell.run(f".help {command.name}\n").splitlines()
+        assert [line for line in lines if line[-2:-1].isalpha() and line.endswith("-")] == []
+
+
 def test_help_explains_one_command_with_examples(shell: Shell) -> None:
     lines = shell.run(".help .hel\n").splitlines()
     assert lines[:2] == [".help [COMMAND]", "  Show the commands, or explain one of them."]
