@@ -199,6 +199,20 @@ def cluster(launcher: list[str]) -> Iterator[Sandbox]:
         yield sandbox
 
 
+@pytest.fixture(autouse=True, scope="module")
+def _shared_cluster_is_as_it_was(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Fail the file that changes it, and not whichever file happens to run later."""
+    from dqshell.driver import VOTER, Connection
+
+    is_used = any(item.module is request.module and "cluster" in item.fixturenames for item in request.session.items)
+    addresses = request.getfixturevalue("cluster").addresses if is_used else []
+    yield
+    for address in addresses:
+        with Connection.connect(address) as connection:
+            assert connection.describe().weight == 0
+            assert {one.address: one.role for one in connection.cluster()} == dict.fromkeys(addresses, VOTER)
+
+
 @pytest.fixture(scope="session")
 def tls_cluster(launcher: list[str]) -> Iterator[Sandbox]:
     """As `cluster`, but its nodes speak TLS."""

@@ -406,6 +406,7 @@ def test_a_node_tells_about_its_cluster(cluster: Sandbox, connection: Connection
     assert connection.describe().failure_domain == cluster.addresses.index(connection.address) + 1
     connection.weight(17)
     assert connection.describe().weight == 17
+    connection.weight(0)
 
 
 @pytest.mark.parametrize("open_first", [False, True])
