@@ -34,6 +34,11 @@ def reason_of(error: OSError) -> str:
     return (error.strerror or str(error)).lower()
 
 
+def counted(number: int, noun: str) -> str:
+    """A number with its noun, for a message: "1 row", "1,200 rows"."""
+    return f"{number:,} {noun}{'s' * (number != 1)}"
+
+
 class Outcome(Enum):
     """What became of a statement."""
 

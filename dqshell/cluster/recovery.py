@@ -130,7 +130,7 @@ class Recovery:
         if self.lost:
             lines.append(f"left out: {', '.join(member.address for member in self.lost)}")
         data = f" with the data of {self.source.shown}" if self.source is not self.target else ""
-        lines.append(f"written: {self.target.shown}{data}; the old directory is kept beside it")
+        lines.append(f"to be written: {self.target.shown}{data}; the old directory is kept beside it")
         return lines + self.losses
 
     def texts(self) -> dict[str, str]:

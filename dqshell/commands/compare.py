@@ -6,7 +6,7 @@ from contextlib import ExitStack, closing
 from functools import partial
 
 from ..cluster.data_places import find_data
-from ..errors import ExitCode, InterfaceError
+from ..errors import ExitCode, InterfaceError, counted
 from ..past.comparison import BEHIND, DIFFERS, SAME, UNKNOWN, Compared, Comparison, compare_directories
 from ..shell_command import shell_command
 from .history import lines_of
@@ -93,7 +93,7 @@ def _lines(one: Compared) -> Iterator[str]:
     if one.state == SAME:
         yield f"{about} has the same data as {one.other}"
     elif one.state == DIFFERS:
-        where = f"in {one.pages} page{'s' * (one.pages != 1)} of {', '.join(one.places)}" if one.pages else one.problem
+        where = f"in {counted(one.pages, 'page')} of {', '.join(one.places)}" if one.pages else one.problem
         yield f"{about} DIFFERS from {one.other}: {where}"
         yield from [f"  {line}" for line in lines_of(one.changes[:_MOST_ROWS])]
         if len(one.changes) > _MOST_ROWS:

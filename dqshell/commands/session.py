@@ -6,7 +6,7 @@ from functools import partial
 from time import localtime, strftime
 
 from ..config.schema import FLAG, SHELL
-from ..errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted
+from ..errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted, counted
 from ..interrupts import sleep
 from .command import check_free, dot_command
 from .options import choose
@@ -234,7 +234,7 @@ def _run(shell: Shell, arguments: Arguments) -> bool | None:
     sql = queries.find(arguments[0], shell.console.preferences)
     expected, given = len(names(sql)), len(arguments) - 1
     if expected != given and (given or not shell.parameters):
-        raise InterfaceError(f"{arguments[0]} needs {expected} argument{'s' * (expected != 1)}, and {given} were given")
+        raise InterfaceError(f"{arguments[0]} needs {counted(expected, 'argument')}, and {given} were given")
     if not given:
         return shell.run(sql)
     values = [None if text.upper() == "NULL" else argument(text) for text in arguments[1:]]

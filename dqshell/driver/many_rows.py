@@ -8,7 +8,7 @@ from datetime import date, datetime
 from itertools import chain, islice
 from operator import index
 
-from ..errors import ProgrammingError
+from ..errors import ProgrammingError, counted
 from .bulk import Bulk, most_rows
 from .pack import Pack
 
@@ -73,7 +73,7 @@ def sql_parameters(given: Any) -> Any:
 def _packs(rows: Iterator[Sequence[object]], width: int) -> Iterator[Pack]:
     while some := list(islice(rows, most_rows(width))):
         if {*map(len, some)} != {width} or any(issubclass(kind, Mapping) for kind in {*map(type, some)}):
-            raise ProgrammingError(f"each row must be a sequence of {width} value{'s' * (width != 1)}")
+            raise ProgrammingError(f"each row must be a sequence of {counted(width, 'value')}")
         pack = Pack(sql_values(chain.from_iterable(some)), width, int)
         pack.encode()  # that is needed anyway, and tells the size
         yield pack

@@ -11,7 +11,7 @@ from functools import lru_cache
 from itertools import pairwise
 from math import isfinite
 
-from ..errors import ProgrammingError
+from ..errors import ProgrammingError, counted
 from ..wire.values import MAX_PARAMS, Encoded
 
 TYPE_CHECKING = False
@@ -364,7 +364,7 @@ def bound(sql: str, params: Params | Mapping[str, Value]) -> Params:
             raise ProgrammingError(f"parameters are a sequence or a mapping, not a {type(params).__name__}")
     if len(params) != len(wanted):
         raise ProgrammingError(
-            f"the statement has {_counted(len(wanted), 'parameter')}, and {_counted(len(params), 'value')} "
+            f"the statement has {counted(len(wanted), 'parameter')}, and {counted(len(params), 'value')} "
             f"{'was' if len(params) == 1 else 'were'} given"
         )
     return params
@@ -413,7 +413,3 @@ def _named(name: str, values: Mapping[str, Value]) -> Value:
         return values[name[1:]]
     except KeyError:
         raise ProgrammingError(f"the parameter {name} has no value") from None
-
-
-def _counted(number: int, noun: str) -> str:
-    return f"{number} {noun}{'s' * (number != 1)}"

@@ -294,7 +294,7 @@ class Console(Listener):
             if not answer:  # Ctrl-D or Ctrl-C leaves the cursor after the question
                 self.say("")
         if answer.strip().lower() not in (b"y", b"yes"):
-            raise Refused("not done")
+            raise Refused("cancelled")
 
     def clock(self) -> float:
         """The time in seconds, without time spent waiting for the user's answers."""

@@ -9,6 +9,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any
 
 from ..driver.statement import BEGIN, COMMIT, RELEASE, ROLLBACK
+from ..errors import Error, counted
 from ..interrupts import wait_for_end
 from ..output.console import Console, SeenEnough, safe
 from ..output.output_file import start_command
@@ -18,7 +19,6 @@ if TYPE_CHECKING:
 
     from ..cluster.node import View
     from ..environment import Environment, Writer
-    from ..errors import Error
     from ..output.recent import RecentStatement
     from ..output.report import Place
 
@@ -125,7 +125,7 @@ class PromptConsole(Console):
             write = super().write if self._pager is None else self._pager.write
             write(f"{text}\n" if plain else f"\x1b[90m{text}\x1b[0m\n")
         elif self._output_file is not None and not self.on_terminal:
-            rows = "the result" if done.rows is None else _counted(done.rows, "row")
+            rows = "the result" if done.rows is None else counted(done.rows, "row")
             is_read = done.statement.reads
             self._elsewhere = f"{rows} written to {self._output_file.path}" if is_read else _what(done, in_transaction)
 
@@ -157,21 +157,17 @@ def footer(done: RecentStatement, in_transaction: bool, latency: float | None) -
 def _what(done: RecentStatement, in_transaction: bool) -> str:
     control = done.statement.control
     if done.rows is not None:
-        return _counted(done.rows, "row") if done.rows else "no rows"
+        return counted(done.rows, "row") if done.rows else "no rows"
     if control == BEGIN:
         return "transaction open"
     if control == COMMIT or (control == RELEASE and not in_transaction):
         return "committed"
     if control == ROLLBACK:
         return "rolled back"
-    what = "done" if done.changed is None else f"{_counted(done.changed, 'row')} changed"
+    what = "done" if done.changed is None else f"{counted(done.changed, 'row')} changed"
     if done.statement.reads or control:
         return what
     return f"{what}, not committed yet" if in_transaction else f"applied, {what}" if what != "done" else "applied"
-
-
-def _counted(number: int, what: str) -> str:
-    return f"{number:,} {what}{'' if number == 1 else 's'}"
 
 
 class Pager:

@@ -204,7 +204,7 @@ def test_without_a_cluster_those_that_may_not_be_looked_at_are_named() -> None:
     assert done.stderr == Facts("error: no servers given", "LXD may be", told, "hint: Try sudo", "-s host:port")
 
 
-@pytest.mark.parametrize(("answer", "expected"), [("y", "127.0.0.1:"), ("n", "error: not done")])
+@pytest.mark.parametrize(("answer", "expected"), [("y", "127.0.0.1:"), ("n", "error: cancelled")])
 def test_at_a_terminal_the_only_cluster_on_this_machine_is_offered(
     answer: str, expected: str, tmp_path: Path, cluster: Sandbox
 ) -> None:

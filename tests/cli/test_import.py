@@ -524,7 +524,7 @@ def test_what_would_end_nodes_is_refused_with_its_line(into: Into) -> None:
     assert done.code == 1
     assert "line 2: 'maybe' in column active: BOOLEAN takes true or false" in done.stderr
     done = into.run(data, "--skip", "1", "--reject", str(into.directory / "bad"))
-    assert "1 rows imported" in done.stderr
+    assert "1 row imported" in done.stderr
     rejected = [json.loads(line) for line in (into.directory / "bad").read_text().splitlines()]
     assert [(each["line"], each["reason"].partition(":")[0]) for each in rejected] == [
         (2, "'maybe' in column active"),

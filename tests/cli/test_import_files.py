@@ -208,7 +208,7 @@ def test_a_header_may_name_only_some_of_the_columns(separator: str, into: Into) 
     assert into.sql("SELECT * FROM t") == "1,'Anna',1.5,'none'\n2,'price',2.0,'none'\n"
     assert "expected 4 fields but found 2" in into.run("name,name\nBert,x\n").stderr
     titled = into.run("Note\n3,Bert,1,x\n", "--on-error", "skip")  # a title, not the name of the only column
-    assert "1 rows imported" in titled.stderr
+    assert "1 row imported" in titled.stderr
 
 
 def test_a_table_that_was_created_for_nothing_is_gone_again(into: Into) -> None:

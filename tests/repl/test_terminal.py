@@ -303,7 +303,7 @@ def test_transfer_asks_and_moves(cluster: Sandbox, terminal: Terminal) -> None:
         terminal.wait_for(lambda: terminal.lines[-1].endswith("Go on? [y/N]"), "the question")
         assert f"leadership moves from {cluster.addresses[old - 1]} to {target}" in terminal.text
         terminal.type(f"{answer}{ENTER}")
-        terminal.expect(f"shared@{target}>" if moved else "error: not done")
+        terminal.expect(f"shared@{target}>" if moved else "error: cancelled")
         terminal.prompt()
     assert leader_of(cluster) == old % 3 + 1
 
@@ -382,7 +382,7 @@ def test_what_empties_a_table_is_asked_about_until_one_says_not_to(terminal: Ter
     terminal.type(f"DELETE FROM users;{ENTER}")
     terminal.wait_for(lambda: terminal.lines[-1].endswith("Go on? [y/N]"), "the question again")
     terminal.type(f"n{ENTER}")
-    terminal.expect("error: not done")
+    terminal.expect("error: cancelled")
     assert terminal.run("SELECT count(*) FROM users;") == ["2"]
     terminal.run(".set confirm off")
     assert terminal.run("DELETE FROM users;") == []

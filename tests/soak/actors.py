@@ -97,7 +97,7 @@ class Writer(Actor):
         records = "".join(f"{number}\n" for number in numbers)
         run = self.run("import", "import", DATABASE, "-", "--table", "t", "--batch", str(batch), stdin=records)
         # A signal may end the program after the import was complete and reported.
-        done = len(numbers) if run.code == 0 or " rows imported into t " in run.stderr else 0
+        done = len(numbers) if run.code == 0 or re.search(" rows? imported into t ", run.stderr) else 0
         if skips := re.findall(r"--skip (\d+)", run.stderr):  # two where nobody knows about the last batch
             done = min(map(int, skips))
         told = [Outcome.APPLIED] * done + [Outcome.NOT_APPLIED] * (len(numbers) - done)

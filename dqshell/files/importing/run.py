@@ -19,6 +19,7 @@ from ...errors import (
     Interrupted,
     LocalProtocolError,
     Outcome,
+    counted,
     reason_of,
 )
 from ...output.progress import Progress
@@ -160,7 +161,7 @@ class Import:
             self._console.notice(
                 f"{made.rounded:,} integers of more than 64 bits were rounded: a TEXT column keeps them"
             )
-        self._console.notice(f"{rows:,} rows imported into {self._plan.table} {speed}{rejected}")
+        self._console.notice(f"{counted(rows, 'row')} imported into {self._plan.table} {speed}{rejected}")
 
     def _run(self, source: ImportSource) -> None:
         plan = self._plan

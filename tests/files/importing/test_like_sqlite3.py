@@ -172,7 +172,7 @@ def test_the_prompt_detects_what_a_file_is(shell: Shell, here: Path) -> None:
         return shell.errors
 
     assert "notice: 2 rows imported into machines" in typed(".import machines.csv machines")
-    assert "notice: 1 rows imported into machines" in typed(".import --skip 2 machines.csv machines")
+    assert "notice: 1 row imported into machines" in typed(".import --skip 2 machines.csv machines")
     typed("BEGIN;")
     assert "notice: 2 rows imported into other" in typed(".import machines.csv other")
     typed("ROLLBACK;")
