@@ -10,7 +10,7 @@ from ..cluster.data_places import find_data
 from ..cluster.packed import PackedFolder
 from ..errors import Error, ExitCode, InterfaceError, ProgrammingError
 from ..interrupts import look
-from ..past.changes import SCHEMA, UNKNOWN, is_same
+from ..past.changes import SCHEMA, UNKNOWN, changed_columns
 from ..past.history import MEMBERS, Step
 from ..past.selection import Selection
 from ..render.json_text import json_of
@@ -159,14 +159,10 @@ def lines_of(changes: Iterable[Change], where: str = "", longest: int | None = _
 
 def _values(change: Change, longest: int | None) -> str:
     before, after = change.before or {}, change.after or {}
-    names = dict.fromkeys([*before, *after])
     if before and after:
-        return ", ".join(
-            f"{name} {_difference(before.get(name), after.get(name), longest)}"
-            for name in names
-            if not is_same(before.get(name), after.get(name))
-        )
-    return ", ".join(f"{name} {_shown((before or after)[name], longest)}" for name in names)
+        names = changed_columns(before, after)
+        return ", ".join(f"{name} {_difference(before.get(name), after.get(name), longest)}" for name in names)
+    return ", ".join(f"{name} {_shown(value, longest)}" for name, value in (before or after).items())
 
 
 def _difference(old: Key, new: Key, longest: int | None) -> str:

@@ -17,7 +17,7 @@ from .trees import Holders, Trees
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping
+    from collections.abc import Container, Iterable, Iterator, Mapping
 
     from ..driver import Value
     from .btree import Cell, Read
@@ -102,12 +102,22 @@ class Rows:
             if is_first:  # it is not new, only unknown so far
                 old = new
                 self.trees.add(new.roots, before)
-        found = _Found(old, new)
+        found = _Found(old, new, written)
         found.has_strangers = is_first
         owners = {number: self.trees.root_of(number) for number in written}
+        exchanged = found.exchanged()
+        whole = (
+            [number for number in self.trees.pages() if self.trees.root_of(number) in exchanged] if exchanged else []
+        )
+        owners.update({number: self.trees.root_of(number) for number in whole})
         left = self.trees.change(written, old.roots, new.roots, before)
         for number, root in {**owners, **left}.items():
             found.add_before(root, before(number), number)
+        for number in set(whole).difference(written):
+            if page := before(number):
+                found.add_after(self.trees.root_of(number), page, number)
+            else:
+                found.has_strangers = True
         loose = {}
         first = before(ROOT)
         size = page_count(first) if first else 1 << 32  # a page behind the end is new
@@ -121,7 +131,7 @@ class Rows:
         if loose:
             self.holders.wrote(loose)
             self._find_continued(found, loose, after)
-        changes = list(_changed_definitions(old, new))
+        changes = list(_changed_definitions(old, new, found.renamed))
         for name in dict.fromkeys([*found.before, *found.after, *found.unknown]):
             changes += self._compare(name, found, before, after)
         if found.has_strangers:
@@ -163,7 +173,7 @@ class Rows:
         """The changed rows of a table."""
         old, new = found.before.get(name), found.after.get(name)
         same = set()
-        if old and new:
+        if old and new and (old.definition.root == new.definition.root or old.definition.sql == new.definition.sql):
             same = {key for key, cell in old.cells.items() if key in new.cells and new.cells[key].data == cell.data}
             same -= {key for one, key in found.continued if one == name}
         was, has_all_before = self._decoded(old, same, before) if old else ({}, True)
@@ -172,7 +182,7 @@ class Rows:
         for identity in _sorted({**was, **now}):
             look()
             (key, row, rowid), (later_key, later, later_rowid) = was.get(identity, _ABSENT), now.get(identity, _ABSENT)
-            if is_same(row, later):
+            if row and later and not changed_columns(row, later):
                 continue
             if (row is None and not has_all_before) or (later is None and not has_all_after):
                 change = UNKNOWN
@@ -227,21 +237,30 @@ class _Found:
     has_strangers  a page belongs to an unknown table
     """
 
-    def __init__(self, old: Schema, new: Schema) -> None:
+    def __init__(self, old: Schema, new: Schema, written: Container[int]) -> None:
         self._old = old
         self._new = new
-        self._renamed = old.renamed(new) if old is not new else {}
+        self.renamed = old.renamed(new, written) if old is not new else {}
         self.before: dict[str, _Side] = {}
         self.after: dict[str, _Side] = {}
         self.continued: set[tuple[str, int | bytes]] = set()
         self.unknown: set[str] = set()
         self.has_strangers = False
 
+    def exchanged(self) -> set[int]:
+        """The roots that belong to another table than before. All their rows count, whether written or not."""
+        pairs = (
+            [] if self._old is self._new else [(one, self._new.by_root.get(one.root)) for one in self._old.all.values()]
+        )
+        return {
+            was.root for was, now in pairs if now and was.has_rows and now.name != self.renamed.get(was.name, was.name)
+        }
+
     def add_before(self, root: int, page: bytes | None, number: int) -> None:
         definition = self._old.by_root.get(root)
         if definition is None or not definition.has_rows:
             return
-        name = self._renamed.get(definition.name, definition.name)
+        name = self.renamed.get(definition.name, definition.name)
         if page is None:
             self.unknown.add(name)
         else:
@@ -277,22 +296,22 @@ def _sorted(keys: Iterable[Key]) -> Iterable[Key]:
         return keys
 
 
-def is_same(one: Fields | Value, other: Fields | Value) -> bool:
-    """Whether two rows or values are the same, also in their types: 5 is not 5.0."""
-    return one == other and repr(one) == repr(other)
+def changed_columns(before: Fields, after: Fields) -> list[str]:
+    """The columns whose values differ, also in their types: 5 is not 5.0. A column that a row lacks is NULL."""
+    pairs = [(name, before.get(name), after.get(name)) for name in {**before, **after}]
+    return [name for name, old, new in pairs if old != new or repr(old) != repr(new)]
 
 
-def _changed_definitions(old: Schema, new: Schema) -> Iterator[Change]:
+def _changed_definitions(old: Schema, new: Schema, renamed: Mapping[str, str]) -> Iterator[Change]:
     """What a transaction has created, changed, renamed and dropped, except SQLite's own objects."""
     if old is new:
         return
-    renamed = old.renamed(new)
     kept = set()
     for (kind, name), was in old.all.items():
         now = new.all.get((kind, renamed.get(name, name) if kind == "table" else name))
         if now:
             kept.add((kind, now.name))
-        if not was.is_internal and (now is None or now.fields() != was.fields()):
+        if not was.is_internal and (now is None or now.sql != was.sql):
             yield Change((now or was).table, SCHEMA, name, was.fields(), now.fields() if now else None)
     for key, now in new.all.items():
         if key not in kept and not now.is_internal:

@@ -9,6 +9,7 @@ and selected.
 from __future__ import annotations
 
 import os
+import re
 import sqlite3
 from dataclasses import dataclass
 
@@ -21,7 +22,7 @@ from .trees import Trees
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping, Sequence
+    from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 
     from ..driver import Value
     from .btree import Read
@@ -34,6 +35,7 @@ ROOT = 1
 _SIZE, _VERSION = slice(28, 32), slice(40, 44)  # in the first page
 _ROWIDS = "rowid", "_rowid_", "oid"
 OBJECTS = "CREATE TABLE objects(type TEXT, name TEXT, tbl_name TEXT, rootpage INTEGER, sql TEXT)"
+_UP_TO_NAME = re.compile(r"^.*?(?=\s*\()")
 _TOGETHER = 64  # cells that are tried on one page
 _COUNTER = 24  # offset in the first page; SQLite forgets the pages that it has read when this changes
 
@@ -178,8 +180,12 @@ class Schema:
         self.by_root = {one.root: one for one in self.all.values() if one.root}
         self.roots = {ROOT, *self.by_root}
 
-    def renamed(self, new: Schema) -> dict[str, str]:
-        """The new names of renamed tables. They keep their root."""
+    def renamed(self, new: Schema, written: Container[int]) -> dict[str, str]:
+        """The new names of renamed tables. They keep their root.
+
+        A new table may get the root of a dropped one. Then that page is `written`, and only the SQL can tell: ALTER
+        TABLE quotes the name, and keeps the rest.
+        """
         return {
             old.name: now.name
             for root, old in self.by_root.items()
@@ -187,6 +193,7 @@ class Schema:
             and old.kind == now.kind == "table"
             and (old.kind, old.name) not in new.all
             and (now.kind, now.name) not in self.all
+            and (root not in written or now.sql == f"CREATE TABLE {quoted(now.name)}{_UP_TO_NAME.sub('', old.sql)}")
         }
 
 

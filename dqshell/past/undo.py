@@ -11,7 +11,7 @@ from ..driver.statement import fold
 from ..errors import InterfaceError
 from ..render.literals import expression, identifier
 from ..render.values import sanitize, text_literal
-from .changes import DELETE, INSERT, SCHEMA, UNKNOWN, UPDATE, is_same, rows_at
+from .changes import DELETE, INSERT, SCHEMA, UNKNOWN, UPDATE, changed_columns, rows_at
 from .moment import Moment
 
 TYPE_CHECKING = False
@@ -143,7 +143,7 @@ class _Undo:
             yield f"INSERT INTO {name}({', '.join(columns)}) SELECT {', '.join(values)} WHERE {there};"
             stays = f"NOT EXISTS (SELECT 1 FROM {name} WHERE {self._is(table, key, before)})"
         else:
-            new = [column for column in table.stored if not is_same(before.get(column), after.get(column))]
+            new = [column for column in changed_columns(before, after) if column in table.stored]
             changed = ", ".join(f"{identifier(column)} = {expression(before[column])}" for column in new)
             yield f"UPDATE {name} SET {changed} WHERE {self._is(table, key, after)};"
             stays = (

@@ -126,3 +126,45 @@ def test_an_interrupt_ends_the_reading_of_a_large_transaction() -> None:
     with pytest.raises(Cancelled):
         list(table.decode([null], {}.get))
     table.close()
+
+
+MANY = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 900) SELECT i, 'x' || i, i FROM n"
+
+
+@pytest.mark.parametrize(
+    "migration",
+    [
+        "CREATE TABLE n(id INTEGER PRIMARY KEY, b, a); INSERT INTO n SELECT * FROM t; DROP TABLE t; "
+        "ALTER TABLE n RENAME TO t",
+        "ALTER TABLE t RENAME TO old; CREATE TABLE t(id INTEGER PRIMARY KEY, a, b); "
+        "INSERT INTO t SELECT * FROM old WHERE id < 9",
+        "ALTER TABLE t RENAME TO was; ALTER TABLE u RENAME TO t; ALTER TABLE was RENAME TO u",
+        "DROP TABLE u; CREATE TABLE other(y, z)",
+        "DROP TABLE u; CREATE TABLE other(id INTEGER PRIMARY KEY, a, b)",
+    ],
+)
+def test_a_migration_shows_what_a_select_of_each_name_would(tmp_path: Path, migration: str) -> None:
+    (tmp_path / "home").mkdir()
+    home = Home(tmp_path / "home")
+    database = Recorded(tmp_path / "library")
+    tables = [f"CREATE TABLE {name}(id INTEGER PRIMARY KEY, a, b)" for name in "tu"]
+    first = database.run(*tables, f"INSERT INTO t {MANY}", "INSERT INTO u VALUES (1, 2, 3)")
+    before = database.rows()
+    home.write(1, [first or b"", database.run(*migration.split("; ")) or b""])
+    [step] = read(home, 2)
+    found = {(one.table, one.key): (one.before, one.after) for one in step.changes if one.change != SCHEMA}
+    assert found == differences(before, database.rows())
+
+
+def test_what_is_only_written_anew_is_no_change(tmp_path: Path) -> None:
+    """Neither a row whose new column is NULL, nor a table that VACUUM has moved."""
+    (tmp_path / "home").mkdir()
+    home = Home(tmp_path / "home")
+    database = Recorded(tmp_path / "library")
+    commands = [
+        database.run("CREATE TABLE gone(a)", "CREATE TABLE t(a, b)", "INSERT INTO t VALUES (1, 2)", "DROP TABLE gone"),
+        database.run("ALTER TABLE t ADD COLUMN c", "UPDATE t SET c = NULL"),
+    ]
+    database.connection.execute("VACUUM")
+    home.write(1, [one or b"" for one in [*commands, database.run()]])
+    assert [[one.change for one in step.changes] for step in read(home, 2)] == [[SCHEMA], []]
