@@ -179,6 +179,7 @@ class Schema:
         self.all = {(one.kind, one.name): one for one in definitions}
         self.by_root = {one.root: one for one in self.all.values() if one.root}
         self.roots = {ROOT, *self.by_root}
+        self.virtual = {one.name for one in self.all.values() if one.kind == "table" and not one.root}
 
     def renamed(self, new: Schema, written: Container[int]) -> dict[str, str]:
         """The new names of renamed tables. They keep their root.

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from .schema import Schema, Table
 
 _ORDER = INSERT, UPDATE, DELETE  # so that unique values are free again when they are needed
+_SHADOWS = "config content data docsize idx node parent rowid segdir segments stat".split()  # of FTS and R*Tree
 
 
 def undo(log: Log, index: int, wanted: str | None = None) -> Iterator[str]:
@@ -46,7 +47,7 @@ def undo(log: Log, index: int, wanted: str | None = None) -> Iterator[str]:
                 f"entry {index} cannot be taken back: the node has removed what its rows were before",
                 advice=f"Entries from {moment.known_from + 1} on can.",
             )
-        if lost := next(_lost_columns(rows, changes), ""):
+        if lost := next(_lost(rows, old, changes), ""):
             raise InterfaceError(
                 f"entry {index} cannot be taken back: it has dropped or renamed {lost}",
                 advice=f"The old values are there: open the database with --at {index - 1}.",
@@ -61,8 +62,9 @@ def undo(log: Log, index: int, wanted: str | None = None) -> Iterator[str]:
         moment.close()
 
 
-def _lost_columns(rows: Rows, changes: Sequence[Change]) -> Iterator[str]:
-    """Yield the columns that changed rows had, and their tables have no more."""
+def _lost(rows: Rows, old: Schema, changes: Sequence[Change]) -> Iterator[str]:
+    """Yield the dropped virtual tables, and the columns that changed rows had, and their tables have no more."""
+    yield from [f"the virtual table {name}" for name in sorted(old.virtual - rows.schema.virtual)]
     for name, before in {one.table: one.before for one in changes if one.change != SCHEMA and one.before}.items():
         if now := rows.schema.all.get(("table", name)):
             yield from [f"the column {one} of {name}" for one in before if one not in rows.table(now).columns]
@@ -75,7 +77,7 @@ class _Undo:
         self._old = old
         self._new = rows.schema
         self._tables = {
-            one.name: rows.table(one) for schema in (self._new, old) for one in schema.all.values() if one.has_rows
+            one.name: rows.table(one) for schema in (old, self._new) for one in schema.all.values() if one.has_rows
         }
         self._triggers: dict[str, list[str]] = {}  # their SQL by table, both folded
         for one in self._new.all.values():
@@ -85,8 +87,12 @@ class _Undo:
     def lines(self, changes: Sequence[Change]) -> Iterator[str]:
         by_table: dict[str, list[Change]] = {}
         definitions = [one for one in changes if one.change == SCHEMA]
+        virtual = set()
         for one in changes:
-            if one.change != SCHEMA:
+            owner, _, part = one.table.rpartition("_")
+            if owner in self._new.virtual and part in _SHADOWS:  # to change only some of these rows would damage it
+                virtual.add(owner)
+            elif one.change != SCHEMA:
                 by_table.setdefault(one.table, []).append(one)
         gone = list(map(_dropped, definitions))
         dropped = [one for key, one in self._old.all.items() if one.sql and key in gone]
@@ -96,6 +102,8 @@ class _Undo:
             for one in [*reversed(made), *_without_collisions(changed), *deleted]:
                 yield from self._row(self._tables[name], one)
         yield from [_ended(one.sql) for one in dropped if one.kind != "table"]
+        for name in sorted(virtual):
+            yield f"SELECT {text_literal(f'{name} is a virtual table, and stays unless a trigger changes it')};"
         for one in definitions:
             if one.after is not None:
                 what = "changed" if one.before else "new"
@@ -128,24 +136,28 @@ class _Undo:
         name = identifier(table.name)
         before, after = change.before, change.after
         key = self._key(table, change)
+        policy = " OR ABORT" if "conflict" in fold(table.sql) else ""  # not always: it overrides that of triggers
+        kept = [column for column in table.stored if column in (before or ())]  # the others are new, and stay
         if before is None:
             assert after is not None
             yield f"DELETE FROM {name} WHERE {self._is(table, key, after)}{self._is_free(table.name, after)};"
             stays = f"EXISTS (SELECT 1 FROM {name} WHERE {key})"
         elif after is None:
-            columns = [identifier(column) for column in table.stored]
-            values = [expression(before[column]) for column in table.stored]
+            columns = [identifier(column) for column in kept]
+            values = [expression(before[column]) for column in kept]
             if table.rowid:  # if it is taken, NULL chooses another one
                 taken = f"SELECT 1 FROM {name} WHERE {table.rowid} = {change.rowid}"
                 columns.insert(0, table.rowid)
                 values.insert(0, f"(SELECT {change.rowid} WHERE NOT EXISTS ({taken}))")
             there = f"NOT EXISTS (SELECT 1 FROM {name} WHERE {key})"
-            yield f"INSERT INTO {name}({', '.join(columns)}) SELECT {', '.join(values)} WHERE {there};"
+            yield f"INSERT{policy} INTO {name}({', '.join(columns)}) SELECT {', '.join(values)} WHERE {there};"
             stays = f"NOT EXISTS (SELECT 1 FROM {name} WHERE {self._is(table, key, before)})"
         else:
-            new = [column for column in changed_columns(before, after) if column in table.stored]
+            new = [column for column in changed_columns(before, after) if column in kept]
+            if not new:
+                return
             changed = ", ".join(f"{identifier(column)} = {expression(before[column])}" for column in new)
-            yield f"UPDATE {name} SET {changed} WHERE {self._is(table, key, after)};"
+            yield f"UPDATE{policy} {name} SET {changed} WHERE {self._is(table, key, after)};"
             stays = (
                 f"NOT EXISTS (SELECT 1 FROM {name} WHERE {self._is(table, self._key(table, change, before), before)})"
             )
@@ -158,7 +170,7 @@ class _Undo:
     def _key(self, table: Table, change: Change, row: Fields | None = None) -> str:
         """The condition for the row with this key."""
         fields = row or change.after or change.before or {}
-        keys = {table.columns[at]: fields[table.columns[at]] for at in table.keys}
+        keys = {table.columns[at]: fields.get(table.columns[at]) for at in table.keys}
         if keys and not (table.rowid and None in keys.values()):
             return " AND ".join(_equals(column, value) for column, value in keys.items())
         if table.rowid:
@@ -168,7 +180,8 @@ class _Undo:
     def _is(self, table: Table, key: str, row: Fields) -> str:
         """The condition that a row has these values."""
         keys = {table.columns[at] for at in table.keys}
-        return " AND ".join([key, *(_equals(column, row[column]) for column in table.stored if column not in keys)])
+        others = [column for column in table.stored if column in row and column not in keys]
+        return " AND ".join([key, *(_equals(column, row[column]) for column in others)])
 
     def _is_free(self, name: str, row: Fields) -> str:
         """The condition that no other row would be changed, too, because it refers to this one."""

@@ -93,14 +93,15 @@ def test_keys_that_are_null_and_rows_that_depend_on_each_other(tmp_path: Path) -
             before.close()
 
 
-def taken_back(tmp_path: Path, *statements: str) -> tuple[list[str], list[str]]:
-    """Take the last statement back. Returns what the script says, and the database as SQL."""
+def taken_back(tmp_path: Path, *statements: str | tuple[str, ...], later: int = 0) -> tuple[list[str], list[str]]:
+    """Take the last transaction back, or the one before `later` ones. Returns what the script says, and the database as
+    SQL."""
     (tmp_path / "home").mkdir()
     home = Home(tmp_path / "home")
     database = Recorded(tmp_path / "library")
-    home.write(1, [database.run(statement) or b"" for statement in statements])
+    home.write(1, [database.run(*([one] if isinstance(one, str) else one)) or b"" for one in statements])
     with open_log(DataPlace(str(home), "home")) as log, closing(reopened(log, tmp_path / "now", log.last)) as now:
-        return list(run(now, list(undo(log, log.last)))), list(now.iterdump())
+        return list(run(now, list(undo(log, log.last - later)))), list(now.iterdump())
 
 
 def test_a_dropped_column_is_refused_with_the_entry_that_has_it(tmp_path: Path) -> None:
@@ -122,3 +123,53 @@ def test_a_definition_may_end_with_a_comment(tmp_path: Path) -> None:
     said, dump = taken_back(tmp_path, "CREATE TABLE t(a)", "CREATE VIEW v AS SELECT a FROM t -- all\n", "DROP VIEW v")
     assert said == []
     assert any(line.startswith("CREATE VIEW v") for line in dump)
+
+
+@pytest.mark.parametrize(
+    ("migration", "rows"),
+    [
+        (("ALTER TABLE t ADD COLUMN c", "UPDATE t SET c = 7"), ["1,2,7"]),
+        (("ALTER TABLE t ADD COLUMN c", "UPDATE t SET b = 3, c = 7"), ["1,2,7"]),
+        (("ALTER TABLE t ADD COLUMN c NOT NULL DEFAULT 7", "DELETE FROM t"), ["1,2,7"]),
+        (("DROP TABLE t", "CREATE TABLE t(a, b, c PRIMARY KEY)", "INSERT INTO t VALUES (3, 4, 5)"), ["1,2,NULL"]),
+    ],
+)
+def test_rows_are_taken_back_in_a_table_that_has_a_new_column(
+    tmp_path: Path, migration: tuple[str, ...], rows: list[str]
+) -> None:
+    said, dump = taken_back(tmp_path, "CREATE TABLE t(a, b)", "INSERT INTO t VALUES (1, 2)", migration)
+    assert said == ["t is changed, and stays"]
+    assert [line for line in dump if line.startswith("INSERT")] == [f'INSERT INTO "t" VALUES({row});' for row in rows]
+
+
+@pytest.mark.parametrize("change", ["DELETE FROM t", "UPDATE t SET u = 'b'"])
+@pytest.mark.parametrize("policy", ["REPLACE", "IGNORE"])
+def test_a_later_row_with_the_same_unique_value_is_not_replaced(tmp_path: Path, change: str, policy: str) -> None:
+    table = f"CREATE TABLE t(id INTEGER PRIMARY KEY, u UNIQUE ON CONFLICT {policy})"
+    with pytest.raises(sqlite3.IntegrityError):
+        taken_back(tmp_path, table, "INSERT INTO t VALUES (1, 'a')", change, "INSERT INTO t VALUES (2, 'a')", later=1)
+
+
+@pytest.mark.parametrize("index", [1, 3])
+def test_the_tables_behind_a_virtual_table_are_left_to_it(tmp_path: Path, index: int) -> None:
+    """Whether the entry has created it, or has written to it by a trigger."""
+    (tmp_path / "home").mkdir()
+    home = Home(tmp_path / "home")
+    database = Recorded(tmp_path / "library")
+    statements = (
+        "CREATE VIRTUAL TABLE f USING fts5(x)",
+        "CREATE TABLE t(x); CREATE TRIGGER i AFTER INSERT ON t BEGIN INSERT INTO f VALUES (new.x); END",
+        "INSERT INTO t VALUES ('one')",
+        "INSERT INTO t VALUES ('two')",
+    )
+    home.write(1, [database.run(*one.split("; ", 1)) or b"" for one in statements])
+    with open_log(DataPlace(str(home), "home")) as log, closing(reopened(log, tmp_path / "now", log.last)) as now:
+        said = list(run(now, list(undo(log, index))))
+    with closing(sqlite3.connect(tmp_path / "now")) as now:
+        now.execute("INSERT INTO f(f) VALUES ('integrity-check')")
+    assert any(line.startswith("f is a virtual table") for line in said)
+
+
+def test_a_dropped_virtual_table_is_refused(tmp_path: Path) -> None:
+    with pytest.raises(InterfaceError, match="virtual table f"):
+        taken_back(tmp_path, "CREATE VIRTUAL TABLE f USING fts5(x)", "DROP TABLE f")
