@@ -191,7 +191,7 @@ class Rows:
             if row is None:
                 key = later_key
             yield Change(name, change, key, row, later, rowid if later_rowid is None else later_rowid)
-        if not has_all_before:
+        if not (has_all_before and has_all_after):
             yield Change(name, UNKNOWN, None, None, None)
 
     def table(self, definition: Definition) -> Table:

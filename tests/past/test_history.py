@@ -16,7 +16,7 @@ from dqshell.past.history import history
 from dqshell.past.log import open_log
 from dqshell.past.schema import Table
 from tests.past.recorded import Recorded, record
-from tests.storage.build import Home
+from tests.storage.build import Home, compress, snapshot_data
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -168,3 +168,19 @@ def test_what_is_only_written_anew_is_no_change(tmp_path: Path) -> None:
     database.connection.execute("VACUUM")
     home.write(1, [one or b"" for one in [*commands, database.run()]])
     assert [[one.change for one in step.changes] for step in read(home, 2)] == [[SCHEMA], []]
+
+
+def test_a_row_that_moves_with_an_unknown_long_value_is_not_left_out(tmp_path: Path) -> None:
+    (tmp_path / "home").mkdir()
+    home = Home(tmp_path / "home")
+    database = Recorded(tmp_path / "library")
+    database.run("CREATE TABLE t(a)", "INSERT INTO t VALUES (zeroblob(20000))")
+    commands = [
+        database.run("CREATE TABLE u(a)", "INSERT INTO t VALUES (1)"),
+        database.run("ALTER TABLE t RENAME TO old", "CREATE TABLE t(a)"),
+        database.run("UPDATE old SET a = randomblob(20000)"),
+    ]
+    home.snapshot(4).write_bytes(compress(snapshot_data(library=(database.content(), b""))))
+    home.write(2, [one or b"" for one in commands])
+    [step, _] = read(home, 3)
+    assert {one.table for one in step.changes if one.change == UNKNOWN} == {"t", "old"}
