@@ -66,12 +66,13 @@ class Table:
         self._descriptor = self._file.fileno()
         self._counter = 1 << 31
         self._end = 0  # the last page with overflow
+        self._lacks: list[str] = []  # functions
         try:
             self._run(f"PRAGMA page_size={page_size}")
             self._run(f"PRAGMA encoding='{('UTF-8', 'UTF-16le', 'UTF-16be')[encoding - 1]}'")
             self._run("PRAGMA synchronous=OFF")
             self._run("PRAGMA journal_mode=MEMORY")
-            self._run(sql)
+            self._create(sql)
             found = self._run(f"PRAGMA table_xinfo({quoted(name)})")
             self._root = int(self._run("SELECT min(rootpage) FROM sqlite_schema WHERE rootpage > 0")[0][0])  # type: ignore[arg-type]
             self._pages = int(self._run("PRAGMA page_count")[0][0])  # type: ignore[arg-type]
@@ -92,6 +93,18 @@ class Table:
         self.foreign_keys = [(str(row[2]), str(row[3]), row[4], str(row[6])) for row in references]
         self._select = f"SELECT * FROM {quoted(name)} NOT INDEXED"
 
+    def _create(self, sql: str) -> None:
+        """The node's SQLite may have more functions. Those in checks and stored columns only need to exist."""
+        try:
+            self._run(sql)
+        except Unreadable as error:
+            found = re.search(r"(?:no such function:|arguments to function) (\w+)", error.message)
+            if not found or found[1] in self._lacks:
+                raise
+            self._lacks.append(found[1])
+            self._connection.create_function(found[1], -1, lambda *_: 1 // 0, deterministic=True)
+            self._create(sql)
+
     def _is_whole(self, index: str) -> bool:
         """Whether the index contains the whole rows, as that of a table WITHOUT ROWID does."""
         return all(row[1] != -1 for row in self._run(f"PRAGMA index_xinfo({quoted(index)})"))
@@ -104,7 +117,9 @@ class Table:
         try:
             return self._connection.execute(sql).fetchall()
         except sqlite3.Error as error:
-            raise Unreadable(f"{self.name}: {error}") from None
+            why = str(error).replace("user-defined function raised exception", f"it needs {', '.join(self._lacks)}")
+            advice = f"The node's SQLite may be newer than that of this Python, {sqlite3.sqlite_version}."
+            raise Unreadable(f"{self.name}: {why}", advice=advice) from None
 
     def decode(self, cells: Sequence[Cell], read: Read) -> Iterator[Row]:
         """Yield the row in each cell. `read` returns the overflow pages. Raises Unreadable."""

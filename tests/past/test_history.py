@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sqlite3
 from random import Random
 from typing import TYPE_CHECKING, Any
 
@@ -14,7 +15,7 @@ from dqshell.past.btree import Cell
 from dqshell.past.changes import SCHEMA, UNKNOWN
 from dqshell.past.history import history
 from dqshell.past.log import open_log
-from dqshell.past.schema import Table
+from dqshell.past.schema import Table, Unreadable
 from tests.past.recorded import Recorded, record
 from tests.storage.build import Home, compress, snapshot_data
 
@@ -184,3 +185,26 @@ def test_a_row_that_moves_with_an_unknown_long_value_is_not_left_out(tmp_path: P
     home.write(2, [one or b"" for one in commands])
     [step, _] = read(home, 3)
     assert {one.table for one in step.changes if one.change == UNKNOWN} == {"t", "old"}
+
+
+def test_a_definition_may_use_functions_that_only_the_nodes_sqlite_has(tmp_path: Path) -> None:
+    (tmp_path / "home").mkdir()
+    home = Home(tmp_path / "home")
+    database = Recorded(tmp_path / "library")
+    for name in "newer", "newest":
+        database.connection.create_function(name, 1, str, deterministic=True)
+    table = "CREATE TABLE t(a CHECK (newer(a)), b AS (newest(a)) STORED, c CHECK (length(c) OR newest(c)))"
+    home.write(1, [database.run(one) or b"" for one in (table, "INSERT INTO t VALUES (1, 2)")])
+    [step] = read(home, 2)
+    assert step.changes[0].after == {"a": 1, "b": "1", "c": 2}
+
+
+def test_a_value_that_needs_such_a_function_is_not_guessed(tmp_path: Path) -> None:
+    (tmp_path / "home").mkdir()
+    home = Home(tmp_path / "home")
+    database = Recorded(tmp_path / "library")
+    database.connection.create_function("newer", 1, str, deterministic=True)
+    home.write(1, [database.run("CREATE TABLE t(a, b AS (newer(a)))", "INSERT INTO t VALUES (1)") or b""])
+    with pytest.raises(Unreadable, match="newer") as refused:
+        read(home, 1)
+    assert sqlite3.sqlite_version in refused.value.advice
