@@ -150,11 +150,11 @@ def lines_of(changes: Iterable[Change], where: str = "", longest: int | None = _
                 lines.append(f"{change} {address!s}: {' -> '.join(map(str, roles))}")
             elif change == SCHEMA:
                 what = one.after["sql"] if one.after else "dropped"
-                lines.append(f"{change} {where}{one.key!s}: {sanitize(' '.join(str(what).split()))}")
+                lines.append(f"{change} {where}{one.key!s}: {' '.join(str(what).split())}")
             else:
                 words = [change, where + table, _shown(one.key, longest)] if table else [change]
                 lines.append(f"{' '.join(words)}: {_values(one, longest)}")
-    return lines
+    return list(map(sanitize, lines))  # names, too
 
 
 def _values(change: Change, longest: int | None) -> str:

@@ -154,7 +154,7 @@ def entry_of(log: Log, text: str) -> int:
 def _read(text: str, now: float) -> tuple[float, float]:
     try:
         return read_time(text, now)
-    except ValueError as error:
+    except (ValueError, OverflowError) as error:
         raise InterfaceError(str(error)) from None
 
 

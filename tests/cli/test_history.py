@@ -160,3 +160,14 @@ def test_a_directory_does_not_pass_for_a_cluster(home: str, line: str) -> None:
     done = within("--directory", home, "library", line)
     assert (done.code, done.stdout) == (1, "")
     assert "running cluster" in done.stderr
+
+
+def test_names_with_control_characters_stay_on_one_line() -> None:
+    name = "a\x1b[2J\nb"
+    changes = [Change(name, kind, name, None, {name: 1, "sql": name}) for kind in ("insert", "schema", "unknown")]
+    assert [line.isprintable() for line in lines_of(changes, name)] == [True] * 3
+
+
+@pytest.mark.parametrize("time", ["9999-12-31", "9" * 400 + " days ago"])
+def test_a_time_outside_the_calendar_is_bad_input(home: str, time: str) -> None:
+    assert within("history", "--directory", home, "--until", time).code == 2
