@@ -8,6 +8,7 @@ from time import localtime, strftime
 
 from ..cluster.data_owner import why_running
 from ..cluster.data_places import find_data
+from ..cluster.packed import PackedFolder
 from ..errors import ConfigurationError, InterfaceError, Refused
 from ..past.log import Log, open_newest
 from ..past.opened import is_sqlite_file, open_file, open_moment
@@ -101,6 +102,8 @@ class Offline:
             when = strftime("%Y-%m-%d %H:%M:%S", localtime(log.bounds(index)[1]))
             self._console.notice(f"{self._database} as it was after entry {index}, written by {when}")
             self.readonly = "the past cannot be changed"
+        elif isinstance(log.files, PackedFolder):
+            self.readonly = f"{log.place.shown} is an archive; `dqshell recover` makes a node's data of a copy"
         elif not log.place.path:
             self.readonly = f"{log.place.shown} is in an archive"
         elif why := why_running(log.place.path, ()):
@@ -135,10 +138,11 @@ class Offline:
 
 
 def _steps(shown: str, voters: int) -> list[str]:
-    """How to start the nodes. Two others that start earlier would elect one of themselves, and drop the change."""
+    """How to start the nodes. A majority of the others, if it starts earlier, elects a leader without the change."""
     if voters < 2:
         return [f"Start the node of {shown}."]
-    steps = [f"Start the node of {shown} and one other voter first. Wait until one of them leads."]
+    others = "one other voter" if voters < 4 else f"{voters // 2} other voters"
+    steps = [f"Start the node of {shown} and {others} first. Wait until one of them leads."]
     return steps + ["Start the other nodes."] * (voters > 2)
 
 

@@ -45,12 +45,14 @@ class Amendment:
         self.pages = self._compare(file)
 
     def _compare(self, copy: BinaryIO) -> dict[int, bytes]:
-        """The pages that differ. Raises Refused if they are too many, and OSError."""
+        """The pages that differ. Raises Refused if they are too many or of another size, and OSError."""
         found: dict[int, bytes] = {}
         with scratch_file() as original:
             write_moment(self._log, self._database, self._log.last, original)
             first = os.pread(copy.fileno(), 512, 0)
             size = page_size(first)
+            if size != page_size(os.pread(original.fileno(), 512, 0)):
+                raise Refused("not done: nodes cannot change the page size of a database")
             self.shrinks = os.fstat(copy.fileno()).st_size < os.fstat(original.fileno()).st_size
             for at in range(0, os.fstat(copy.fileno()).st_size, _PIECE):
                 now, before = (os.pread(file.fileno(), _PIECE, at) for file in (copy, original))

@@ -77,6 +77,7 @@ def open_moment(log: Log, database: str, index: int, address: str) -> Iterator[F
         try:
             write_moment(log, database, index, file)
             connection.execute("PRAGMA journal_mode=MEMORY")
+            connection.execute("PRAGMA foreign_keys=ON")  # as on a node
         except OSError as error:
             advice = "Set TMPDIR to a larger disk."
             raise Error(f"cannot write a temporary file: {reason_of(error)}", advice=advice) from None

@@ -11,7 +11,7 @@ import pytest
 
 from dqshell.commands.history import lines_of
 from dqshell.past.changes import Change
-from dqshell.storage.configuration import encode_configuration
+from dqshell.storage.configuration import Configuration, StoredMember, encode_configuration
 from dqshell.storage.segments import CONFIGURATION
 from tests.cli.program import within
 from tests.facts import Facts
@@ -171,3 +171,35 @@ def test_names_with_control_characters_stay_on_one_line() -> None:
 @pytest.mark.parametrize("time", ["9999-12-31", "9" * 400 + " days ago"])
 def test_a_time_outside_the_calendar_is_bad_input(home: str, time: str) -> None:
     assert within("history", "--directory", home, "--until", time).code == 2
+
+
+def test_foreign_keys_act_on_stopped_data_as_on_a_node(home: str) -> None:
+    def write(sql: str) -> int:
+        return within("--directory", home, "--yes", "library", sql).code
+
+    tables = "CREATE TABLE a(id INTEGER PRIMARY KEY); CREATE TABLE b(a REFERENCES a ON DELETE CASCADE)"
+    assert write(f"{tables}; INSERT INTO a VALUES (1); INSERT INTO b VALUES (1); DELETE FROM a") == 0
+    assert write("INSERT INTO b VALUES (2)") == 1
+    assert within("--directory", home, "library", "SELECT count(*) FROM b").stdout == "0\n"
+
+
+def test_another_page_size_is_not_written_to_a_log(home: str) -> None:
+    done = within("--directory", home, "--yes", "--unsafe", "library", "PRAGMA page_size=8192; VACUUM")
+    assert (done.code, done.stderr) == (7, Facts("page size"))
+
+
+def test_an_archive_cannot_be_changed(home: str, tmp_path: Path) -> None:
+    to = str(tmp_path / "to")
+    assert within("archive", home, to).code == 0
+    done = within("--directory", to, "--yes", "library", "CREATE TABLE more(a)")
+    assert (done.code, done.stderr) == (7, Facts("archive"))
+    assert within("archive", "--verify", to).code == 0
+
+
+@pytest.mark.parametrize(("voters", "others"), [(2, "one other voter"), (3, "one other voter"), (5, "2 other voters")])
+def test_a_majority_is_started_first(home: str, tmp_path: Path, voters: int, others: str) -> None:
+    members = tuple(StoredMember(number, f"10.0.0.{number}:9001", 0) for number in range(1, voters + 1))
+    entry = 1, CONFIGURATION, encode_configuration(Configuration(members, 6))
+    (tmp_path / "node1" / f"{6:016}-{6:016}").write_bytes(segment([entry]))
+    done = within("--directory", home, "--yes", "library", "CREATE TABLE more(a)")
+    assert (done.stdout, "the other nodes" in done.stdout) == (Facts(others), voters > 2)
