@@ -23,6 +23,8 @@ if TYPE_CHECKING:
 
     _Entries = dict[int, tuple[int, int]]  # term and checksum, by index
 
+_FIRST_IDS = 1, 0x2DC171858C3155BE  # the first node of every cluster has one of these
+
 
 class _Parted(Exception):
     """The node has other entries than the archive."""
@@ -161,6 +163,9 @@ class _Copy:
         assert self.before
         ours, theirs = _members(self.store.files), _members(self.files)
         is_older = (self.reader.term or self.snapshots[-1].term) < self.before.term
+        joined = [{one for one in members if one[0] not in _FIRST_IDS} for members in (ours, theirs)]
+        if all(joined):
+            ours, theirs = joined
         if is_older or (ours and theirs and not ours & theirs):
             raise _other_cluster(self.shown, self.store)
 
@@ -228,10 +233,10 @@ def _agreement(theirs: _Entries, ours: _Entries) -> int:
     return agreed
 
 
-def _members(files: Files) -> set[int]:
-    """The ids of the last known members."""
+def _members(files: Files) -> set[tuple[int, str]]:
+    """The ids and addresses of the last known members."""
     found = read_directory(files).configuration
-    return {one.id for one in found.members} if found else set()
+    return {(one.id, one.address) for one in found.members} if found else set()
 
 
 def _other_cluster(shown: str, store: Store) -> Error:

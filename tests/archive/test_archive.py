@@ -353,3 +353,23 @@ def test_every_goes_on_after_errors(node: RecordedNode, to: Path) -> None:
         process.terminate()
         assert process.wait(LIMIT) == -signal.SIGTERM
     check(node, to)
+
+
+@pytest.mark.parametrize("first_id", [1, 3297041220608546238])
+@pytest.mark.parametrize("size", [1, 3])
+def test_the_id_that_every_first_node_has_does_not_make_it_the_same_cluster(
+    tmp_path: Path, to: Path, first_id: int, size: int
+) -> None:
+    def cluster(number: int) -> RecordedNode:
+        ids = first_id, number + 2, number + 3
+        addresses = [f"10.0.{number if size == 1 else 0}.{at}:9001" for at in range(size)]
+        (tmp_path / str(number)).mkdir()
+        members = tuple(StoredMember(id, address, 0) for id, address in zip(ids, addresses, strict=False))
+        node = RecordedNode(tmp_path / str(number), Configuration(members, 1))
+        node.fill(number + 8)
+        node.save(number - 9)
+        return node
+
+    assert copy(cluster(10), to).code == 0
+    done = copy(cluster(40), to)
+    assert (done.code, done.stderr) == (1, Facts("another one"))
