@@ -75,8 +75,10 @@ def history(
             for line in undoing.undo(log, undo, database):
                 console.line(line)
             return ExitCode.OK
-        if isinstance(log.files, PackedFolder) and last is None and (gap := log.files.missing()):
+        if isinstance(log.files, PackedFolder) and not log.files.has_before(log.first) and (gap := log.files.missing()):
             console.notice(f"there is a gap before entry {gap[1] + 1}; --until {gap[0] - 1} shows what was before it")
+        elif selection.reaches_back(log):
+            console.notice(f"the log begins with entry {log.first}: earlier changes were removed")
         notices: list[str] = []
         steps = _watched(log, found, notices)
         if format is not None:

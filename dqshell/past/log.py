@@ -77,8 +77,14 @@ class Log:
         if self.last < self.first:
             raise InterfaceError("the log has no entries, only a snapshot")
         if not self.first <= index <= self.last:
-            raise InterfaceError(f"the log does not have entry {index}", advice=f"It has {self.first} to {self.last}.")
+            raise InterfaceError(f"the log does not have entry {index}", advice=f"It has {self.extent()}.")
         return index
+
+    def extent(self) -> str:
+        """The entries that there are, in words. Of an archive, also those that were not read."""
+        if isinstance(self.files, PackedFolder):
+            return ", and ".join(f"{run[0].first} to {run[-1].last}" for run in self.files.runs() if run[0].file)
+        return f"{self.first} to {self.last}"
 
     def segment_of(self, index: int) -> int:
         """The number of the segment with this entry."""

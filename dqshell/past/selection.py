@@ -53,6 +53,12 @@ class Selection:
             assert count
             count *= _MORE
 
+    def reaches_back(self, log: Log) -> bool:
+        """Whether `since` is a time, and entries that the log no longer has may belong to it."""
+        if self.since is None or self.since.isdecimal() or log.first == 1 or not log.times:
+            return False
+        return _read(self.since, now())[0] <= log.times[0]
+
     def _steps(self, log: Log) -> Iterator[Step] | None:
         """The selected changes; None if an archive has earlier entries that may be among them."""
         first, last = self._range(log)
@@ -100,7 +106,9 @@ class Selection:
         first, last = log.first, log.last
         if self.since is not None:
             if self.since.isdecimal():
-                first = log.check(int(self.since))
+                first = int(self.since)
+                is_before_gap = isinstance(log.files, PackedFolder) and log.files.has_before(first + 1)
+                first = log.check(max(first, log.first) if is_before_gap else first)
             else:
                 begin = _read(self.since, today)[0]
                 first = next((end for end, at in zip(log.ends, log.times, strict=True) if at >= begin), log.last + 1)
@@ -147,7 +155,7 @@ def entry_of(log: Log, text: str) -> int:
             break
         found = step.event.index
     if found < log.first:
-        raise InterfaceError(f"the log begins after {text}", advice=f"It has the entries {log.first} to {log.last}.")
+        raise InterfaceError(f"the log has nothing from {text}", advice=f"It has the entries {log.extent()}.")
     return found
 
 

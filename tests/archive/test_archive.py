@@ -373,3 +373,26 @@ def test_the_id_that_every_first_node_has_does_not_make_it_the_same_cluster(
     assert copy(cluster(10), to).code == 0
     done = copy(cluster(40), to)
     assert (done.code, done.stderr) == (1, Facts("another one"))
+
+
+def test_an_archive_tells_all_that_it_has_and_lacks(node: RecordedNode, to: Path) -> None:
+    node.fill(20)
+    node.save()
+    copy(node, to)
+    node.fill(40)
+    node.save(31)
+    copy(node, to)
+    for moment in "25", "99", "2001-01-01":
+        done = within("--directory", str(to), "--at", moment, "library", "SELECT 1")
+        assert (done.code, done.stderr) == (2, Facts("1 to 22", "31 to 62"))
+    for options in ["--since", "10"], ["--last", "99"]:
+        done = within("history", "--directory", str(to), *options)
+        assert (done.code, done.stderr) == (0, Facts("gap", "--until 22"))
+    assert "gap" not in within("history", "--directory", str(to), "--last", "2").stderr
+
+
+def test_a_time_before_the_log_of_a_node_is_said(node: RecordedNode) -> None:
+    node.fill(40)
+    node.save(21)
+    done = within("history", "--directory", str(node.path), "--since", "2 days ago")
+    assert (done.code, done.stderr) == (0, Facts("begins with entry 21"))
