@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import os
+import shlex
 import subprocess
 import sys
 from bisect import bisect_left, bisect_right
@@ -118,7 +119,8 @@ def campaign(directory: Path, transactions: int, seed: int, threshold: int, trai
     """Returns figures about it. Raises AssertionError."""
     chance = Random(seed)
     to = directory / "to"
-    with running_sandbox(3, LATENCY_MS, with_snapshots([], threshold, trailing)) as sandbox:
+    launcher = shlex.split(os.environ.get("DQSHELL_TEST_LAUNCHER", ""))
+    with running_sandbox(3, LATENCY_MS, with_snapshots(launcher, threshold, trailing)) as sandbox:
         archiver = Archiver(sandbox, to, Random(seed))
         with Session(sandbox.addresses, "library", unsafe=True, create=True) as session:
             session.run("CREATE TABLE progress(n INTEGER)")
