@@ -63,10 +63,11 @@ def history(
     console = call.console
     selection = Selection(database, table, key, since, until, last)
     with find_data([directory]) as places, selection.open(places) as (log, found):
-        if undo is None and log.last < log.first:
+        is_damaged = log.loss or log.follows_damage
+        if undo is None and log.last < log.first and not is_damaged:
             raise Error(f"{directory} has no entries")
         names = log.databases()
-        if database is not None and database not in names:
+        if database is not None and database not in names and not is_damaged:
             advice = f"Its databases: {', '.join(names) or 'none'}."
             raise ProgrammingError(f"{directory} has no changes of a database {database!r}", advice=advice)
         if undo is not None:
@@ -75,12 +76,8 @@ def history(
             for line in undoing.undo(log, undo, database):
                 console.line(line)
             return ExitCode.OK
-        if isinstance(log.files, PackedFolder) and not log.files.has_before(log.first) and (gap := log.files.missing()):
-            console.notice(f"there is a gap before entry {gap[1] + 1}; --until {gap[0] - 1} shows what was before it")
-        elif selection.reaches_back(log):
-            console.notice(f"the log begins with entry {log.first}: earlier changes were removed")
-        notices: list[str] = []
-        steps = _watched(log, found, notices)
+        watch = _Watch(log)
+        steps = watch(found)
         if format is not None:
             _show_table(console, steps)
         else:
@@ -88,24 +85,49 @@ def history(
                 for line in _lines(step, database is None, _LONGEST if console.is_for_a_person else None):
                     console.line(line)
                 console.shown()
-        for notice in notices:
-            console.notice(notice)
-        if log.loss is None:
+        return watch.tell(console, selection, directory)
+
+
+class _Watch:
+    """Passes the steps on, and then tells what they lack, or what is not certain about them."""
+
+    def __init__(self, log: Log) -> None:
+        self._log = log
+        self._is_empty = True
+        self._transactions = 0
+        self._doubtful = 0  # the first one that may not be committed
+
+    def __call__(self, steps: Iterable[Step]) -> Iterator[Step]:
+        committed = self._log.committed
+        for step in steps:
+            self._is_empty = False
+            self._transactions += bool(step.database)
+            if step.event.index > committed and step.database:
+                self._doubtful = self._doubtful or step.event.index
+            yield step
+
+    def tell(self, console: Console, selection: Selection, directory: str) -> ExitCode:
+        """Returns FAILED if damage has made the list shorter."""
+        log = self._log
+        lost = [log.loss.described(selection.database)] if log.loss else []
+        if self._is_empty:
+            console.notice(f"no changes in entries {log.first} to {log.last} match")
+        if self._doubtful:
+            console.notice(f"entries from {self._doubtful} on may not be committed yet: only the leader knows")
+        if selection.reaches_back(log, self._transactions):
+            if log.follows_damage:
+                lost.insert(0, f"the entries before {log.first}")
+            elif isinstance(log.files, PackedFolder) and (gap := log.files.missing()):
+                console.notice(
+                    f"there is a gap before entry {gap[1] + 1}; --until {gap[0] - 1} shows what was before it"
+                )
+            else:
+                console.notice(f"the log begins with entry {log.first}: earlier changes were removed")
+        if not lost:
             return ExitCode.OK
-        console.say(f"warning: lost because of damage: {log.loss.described(database)}")
+        console.say(f"warning: lost because of damage: {', and '.join(lost)}")
         console.say(f"hint: {shell_command('dqshell', 'inspect', directory)}")
         return ExitCode.FAILED
-
-
-def _watched(log: Log, steps: Iterable[Step], notices: list[str]) -> Iterator[Step]:
-    """Yield the steps. Add to `notices` if there are none, or if the last ones may not be committed."""
-    committed, step = log.committed, None
-    for step in steps:
-        if step.event.index > committed and step.database and not notices:
-            notices.append(f"entries from {step.event.index} on may not be committed yet: only the leader knows")
-        yield step
-    if step is None:
-        notices.append(f"no changes in entries {log.first} to {log.last} match")
 
 
 def _show_table(console: Console, steps: Iterable[Step]) -> None:

@@ -82,9 +82,16 @@ class Log:
 
     def extent(self) -> str:
         """The entries that there are, in words. Of an archive, also those that were not read."""
+        if self.loss or self.follows_damage:
+            return f"{self.first} to {self.last}; others are lost because of damage"
         if isinstance(self.files, PackedFolder):
-            return ", and ".join(f"{run[0].first} to {run[-1].last}" for run in self.files.runs() if run[0].file)
+            return ", and ".join(f"{min(run[0].first, run[0].last)} to {run[-1].last}" for run in self.files.runs())
         return f"{self.first} to {self.last}"
+
+    @property
+    def follows_damage(self) -> bool:
+        """Whether there are damaged entries before the first one."""
+        return any(0 < one.last < self.first for one in self.damage)
 
     def segment_of(self, index: int) -> int:
         """The number of the segment with this entry."""
@@ -174,6 +181,9 @@ class _Reader:
         log.last = log.first - 1
         reader = LogReader(log.files, covered, log.damage.append, self.take)
         reader.read(chosen)
+        if log.last < covered:  # the last entries are damaged, but the snapshot has their result
+            log.first, log.last, log.term = covered + 1, covered, log.snapshots[-1].term
+            log.events.clear()
         for segment in reader.segments:
             if segment.last >= segment.first:
                 marks = log.files.marks(segment.file) if isinstance(log.files, PackedFolder) else []
@@ -189,6 +199,8 @@ class _Reader:
     def take(self, source: ByteSource, entry: Entry) -> None:
         look()
         log = self.log
+        if log.damage and log.damage[-1].first <= entry.index <= log.damage[-1].last:
+            return
         if entry.index != log.last + 1:  # older entries are damaged, so their successors do not tell everything
             log.first, self.log.term = entry.index, 0
             log.events.clear()

@@ -148,7 +148,9 @@ class Moment(Collector):
                 base = snapshot.index if self.is_complete else 0
                 self.known_from = snapshot.index
                 break
-            except Damaged as error:
+            except (Damaged, OSError) as error:
+                if isinstance(error, OSError) and error.errno:  # it has none if a file of an archive is damaged
+                    raise
                 self.log.damage.append(finding(snapshot.file, error))
                 self.restart()
                 self.is_complete = self.log.first == 1

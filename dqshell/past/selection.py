@@ -53,11 +53,13 @@ class Selection:
             assert count
             count *= _MORE
 
-    def reaches_back(self, log: Log) -> bool:
-        """Whether `since` is a time, and entries that the log no longer has may belong to it."""
-        if self.since is None or self.since.isdecimal() or log.first == 1 or not log.times:
+    def reaches_back(self, log: Log, found: int) -> bool:
+        """Whether entries before the log's first one may belong to it. `found`: the transactions that do."""
+        if log.first == 1 or (self.last is not None and found >= self.last):
             return False
-        return _read(self.since, now())[0] <= log.times[0]
+        if self.since is None or self.since.isdecimal():
+            return int(self.since or 0) < log.first
+        return not log.ends or _read(self.since, now())[0] <= log.times[log.segment_of(log.first)]
 
     def _steps(self, log: Log) -> Iterator[Step] | None:
         """The selected changes; None if an archive has earlier entries that may be among them."""
@@ -154,6 +156,8 @@ def entry_of(log: Log, text: str) -> int:
         if step.time > time:
             break
         found = step.event.index
+    else:
+        found = 0 if log.loss else found  # a lost entry may be the last one by then
     if found < log.first:
         raise InterfaceError(f"the log has nothing from {text}", advice=f"It has the entries {log.extent()}.")
     return found
