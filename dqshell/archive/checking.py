@@ -22,7 +22,7 @@ def check_archive(
 ) -> Iterator[tuple[int, int, float, float]]:
     """Read everything, and let SQLite check the databases at the end of each part.
 
-    Yields the first and the last entry of what can be rebuilt, and their times in seconds since 1970. Adds gaps and
+    Yields the first and the last entry of each part that is sound, and their times in seconds since 1970. Adds gaps and
     damage to `problems`. Raises OSError.
     """
     before = 0
@@ -37,11 +37,14 @@ def check_archive(
         if not bases:
             problems.append(f"{entries(first, last)} have no snapshot")
             continue
+        known = len(problems)
         for base, end in pairwise([*bases, last]):
             progress(f"checking entries {base + 1} to {end}")
             with closing(Copies()) as copies:
                 found = read_and_check(files.during(base, end), copies, progress)
             problems += [f"{one.file}: {one.what}" for one in found.damage if one.kind != "behind"]
+        if len(problems) > known:
+            continue
         times = [mark.time for one in run for mark in files.marks(one.file) if mark.entry >= bases[0]]
         times += [files.modified(one.file) for one in files.snapshots() if one.index == bases[0]]
         yield max(bases[0], 1), last, min(times), max(times)

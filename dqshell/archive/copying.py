@@ -92,13 +92,14 @@ class _Copy:
                 self.write_snapshot(self.snapshots[-1])
         elif not self.checked:
             self.check()
+        if self.store.last:
+            self.copy_snapshot()
         if self.damage:
             found = self.damage[0]
             raise Error(
                 f"{self.shown} is damaged: {found.file}: {found.what}; everything before was copied",
                 advice="Use the directory of another node.",
             )
-        self.copy_snapshot()
 
     def take(self, source: ByteSource, entry: Entry) -> None:
         if self.before and entry.index <= self.before.entry:

@@ -176,7 +176,7 @@ class Store:
         snapshots = self.files.snapshots()
         base = max([one.index for one in snapshots if self.files.modified(one.file) <= time], default=0)
         for segment in self._all_segments():
-            if segment.last <= base:
+            if segment.last < base:  # the snapshot's own entry is a kept moment
                 self._remove(segment.file)
         for snapshot in snapshots:
             if snapshot.index < base:

@@ -288,6 +288,7 @@ def test_verify_names_what_is_missing_or_damaged(node: RecordedNode, to: Path) -
     names[2].write_bytes(data[:-20] + b"X" + data[-19:])
     done = within("archive", "--verify", str(to))
     assert (done.code, names[2].name.removesuffix(".packed") in done.stderr) == (1, True)
+    assert "can be rebuilt" not in done.stdout
     names[2].unlink()
     done = within("archive", "--verify", str(to))
     assert (done.code, "missing" in done.stderr) == (1, True)
@@ -396,3 +397,23 @@ def test_a_time_before_the_log_of_a_node_is_said(node: RecordedNode) -> None:
     node.save(21)
     done = within("history", "--directory", str(node.path), "--since", "2 days ago")
     assert (done.code, done.stderr) == (0, Facts("begins with entry 21"))
+
+
+def test_the_oldest_kept_moment_opens_if_a_segment_ends_with_it(
+    node: RecordedNode, to: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    node.fill(19)
+    node.save(14)
+    monkeypatch.setattr("dqshell.commands.archive.time", lambda: 1e11)
+    assert copy(node, to, "--keep", "1h").code == 0
+    assert rows_at(to, 20) == node.states[20]
+
+
+def test_what_is_before_a_nodes_damage_can_be_rebuilt(node: RecordedNode, to: Path) -> None:
+    node.fill(40)
+    node.save(21)
+    path = node.path / f"{35:016}-{41:016}"
+    path.write_bytes(path.read_bytes().replace(b"t38", b"X38"))
+    done = copy(node, to)
+    assert (done.code, done.stderr) == (1, Facts("damaged", "everything before was copied"))
+    assert rows_at(to, 33) == node.states[33]
