@@ -74,7 +74,7 @@ class Log:
 
     def check(self, index: int) -> int:
         """Return an entry's index. Raises InterfaceError if the log does not have it."""
-        if self.last < self.first:
+        if self.last < self.first and not isinstance(self.files, PackedFolder):
             raise InterfaceError("the log has no entries, only a snapshot")
         if not self.first <= index <= self.last:
             raise InterfaceError(f"the log does not have entry {index}", advice=f"It has {self.extent()}.")

@@ -417,3 +417,11 @@ def test_what_is_before_a_nodes_damage_can_be_rebuilt(node: RecordedNode, to: Pa
     done = copy(node, to)
     assert (done.code, done.stderr) == (1, Facts("damaged", "everything before was copied"))
     assert rows_at(to, 33) == node.states[33]
+
+
+def test_an_entry_before_an_archive_that_begins_with_a_snapshot_gets_the_range(node: RecordedNode, to: Path) -> None:
+    node.fill(40)
+    node.save(31)
+    copy(node, to)
+    done = within("--directory", str(to), "--at", "5", "library", "SELECT 1")
+    assert (done.code, done.stderr) == (2, Facts("entry 5", "31 to 42"))
