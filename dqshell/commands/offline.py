@@ -101,6 +101,8 @@ class Offline:
         if at is not None:
             when = strftime("%Y-%m-%d %H:%M:%S", localtime(log.bounds(index)[1]))
             self._console.notice(f"{self._database} as it was after entry {index}, written by {when}")
+            if not at.isdecimal():
+                self._console.notice("that entry is an estimate: `dqshell history` shows what came before and after it")
             self.readonly = "the past cannot be changed"
         elif isinstance(log.files, PackedFolder):
             self.readonly = f"{log.place.shown} is an archive; `dqshell recover` makes a node's data of a copy"

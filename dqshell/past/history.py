@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from struct import error as struct_error
 
+from ..cluster.packed import PackedFolder
 from ..driver import ROLE_NAMES, Value
 from ..errors import Error
 from ..interrupts import look
@@ -144,6 +145,8 @@ class Clock:
         if found:
             self._source, time = min(found.items(), key=lambda one: one[1])
             self._last, self._at = min(max(time, self._last), end), event.index
+        elif segment and self._at <= self._log.ends[segment - 1] and isinstance(self._log.files, PackedFolder):
+            return end  # at most one interval late, however long the node was idle before
         elif self._last:
             part = (event.index - self._at) / max(self._log.ends[segment] - self._at, 1)
             return self._last + (end - self._last) * part

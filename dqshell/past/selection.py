@@ -152,13 +152,10 @@ def entry_of(log: Log, text: str) -> int:
     time = _read(text, now())[0]
     known = [end for end, at in zip(log.ends, log.times, strict=True) if at <= time]
     found = max(known, default=log.first - 1)
-    for step in history(log, found + 1, log.last):
-        if step.time > time:
-            break
-        found = step.event.index
-    else:
-        found = 0 if log.loss else found  # a lost entry may be the last one by then
-    if found < log.first:
+    steps = history(log, found + 1, min([end for end in log.ends if end > found], default=log.last))
+    found = max([step.event.index for step in steps if step.time <= time], default=found)
+    may_be_lost = log.loss and all(event.index <= found for event in log.events)
+    if found < log.first or may_be_lost:
         raise InterfaceError(f"the log has nothing from {text}", advice=f"It has the entries {log.extent()}.")
     return found
 

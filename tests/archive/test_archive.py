@@ -8,6 +8,7 @@ import shutil
 import signal
 import subprocess
 import sys
+from datetime import datetime
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -425,3 +426,17 @@ def test_an_entry_before_an_archive_that_begins_with_a_snapshot_gets_the_range(n
     copy(node, to)
     done = within("--directory", str(to), "--at", "5", "library", "SELECT 1")
     assert (done.code, done.stderr) == (2, Facts("entry 5", "31 to 42"))
+
+
+def test_what_is_written_after_a_quiet_night_does_not_belong_to_the_night(node: RecordedNode, to: Path) -> None:
+    evening, morning = 1_790_000_000, 1_790_036_000
+    for time in evening, morning:
+        node.fill(10)
+        node.save()
+        for path in node.path.iterdir():
+            os.utime(path, (time, time))
+        assert copy(node, to).code == 0
+    done = within("--directory", str(to), "--at", f"@{morning - 3600}", "library", "SELECT 1")
+    assert done.stderr == Facts("after entry 12", "estimate")
+    changes = json.loads(within("history", "--directory", str(to), "--since", "13", "-f", "json").stdout)
+    assert {datetime.fromisoformat(one["time"]).timestamp() for one in changes} == {morning}
