@@ -131,6 +131,8 @@ class Creation:
         reason = _obstacle(statement, (each.text for each in self.behind))
         if reason is not None:
             advice = self._names() or f"{_NO_LIST} A CREATE statement would create this one."
+            if reason and creates(statement):
+                advice = "This machine's SQLite has checked it. If the server's is newer, set DQSHELL_CREATE=true."
             raise ProgrammingError(f"there is no database {self._database!r}{reason}", advice=advice)
         if self._other:
             raise Refused(

@@ -139,6 +139,12 @@ def test_whatever_sqlite_accepts_creates_the_database(script: str, servers: str,
     assert within("-s", servers, new, "SELECT * FROM t").stdout == "7\n"
 
 
+def test_the_way_is_named_for_sql_that_only_the_server_may_know(servers: str, new: str) -> None:
+    sql = "CREATE TABLE t (a CHECK (newer(a)))"
+    assert within("-s", servers, new, sql).stderr == Facts("there is no database", "newer", "DQSHELL_CREATE=true")
+    assert within("-s", servers, new, sql, DQSHELL_CREATE="true").first == Facts("no such function: newer (code 1)")
+
+
 def test_the_databases_that_are_known_are_named(servers: str, new: str) -> None:
     within("-s", servers, new, "CREATE TABLE t (a)")
     done = within("-s", servers, new.replace("libary", "library"), "SELECT 1")
