@@ -213,9 +213,10 @@ class Prompt:
     def _reconnect(self, code: ExitCode) -> None:
         """Reconnect before the next statement, unless a search has just failed, would be useless, or must not delay the
         user. Then the background does it."""
+        if not self._interpreter.session.was_cut_off or self._interpreter.interrupted or code is ExitCode.NO_LEADER:
+            return
         view = self._console.view
-        in_vain = code is ExitCode.NO_LEADER or (view is not None and not Standing(view.members()).works)
-        if self._interpreter.session.was_cut_off and not in_vain and not self._interpreter.interrupted:
+        if view is None or Standing(view.members()).works:
             try:
                 self._interpreter.session.connect()
             except Error as error:
