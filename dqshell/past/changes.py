@@ -132,6 +132,11 @@ class Rows:
             self.holders.wrote(loose)
             self._find_continued(found, loose, after)
         changes = list(_changed_definitions(old, new, found.renamed))
+        if old is not new and not old.is_whole:  # what seems new may only have been unknown
+            changes = [one for one in changes if one.before]
+            found.unknown.update(found.after.keys() - found.before.keys())
+            found.has_strangers = True
+            self.trees.add(new.roots - old.roots, after)
         for name in dict.fromkeys([*found.before, *found.after, *found.unknown]):
             changes += self._compare(name, found, before, after)
         if found.has_strangers:

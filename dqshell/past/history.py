@@ -64,7 +64,9 @@ def history(log: Log, first: int, last: int, database: str | None = None) -> Ite
                 if event.frames and database in (None, name := event.frames.database):
                     if name not in rows:
                         rows[name] = rows_at(moment, name)
-                    rows[name].is_complete |= event.index > moment.known_from
+                    if event.index > moment.known_from and not rows[name].is_complete:  # all pages are known by now
+                        rows[name].close()
+                        rows[name] = Rows(moment.of(name))
                     try:
                         changes = rows[name].take(moment.new_pages(event))
                     except (IndexError, ValueError, struct_error):

@@ -17,7 +17,7 @@ from ..cluster.page_file import scratch_database
 from ..driver.statement import quoted
 from ..errors import Error
 from ..interrupts import look
-from .btree import Cell, cells, leaf
+from .btree import Cell, cells, chain, leaf
 from .trees import Trees
 
 TYPE_CHECKING = False
@@ -188,9 +188,10 @@ class Definition:
 
 
 class Schema:
-    """All definitions of a database, by kind and name, and by root."""
+    """All definitions of a database, by kind and name, and by root. `is_whole`: none is on an unknown page."""
 
-    def __init__(self, definitions: Iterable[Definition] = ()) -> None:
+    def __init__(self, definitions: Iterable[Definition] = (), is_whole: bool = True) -> None:
+        self.is_whole = is_whole
         self.all = {(one.kind, one.name): one for one in definitions}
         self.by_root = {one.root: one for one in self.all.values() if one.root}
         self.roots = {ROOT, *self.by_root}
@@ -225,17 +226,19 @@ def page_count(first_page: bytes) -> int:
 
 def read_schema(read: Read, objects: Table) -> Schema:
     """Read the schema. `objects`: decodes its rows."""
-    first = read(ROOT)
-    if version(first) is None:
-        return Schema()
-    tree = Trees()
-    tree.add([ROOT], read)
-    found: list[Cell] = []
-    for number in tree.pages():
-        page = read(number)
-        if page is not None:
-            found += cells(page, number)
-    return Schema(
+    rows, is_whole = read_table(read, ROOT, objects)
+    definitions = [
         Definition(str(kind), str(name), str(table), int(root or 0), str(sql or ""))
-        for kind, name, table, root, sql in objects.decode(found, read)
-    )
+        for kind, name, table, root, sql in rows
+    ]
+    return Schema(definitions, is_whole)
+
+
+def read_table(read: Read, root: int, table: Table) -> tuple[list[Row], bool]:
+    """The known rows of a small table, and whether these are all."""
+    tree = Trees()
+    tree.add([root], read)
+    pages = {number: read(number) for number in tree.pages()}
+    found = [cell for number, page in pages.items() if page for cell in cells(page, number)]
+    known = [cell for cell in found if None not in map(read, chain(cell, read))]
+    return list(table.decode(known, read)), all(pages.values()) and len(known) == len(found)

@@ -208,3 +208,33 @@ def test_a_value_that_needs_such_a_function_is_not_guessed(tmp_path: Path) -> No
     with pytest.raises(Unreadable, match="newer") as refused:
         read(home, 1)
     assert sqlite3.sqlite_version in refused.value.advice
+
+
+def test_old_definitions_on_a_page_that_was_unknown_are_not_new(tmp_path: Path) -> None:
+    (tmp_path / "home").mkdir()
+    home = Home(tmp_path / "home")
+    database = Recorded(tmp_path / "library")
+    database.run(*(f"CREATE TABLE t{number}(a /* {'x' * 300} */)" for number in range(30)))
+    statements = "INSERT INTO t0 SELECT zeroblob(9000)", "CREATE TABLE one(a)", "DROP TABLE t1", "CREATE TABLE two(a)"
+    commands = [database.run(one) or b"" for one in statements]
+    home.snapshot(5).write_bytes(compress(snapshot_data(library=(database.content(), b""))))
+    home.write(2, commands)
+    steps = read(home, 2)
+    for step, name in zip(steps[1:], ("one", "t1", "two"), strict=True):
+        keys = [one.key for one in step.changes if one.change == SCHEMA]
+        assert keys == [name] or (not keys and UNKNOWN in [one.change for one in step.changes])
+    assert [one.key for one in steps[-1].changes] == ["two"]
+
+
+def test_nothing_is_unknown_after_the_oldest_snapshot(tmp_path: Path) -> None:
+    """Even in a deep tree whose root was unknown when the list began."""
+    (tmp_path / "home").mkdir()
+    home = Home(tmp_path / "home")
+    database = Recorded(tmp_path / "library")
+    fill = f"INSERT INTO t SELECT printf('%d%05d%.500c', {{}}, i, 'x'), 0 FROM ({MANY}) WHERE i < {{}}"
+    database.run("CREATE TABLE t(k PRIMARY KEY, n) WITHOUT ROWID", fill.format(1, 300))
+    commands = [database.run(fill.format(2, 300))]
+    home.snapshot(2).write_bytes(compress(snapshot_data(library=(database.content(), b""))))
+    commands.append(database.run("UPDATE t SET n = 1 WHERE k LIKE '100003%'"))
+    home.write(2, [one or b"" for one in commands])
+    assert [one.change for one in read(home, 2)[1].changes] == ["update"]
