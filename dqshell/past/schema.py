@@ -12,6 +12,7 @@ import os
 import re
 import sqlite3
 from dataclasses import dataclass
+from itertools import groupby
 
 from ..cluster.page_file import scratch_database
 from ..driver.statement import quoted
@@ -52,8 +53,8 @@ class Table:
         is_rowid whether the only column of the key represents the rowid
         stored   the names of the columns that can be written, because they are not generated
         rowid    another name of the rowid, if the table has a rowid that no column represents, or ""
-        foreign_keys  for each column with a reference: the other table, this column, that column (or None), and what
-                 happens here if the other row is deleted
+        foreign_keys  for each reference: the other table, the columns here, those there (none if they are its key), and
+                 what happens here if the other row is deleted
 
     Raises Unreadable.
     """
@@ -90,7 +91,10 @@ class Table:
         names = {column.lower() for column in self.columns}
         has_rowid = not (self.is_rowid or any(row[3] == "pk" and self._is_whole(str(row[1])) for row in indexes))
         self.rowid = next((one for one in _ROWIDS if one not in names), "") if has_rowid else ""
-        self.foreign_keys = [(str(row[2]), str(row[3]), row[4], str(row[6])) for row in references]
+        self.foreign_keys = [
+            (str(rows[0][2]), [str(row[3]) for row in rows], [str(row[4]) for row in rows if row[4]], str(rows[0][6]))
+            for rows in (list(same) for _, same in groupby(references, lambda row: row[0]))
+        ]
         self._select = f"SELECT * FROM {quoted(name)} NOT INDEXED"
 
     def _create(self, sql: str) -> None:

@@ -7,12 +7,16 @@ taken back by itself is then found as it was before.
 
 from __future__ import annotations
 
+from dataclasses import replace
+from graphlib import CycleError, TopologicalSorter
+
 from ..driver.statement import fold
 from ..errors import InterfaceError
 from ..render.literals import expression, identifier
 from ..render.values import sanitize, text_literal
 from .changes import DELETE, INSERT, SCHEMA, UNKNOWN, UPDATE, changed_columns, rows_at
 from .moment import Moment
+from .schema import read_table
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -21,7 +25,7 @@ if TYPE_CHECKING:
     from ..driver import Value
     from .changes import Change, Fields, Key, Rows
     from .log import Log
-    from .schema import Schema, Table
+    from .schema import Row, Schema, Table
 
 _ORDER = INSERT, UPDATE, DELETE  # so that unique values are free again when they are needed
 _SHADOWS = "config content data docsize idx node parent rowid segdir segments stat".split()  # of FTS and R*Tree
@@ -40,7 +44,7 @@ def undo(log: Log, index: int, wanted: str | None = None) -> Iterator[str]:
     moment = Moment(log, index - 1, database)
     rows = rows_at(moment, database)
     try:
-        old = rows.schema
+        old, counters = rows.schema, _counters(rows)
         changes = rows.take(moment.new_pages(event))
         if any(change.change == UNKNOWN for change in changes):
             raise InterfaceError(
@@ -55,11 +59,20 @@ def undo(log: Log, index: int, wanted: str | None = None) -> Iterator[str]:
         yield f"-- takes entry {index} of {sanitize(database)} back"
         yield "BEGIN IMMEDIATE;"
         yield "PRAGMA defer_foreign_keys=ON;"
-        yield from _Undo(rows, old).lines(changes)
+        yield from _Undo(rows, old).lines(changes, counters)
         yield "COMMIT;"
     finally:
         rows.close()
         moment.close()
+
+
+def _counters(rows: Rows) -> list[Row]:
+    """The name of each table with AUTOINCREMENT, and the greatest id that it ever had."""
+    found = rows.schema.all.get(("table", "sqlite_sequence"))
+    if found is None:
+        return []
+    table = rows.table(replace(found, name="counters", sql="CREATE TABLE counters(name, seq)"))
+    return read_table(rows.pages.read, found.root, table)[0]
 
 
 def _lost(rows: Rows, old: Schema, changes: Sequence[Change]) -> Iterator[str]:
@@ -84,7 +97,7 @@ class _Undo:
             if one.kind == "trigger":
                 self._triggers.setdefault(fold(one.table), []).append(fold(one.sql))
 
-    def lines(self, changes: Sequence[Change]) -> Iterator[str]:
+    def lines(self, changes: Sequence[Change], counters: Sequence[Row]) -> Iterator[str]:
         by_table: dict[str, list[Change]] = {}
         definitions = [one for one in changes if one.change == SCHEMA]
         virtual = set()
@@ -97,10 +110,14 @@ class _Undo:
         gone = list(map(_dropped, definitions))
         dropped = [one for key, one in self._old.all.items() if one.sql and key in gone]
         yield from [_ended(one.sql) for one in dropped if one.kind == "table"]
+        for owned, count in counters:
+            if ("table", owned) in gone:
+                yield f"INSERT INTO sqlite_sequence VALUES ({expression(owned)}, {expression(count)});"
         for name in self._sorted(by_table):
             made, changed, deleted = ([one for one in by_table[name] if one.change == kind] for kind in _ORDER)
-            for one in [*reversed(made), *_without_collisions(changed), *deleted]:
-                yield from self._row(self._tables[name], one)
+            table = self._tables[name]
+            for one in [*_referring_first(table, [*reversed(made), *_without_collisions(changed)]), *deleted]:
+                yield from self._row(table, one)
         yield from [_ended(one.sql) for one in dropped if one.kind != "table"]
         for name in sorted(virtual):
             yield f"SELECT {text_literal(f'{name} is a virtual table, and stays unless a trigger changes it')};"
@@ -140,7 +157,7 @@ class _Undo:
         kept = [column for column in table.stored if column in (before or ())]  # the others are new, and stay
         if before is None:
             assert after is not None
-            yield f"DELETE FROM {name} WHERE {self._is(table, key, after)}{self._is_free(table.name, after)};"
+            yield f"DELETE FROM {name} WHERE {self._is(table, key, after)}{self._is_free(table)};"
             stays = f"EXISTS (SELECT 1 FROM {name} WHERE {key})"
         elif after is None:
             columns = [identifier(column) for column in kept]
@@ -183,17 +200,41 @@ class _Undo:
         others = [column for column in table.stored if column in row and column not in keys]
         return " AND ".join([key, *(_equals(column, row[column]) for column in others)])
 
-    def _is_free(self, name: str, row: Fields) -> str:
+    def _is_free(self, table: Table) -> str:
         """The condition that no other row would be changed, too, because it refers to this one."""
-        found = ""
+        found, name, alias = "", identifier(table.name), identifier(f"{table.name}_")
         for other in self._tables.values():
-            for to, column, wanted, action in other.foreign_keys:
-                if fold(to) == fold(name) and action in ("CASCADE", "SET NULL", "SET DEFAULT"):
-                    keys = [self._tables[name].columns[at] for at in self._tables[name].keys]
-                    value = expression(row[str(wanted) if wanted else keys[0]])
-                    there = f"SELECT 1 FROM {identifier(other.name)} WHERE {identifier(column)} = {value}"
-                    found += f" AND NOT EXISTS ({there})"
+            for pairs in _references(other, table):
+                same = [f"{name}.{identifier(to)} = {alias}.{identifier(column)}" for column, to in pairs]
+                if other is table:  # a row may refer to itself
+                    itself = [f"{name}.{identifier(to)} IS {alias}.{identifier(to)}" for _, to in pairs]
+                    same.append(f"NOT ({' AND '.join(itself)})")
+                found += f" AND NOT EXISTS (SELECT 1 FROM {identifier(other.name)} {alias} WHERE {' AND '.join(same)})"
         return found
+
+
+def _references(table: Table, other: Table) -> Iterator[list[tuple[str, str]]]:
+    """Yield the pairs of columns of each foreign key by which a DELETE in the `other` table changes this one."""
+    names = {fold(column): column for column in other.columns}
+    for to, columns, wanted, action in table.foreign_keys:
+        there = [names.get(fold(one), one) for one in wanted] or [other.columns[at] for at in other.keys]
+        if fold(to) == fold(other.name) and action in ("CASCADE", "SET NULL", "SET DEFAULT") and there:
+            yield list(zip(columns, there, strict=False))
+
+
+def _referring_first(table: Table, changes: Sequence[Change]) -> Sequence[Change]:
+    """Move each new row behind the rows of the same table that refer to it."""
+    order = TopologicalSorter[int]({at: [] for at in range(len(changes))})
+    rows = [one.after or {} for one in changes]
+    for pairs in _references(table, table):
+        new = {tuple([row.get(to) for _, to in pairs]): at for at, row in enumerate(rows) if not changes[at].before}
+        for at, row in enumerate(rows):
+            if (other := new.get(tuple([row.get(column) for column, _ in pairs]), at)) != at:
+                order.add(other, at)
+    try:
+        return [changes[at] for at in order.static_order()]
+    except CycleError:
+        return changes
 
 
 def _without_collisions(changes: Sequence[Change]) -> list[Change]:

@@ -173,3 +173,48 @@ def test_the_tables_behind_a_virtual_table_are_left_to_it(tmp_path: Path, index:
 def test_a_dropped_virtual_table_is_refused(tmp_path: Path) -> None:
     with pytest.raises(InterfaceError, match="virtual table f"):
         taken_back(tmp_path, "CREATE VIRTUAL TABLE f USING fts5(x)", "DROP TABLE f")
+
+
+def test_a_dropped_table_comes_back_with_its_counter(tmp_path: Path) -> None:
+    """Otherwise, the ids of deleted rows would be used again."""
+    table = "CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT)"
+    said, dump = taken_back(
+        tmp_path, table, "INSERT INTO t VALUES (1), (9)", "DELETE FROM t WHERE id = 9", "DROP TABLE t"
+    )
+    assert said == []
+    assert [line for line in dump if line.startswith('INSERT INTO "sqlite_sequence"')] == [
+        "INSERT INTO \"sqlite_sequence\" VALUES('t',9);"
+    ]
+
+
+@pytest.mark.parametrize(
+    ("parent", "reference"),
+    [
+        ("a, b, PRIMARY KEY(a, b)", "FOREIGN KEY(x, y) REFERENCES p"),
+        ("a, b, PRIMARY KEY(a, b)", "FOREIGN KEY(y, x) REFERENCES p(b, a)"),
+        ("a, b UNIQUE", "FOREIGN KEY(y) REFERENCES P(B)"),
+        ("a, b COLLATE NOCASE UNIQUE", "FOREIGN KEY(y) REFERENCES p(b)"),
+    ],
+)
+@pytest.mark.parametrize("is_used", [False, True])
+def test_a_new_row_stays_only_if_a_later_one_depends_on_it(
+    tmp_path: Path, parent: str, reference: str, is_used: bool
+) -> None:
+    value = "'NEW'" if "NOCASE" in parent else "'new'"
+    said, dump = taken_back(
+        tmp_path,
+        (f"CREATE TABLE p({parent})", f"CREATE TABLE c(x, y, {reference} ON DELETE CASCADE)"),
+        "INSERT INTO p VALUES (1, 'old')",
+        "INSERT INTO p VALUES (1, 'new')",
+        f"INSERT INTO c VALUES (1, {value if is_used else repr('old')})",
+        later=1,
+    )
+    tables = [line.split('"')[1] for line in dump if line.startswith("INSERT")]
+    assert (len(said), tables) == ((1, ["c", "p", "p"]) if is_used else (0, ["c", "p"]))
+
+
+@pytest.mark.parametrize("rows", ["(1, 1)", "(1, 2), (2, NULL)", "(2, NULL), (3, 2), (1, 3)"])
+def test_new_rows_that_refer_to_each_other_are_all_removed(tmp_path: Path, rows: str) -> None:
+    table = "CREATE TABLE t(id INTEGER PRIMARY KEY, up REFERENCES t ON DELETE CASCADE)"
+    said, dump = taken_back(tmp_path, table, f"INSERT INTO t VALUES {rows}")
+    assert (said, [line for line in dump if line.startswith("INSERT")]) == ([], [])
