@@ -9,11 +9,13 @@ from ..cluster.data_places import DataPlace
 from ..cluster.packed import LAST, Mark
 from ..errors import Error, reason_of
 from ..past.log import elections, open_log
+from ..storage.configuration import decode_snapshot_meta
 from ..storage.damage import Damaged, Finding, entries
 from ..storage.directory import read_directory
 from ..storage.files import Files, HeldFolder
 from ..storage.log import LogReader
 from ..storage.names import META, Chain, SnapshotName, chain, complete_snapshots
+from ..storage.pages import Collector, read_snapshot
 from ..storage.source import ByteSource
 
 TYPE_CHECKING = False
@@ -95,11 +97,10 @@ class _Copy:
         if self.store.last:
             self.copy_snapshot()
         if self.damage:
-            found = self.damage[0]
-            raise Error(
-                f"{self.shown} is damaged: {found.file}: {found.what}; everything before was copied",
-                advice="Use the directory of another node.",
-            )
+            raise self.damaged(self.damage[0].file, f"{self.damage[0].what}; everything before was copied")
+
+    def damaged(self, file: str, what: str) -> Error:
+        return Error(f"{self.shown} is damaged: {file}: {what}", advice="Use the directory of another node.")
 
     def take(self, source: ByteSource, entry: Entry) -> None:
         if self.before and entry.index <= self.before.entry:
@@ -190,10 +191,18 @@ class _Copy:
             self.write_snapshot(usable[-1])
 
     def write_snapshot(self, snapshot: SnapshotName) -> None:
+        """Copy a snapshot if it is sound, because --keep removes everything before it."""
         mark = Mark(snapshot.index, self.files.modified(snapshot.file), snapshot.term, snapshot.index + 1, 0)
         for name in (snapshot.file, snapshot.file + META):
             with self.files.open(name) as file:
                 source = ByteSource(file)
+                try:
+                    if name == snapshot.file:
+                        read_snapshot(source, Collector(), together=64)
+                    else:
+                        decode_snapshot_meta(source.read(0, source.size))
+                except Damaged as error:
+                    raise self.damaged(name, error.what) from None
                 self.store.write(name, source.size, source.pieces(0, source.size), [mark])
         if self.store.last is None or self.store.last.entry < mark.entry:
             self.store.last = mark

@@ -12,9 +12,11 @@ from __future__ import annotations
 import lzma
 import os
 from bisect import bisect_left, bisect_right
+from contextlib import suppress
 from dataclasses import dataclass
 from io import BytesIO
 
+from ..errors import reason_of
 from ..interrupts import look
 from ..storage.files import Folder
 from ..storage.names import META, Closed, SnapshotName, closed_segments, complete_snapshots, runs, snapshot_names
@@ -101,7 +103,7 @@ def read_head(file: BinaryIO) -> tuple[int, list[Mark]]:
     try:
         form, _, size = file.readline(100).decode("ascii").rpartition(" ")
         if form != _FORMAT:
-            raise OSError("it has another format")
+            raise OSError("it is damaged, or has another format")
         marks = []
         while line := file.readline(200).split():
             entry, time, *rest = line
@@ -184,15 +186,20 @@ class PackedFolder:
     def marks(self, name: str) -> list[Mark]:
         """Up to which entries a file was written, and when."""
         try:
-            with self._folder.open(name + SUFFIX) as file:
-                return read_head(file)[1]
+            return self._head(name)[1]
         except FileNotFoundError:
             return []
 
     def size(self, name: str) -> int:
         """The bytes of a file's content."""
+        return self._head(name)[0]
+
+    def _head(self, name: str) -> tuple[int, list[Mark]]:
         with self._folder.open(name + SUFFIX) as file:
-            return read_head(file)[0]
+            try:
+                return read_head(file)
+            except OSError as error:
+                raise OSError(f"{name}{SUFFIX}: {reason_of(error)}") from None
 
     def segments(self) -> list[Closed]:
         """All segments, without those whose entries a longer one has, too."""
@@ -232,4 +239,8 @@ class PackedFolder:
         return marks[at].entry if at < len(marks) else LAST
 
     def _all_marks(self) -> list[Mark]:
-        return [mark for segment in self.segments() for mark in self.marks(segment.file)]
+        found = []
+        for segment in self.segments():
+            with suppress(OSError):  # the damage is reported if the segment is needed
+                found += self.marks(segment.file)
+        return found

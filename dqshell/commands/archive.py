@@ -90,10 +90,11 @@ def _archive(console: Console, directory: str, to: str, keep: float | None) -> E
             if keep is not None:
                 store.remove_before(time() - keep)
             size = store.size()
-        last = store.last
-        assert last
-        runs = store.files.runs()
-        marks = store.files.marks(runs[0][0].file)
+            oldest = store.files.runs()[0][0]
+            bases = store.files.snapshots() if oldest.first > 1 else []  # earlier moments cannot be rebuilt
+            marks = store.files.marks(bases[0].file if bases else oldest.file)
+    last = store.last
+    assert last
     first = f"from {_shown(marks[0].time)} " if marks else ""
     console.line(f"{to}: {first}to {_shown(last.time)}, entry {last.entry}, {readable_size(size)}; {copied.new} new")
     return ExitCode.FAILED if copied.lacks else ExitCode.OK

@@ -23,6 +23,7 @@ from tests.cli.program import within
 from tests.conftest import ROOT
 from tests.facts import Facts
 from tests.limits import LIMIT
+from tests.storage.build import flip
 
 
 @pytest.fixture
@@ -440,3 +441,41 @@ def test_what_is_written_after_a_quiet_night_does_not_belong_to_the_night(node: 
     assert done.stderr == Facts("after entry 12", "estimate")
     changes = json.loads(within("history", "--directory", str(to), "--since", "13", "-f", "json").stdout)
     assert {datetime.fromisoformat(one["time"]).timestamp() for one in changes} == {morning}
+
+
+@pytest.mark.parametrize("ending", ["", ".meta"])
+def test_a_damaged_snapshot_does_not_replace_a_sound_one(
+    node: RecordedNode, to: Path, monkeypatch: pytest.MonkeyPatch, ending: str
+) -> None:
+    node.fill(20)
+    node.save(11)
+    assert copy(node, to).code == 0
+    node.fill(20)
+    node.save(21)
+    path = node.path / f"{max(node.path.glob('snapshot*meta')).stem}{ending}"
+    flip(path, path.stat().st_size // 2)
+    monkeypatch.setattr("dqshell.commands.archive.time", lambda: 1e11)
+    done = copy(node, to, "--keep", "1h")
+    assert (done.code, done.stderr) == (1, Facts("damaged", path.name))
+    check(node, to, first=20)
+
+
+def test_a_file_with_a_damaged_first_line_is_named_and_costs_only_its_moments(node: RecordedNode, to: Path) -> None:
+    for _ in range(5):
+        node.fill(10)
+        node.save(max(node.last - 25, 1))
+        copy(node, to)
+    first, *_, last = sorted(to.glob("0*"))
+    flip(first, 3)
+    assert within("--directory", str(to), "--at", "now", "library", "SELECT 1").code == 0
+    flip(last, 3)
+    done = copy(node, to)
+    assert (done.code, done.stderr) == (1, Facts("damaged", last.name))
+
+
+def test_an_archive_begins_with_the_first_moment_that_opens(node: RecordedNode, to: Path) -> None:
+    node.fill(40)
+    node.save(11)
+    for path in node.path.glob("0*"):
+        os.utime(path, (1e9, 1e9))
+    assert "from 2001" not in copy(node, to).stdout
