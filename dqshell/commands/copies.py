@@ -126,16 +126,15 @@ def backup(
     if directory is not None:
         if at is None:
             return _extract(console, directory, database, path)
-        manifest = _extract_past(console, directory, database, path, at)
+        return _extract_past(console, directory, database, path, at)
+    target = call.target
+    copy = partial(backup.back_up, database=database, path=path, progress=console.progress)
+    if node is None:
+        manifest = _from_leader(console, target, partial(copy, role="leader", leader_of=target))
     else:
-        target = call.target
-        copy = partial(backup.back_up, database=database, path=path, progress=console.progress)
-        if node is None:
-            manifest = _from_leader(console, target, partial(copy, role="leader", leader_of=target))
-        else:
-            found = _find(console, target, node)
-            with target.network.connect(found.address) as connection:
-                manifest = copy(connection, role="leader" if found.is_leader else found.role_name or "unknown")
+        found = _find(console, target, node)
+        with target.network.connect(found.address) as connection:
+            manifest = copy(connection, role="leader" if found.is_leader else found.role_name or "unknown")
     console.line(f"{path}: {_described(manifest)}")
     return None
 
@@ -166,7 +165,7 @@ def only_one(places: Sequence[DataPlace], directory: str) -> DataPlace:
     return places[0]
 
 
-def _extract_past(console: Console, directory: str, database: str, path: str, moment: str) -> Manifest:
+def _extract_past(console: Console, directory: str, database: str, path: str, moment: str) -> ExitCode:
     """Make a backup of a database as it was at a moment: an entry, or a time."""
     from ..cluster.backup import publish
     from ..cluster.data_places import find_data
@@ -174,7 +173,7 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
     from ..cluster.page_file import check
     from ..past.log import open_newest
     from ..past.opened import write_moment
-    from ..past.selection import during, entry_of
+    from ..past.selection import ESTIMATE, during, entry_of
 
     with (
         find_data([directory]) as places,
@@ -187,7 +186,11 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
         write_moment(log, database, index, main.file)
         check(main.partial, console.progress)
         written = log.bounds(index)[1]
-        return publish(main, note, console.progress, database, places[0].shown, f"entry {index}", written)
+        manifest = publish(main, note, console.progress, database, log.place.shown, f"entry {index}", written)
+    console.line(f"{path}: {_described(manifest)}")
+    if not moment.isdecimal():
+        console.notice(ESTIMATE)
+    return ExitCode.OK
 
 
 def _described(manifest: Manifest) -> str:

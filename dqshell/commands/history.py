@@ -66,9 +66,8 @@ def history(
         is_damaged = log.loss or log.follows_damage
         if undo is None and log.last < log.first and not is_damaged:
             raise Error(f"{directory} has no entries")
-        names = log.databases()
-        if database is not None and database not in names and not is_damaged:
-            advice = f"Its databases: {', '.join(names) or 'none'}."
+        if database is not None and database not in log.databases() and not is_damaged:
+            advice = f"Its databases: {', '.join(log.databases()) or 'none'}."
             raise ProgrammingError(f"{directory} has no changes of a database {database!r}", advice=advice)
         if undo is not None:
             from ..past import undo as undoing

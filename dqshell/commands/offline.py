@@ -12,7 +12,7 @@ from ..cluster.packed import PackedFolder
 from ..errors import ConfigurationError, InterfaceError, Refused
 from ..past.log import Log, open_newest
 from ..past.opened import is_sqlite_file, open_file, open_moment
-from ..past.selection import during, entry_of
+from ..past.selection import ESTIMATE, during, entry_of
 from .command import Command
 from .dot_commands import COMMANDS
 from .history import lines_of
@@ -102,7 +102,7 @@ class Offline:
             when = strftime("%Y-%m-%d %H:%M:%S", localtime(log.bounds(index)[1]))
             self._console.notice(f"{self._database} as it was after entry {index}, written by {when}")
             if not at.isdecimal():
-                self._console.notice("that entry is an estimate: `dqshell history` shows what came before and after it")
+                self._console.notice(ESTIMATE)
             self.readonly = "the past cannot be changed"
         elif isinstance(log.files, PackedFolder):
             self.readonly = f"{log.place.shown} is an archive; `dqshell recover` makes a node's data of a copy"

@@ -17,7 +17,9 @@ from ..storage.damage import Damaged, Finding, Loss
 from ..storage.log import LogReader
 from ..storage.metadata import decode_metadata
 from ..storage.names import META, SnapshotName, chain, complete_snapshots
+from ..storage.pages import Sizes, read_snapshot
 from ..storage.segments import COMMAND, CONFIGURATION, Entry, Frames, read_command
+from ..storage.source import ByteSource
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -25,7 +27,6 @@ if TYPE_CHECKING:
 
     from ..cluster.data_places import DataPlace
     from ..storage.files import Files
-    from ..storage.source import ByteSource
 
 _COPYING = 5.0  # seconds
 
@@ -125,9 +126,16 @@ class Log:
                 last[event.frames.database] = event.index
         return found
 
-    def databases(self) -> list[str]:
-        """The names of all databases that a transaction has changed, in the order of their first one."""
-        return list(dict.fromkeys(event.frames.database for event in self.events if event.frames))
+    def databases(self) -> Iterator[str]:
+        """Yield the name of each database: first those that entries have changed, then those that only the newest
+        snapshot has, which takes longer."""
+        changed = dict.fromkeys(event.frames.database for event in self.events if event.frames)
+        yield from changed
+        sizes = Sizes()
+        for snapshot in self.snapshots[-1:]:
+            with suppress(Damaged, OSError), self.files.open(snapshot.file) as file:
+                read_snapshot(ByteSource(file), sizes)
+        yield from [name for name, size in sizes.bytes.items() if size and name not in changed]
 
 
 @contextmanager

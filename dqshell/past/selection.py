@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import deque
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -11,10 +12,11 @@ from ..cluster.data_places import DataPlace
 from ..cluster.packed import LAST, PackedFolder
 from ..driver.statement import fold
 from ..errors import InterfaceError
+from ..render.values import text_literal
 from .changes import UNKNOWN
 from .history import Step, history
 from .log import Log, open_newest
-from .times import read_time
+from .times import SECONDS, read_time
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -22,7 +24,11 @@ if TYPE_CHECKING:
 
     from .changes import Change, Key
 
+_PART = re.compile(r"(\s*'(?:[^']|'')*'\s*|[^,]*),")  # of a key
 _MORE = 8  # how much further back to look if too few transactions were found
+
+ESTIMATE = "that entry is an estimate: `dqshell history` shows what came before and after it"
+"""The notice for an entry that `entry_of` has chosen for a time."""
 
 
 @dataclass(frozen=True)
@@ -98,13 +104,12 @@ class Selection:
             changes = [one for one in changes if fold(one.table) == table or (one.change == UNKNOWN and not one.table)]
         if self.key is None:
             return changes
-        found = [one for one in changes if one.key is not None and _text(one.key) == self.key]
+        found = [one for one in changes if one.key is not None and _is_typed(one.key, self.key)]
         there = {one.table for one in found}
         return found + [one for one in changes if one.change == UNKNOWN and one.key is None and one.table not in there]
 
     def _range(self, log: Log) -> tuple[int, int]:
         """The first and the last entry to show."""
-        today = now()
         first, last = log.first, log.last
         if self.since is not None:
             if self.since.isdecimal():
@@ -112,14 +117,14 @@ class Selection:
                 is_before_gap = isinstance(log.files, PackedFolder) and log.files.has_before(first + 1)
                 first = log.check(max(first, log.first) if is_before_gap else first)
             else:
-                begin = _read(self.since, today)[0]
+                begin = _read(self.since, now())[0]
                 first = next((end for end, at in zip(log.ends, log.times, strict=True) if at >= begin), log.last + 1)
                 first = max([log.first, *(one + 1 for one in log.ends if one < first)])
         if self.until is not None:
             if self.until.isdecimal():
                 last = log.check(int(self.until))
             else:
-                end = _read(self.until, today)[1]
+                end = _end(self.since, self.until)
                 last = max([index for index in log.ends if (log.bounds(index)[0] or 0.0) <= end], default=log.first - 1)
         return first, last
 
@@ -137,7 +142,7 @@ def during(
             if since is not None:
                 first = int(since) - 1 if since.isdecimal() else files.entry_before(_read(since, now())[0])
             if until is not None:
-                last = int(until) if until.isdecimal() else files.entry_after(_read(until, now())[1])
+                last = int(until) if until.isdecimal() else files.entry_after(_end(since, until))
             if count is not None:
                 first = max(min(last, files.runs()[-1][-1].last) - count, 0)
             place = DataPlace(place.path, place.shown, files.during(first, last))
@@ -167,8 +172,20 @@ def _read(text: str, now: float) -> tuple[float, float]:
         raise InterfaceError(str(error)) from None
 
 
-def _text(key: Key) -> str:
-    """A key as people type it."""
-    if isinstance(key, tuple):
-        return ",".join(map(_text, key))
-    return key.hex() if isinstance(key, bytes) else str(key)
+def _end(since: str | None, until: str) -> float:
+    """The end of a span. From 02:10 to 02:20 is today, even if it is only 02:15."""
+    end = _read(until, now())[1]
+    if since is not None and not since.isdecimal() and end < (begin := _read(since, now())[0]):
+        end = _read(until, begin + SECONDS["d"])[1] if ":" in until else end
+    return end
+
+
+def _is_typed(key: Key, text: str) -> bool:
+    """Whether the text means this key: plain, or as `history` shows it."""
+    if not isinstance(key, tuple):
+        if isinstance(key, bytes):
+            return text.lower().lstrip("\\x").strip("'") == key.hex()
+        return text in (str(key), "NULL" if key is None else text_literal(str(key)))
+    parts = [part.strip() for part in _PART.findall(text.removeprefix("(").removesuffix(")") + ",")]
+    is_plain = text == ",".join([one.hex() if isinstance(one, bytes) else str(one) for one in key])
+    return is_plain or (len(parts) == len(key) and all(map(_is_typed, key, parts)))

@@ -7,6 +7,7 @@ A time without a zone is local. One without a date is the last one that has pass
 from __future__ import annotations
 
 import re
+import time
 from contextlib import suppress
 from datetime import date, datetime, timedelta, timezone, tzinfo
 
@@ -16,7 +17,8 @@ SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400, "w": 604800}
 
 _AGO = re.compile(r"-?\s*(\d+)\s*(s|secs?|seconds?|m|mins?|minutes?|h|hrs?|hours?|d|days?|w|weeks?)(\s+ago)?")
 _CLOCK = re.compile(r"(?<!\d)(\d{1,2}):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?(?:\s*([ap])\.?m\b\.?)?")
-_OFFSET = re.compile(r"([+-])(\d\d):?(\d\d)?$")
+_OFFSET = re.compile(r"(?:utc|gmt)?([+-])(\d\d?):?(\d\d)?(?: [a-z]{3,5})?$")
+_LATE_YEAR = re.compile(r"(:\d\d(?: [ap]m)?) ([a-z]{3,5}|[+-]\d+) (\d{4})$")  # as `date` prints it
 _ZONE = re.compile(r"(?<![a-z])(z|utc|gmt|[a-z]+/[a-z_/]+|[a-z]{3,5})$")
 _DATES = (
     re.compile(r"(?P<y>\d{4})[-/.](?P<m>\d{1,2})[-/.](?P<d>\d{1,2})"),
@@ -29,12 +31,12 @@ _SLASHED = re.compile(r"(\d{1,2})/(\d{1,2})/(\d{4})")
 
 def read_time(text: str, now: float) -> tuple[float, float]:
     """The beginning and the end of the time that `text` means, in seconds since 1970. Raises ValueError."""
-    words = " ".join(text.strip().lower().split())
+    words = _LATE_YEAR.sub(r"\1 \3 \2", " ".join(text.lstrip("~").lower().split()))
     if re.fullmatch(r"@\d+(\.\d+)?", words):
         return float(words[1:]), float(words[1:])
     if found := _AGO.fullmatch(words):
-        time = now - int(found[1]) * SECONDS[found[2][0]]
-        return time, time
+        then = now - int(found[1]) * SECONDS[found[2][0]]
+        return then, then
     if words == "now":
         return now, now
     zone, words = _take_zone(words)
@@ -70,7 +72,9 @@ def _take_zone(words: str) -> tuple[tzinfo | None, str]:
     for one in (name.upper(), "/".join("_".join(map(str.capitalize, part.split("_"))) for part in name.split("/"))):
         with suppress(Exception):  # there are several for names that do not exist
             return ZoneInfo(one), rest
-    raise ValueError(f"there is no time zone {name!r}")
+    if name.upper() in time.tzname:
+        return timezone(-timedelta(seconds=time.timezone if name.upper() == time.tzname[0] else time.altzone)), rest
+    raise ValueError(f"unknown time zone {name!r}; write it like +02:00 or Europe/Berlin")
 
 
 def _read_date(words: str, today: date) -> date:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import sqlite3
 from contextlib import closing
+from time import localtime, strftime, time
 from typing import TYPE_CHECKING
 
 import pytest
@@ -16,7 +17,7 @@ from dqshell.storage.segments import CONFIGURATION
 from tests.cli.program import within
 from tests.facts import Facts
 from tests.past.recorded import Recorded
-from tests.storage.build import ONE, Home, flip, segment
+from tests.storage.build import ONE, Home, flip, segment, snapshot_data
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -168,9 +169,9 @@ def test_names_with_control_characters_stay_on_one_line() -> None:
     assert [line.isprintable() for line in lines_of(changes, name)] == [True] * 3
 
 
-@pytest.mark.parametrize("time", ["9999-12-31", "9" * 400 + " days ago"])
-def test_a_time_outside_the_calendar_is_bad_input(home: str, time: str) -> None:
-    assert within("history", "--directory", home, "--until", time).code == 2
+@pytest.mark.parametrize("typed", ["9999-12-31", "9" * 400 + " days ago"])
+def test_a_time_outside_the_calendar_is_bad_input(home: str, typed: str) -> None:
+    assert within("history", "--directory", home, "--until", typed).code == 2
 
 
 def test_foreign_keys_act_on_stopped_data_as_on_a_node(home: str) -> None:
@@ -203,3 +204,51 @@ def test_a_majority_is_started_first(home: str, tmp_path: Path, voters: int, oth
     (tmp_path / "node1" / f"{6:016}-{6:016}").write_bytes(segment([entry]))
     done = within("--directory", home, "--yes", "library", "CREATE TABLE more(a)")
     assert (done.stdout, "the other nodes" in done.stdout) == (Facts(others), voters > 2)
+
+
+@pytest.mark.parametrize(
+    ("table", "typed"),
+    [
+        *(("t", one) for one in ("it's, a", "'it''s, a'")),
+        *(("b", one) for one in ("abcd", "ABCD", "X'abcd'", "x'ABCD'", "\\xabcd")),
+        *(("c", one) for one in ("1,a", "1, a", "(1, 'a')")),
+    ],
+)
+def test_a_key_may_be_typed_as_it_is_shown(tmp_path: Path, table: str, typed: str) -> None:
+    (tmp_path / "node1").mkdir()
+    home = Home(tmp_path / "node1")
+    command = Recorded(tmp_path / "library").run(
+        *("CREATE TABLE t(k PRIMARY KEY)", "INSERT INTO t VALUES ('it''s, a'), ('IT''S, A')"),
+        *("CREATE TABLE b(k PRIMARY KEY)", "INSERT INTO b VALUES (x'abcd'), (x'ab')"),
+        *("CREATE TABLE c(a, b, PRIMARY KEY(a, b))", "INSERT INTO c VALUES (1, 'a'), (1, 'A')"),
+    )
+    home.write(1, [command or b""])
+    [line] = within("history", "--directory", str(home), "--key", typed).stdout.splitlines()
+    assert f"insert library.{table} " in line
+
+
+def test_a_span_may_end_later_today(home: str) -> None:
+    since, until = (strftime("%H:%M", localtime(time() + seconds)) for seconds in (-600, 600))
+    assert (
+        "delete books 2" in within("history", "library", "--directory", home, "--since", since, "--until", until).stdout
+    )
+
+
+def test_a_backup_at_a_time_says_that_its_entry_is_an_estimate(home: str, tmp_path: Path) -> None:
+    for at in "now", "4":
+        done = within("backup", "library", str(tmp_path / f"{at}.db"), "--directory", home, "--at", at)
+        assert (done.code, "estimate" in done.stderr) == (0, at == "now")
+
+
+def test_a_database_without_recent_changes_is_known(tmp_path: Path) -> None:
+    quiet = Recorded(tmp_path / "quiet")
+    quiet.run("CREATE TABLE t(a)")
+    (tmp_path / "node2").mkdir()
+    other = Home(tmp_path / "node2")
+    other.snapshot(5).write_bytes(snapshot_data(quiet=(quiet.content(), b"")))
+    other.write(6, [Recorded(tmp_path / "busy").run("CREATE TABLE t(a)") or b""])
+    done = within("history", "quiet", "--directory", str(other))
+    assert (done.code, done.stderr) == (0, Facts("no changes"))
+    for words in ("history", "typo"), ("typo", "SELECT 1"):
+        done = within(*words, "--directory", str(other))
+        assert (done.code, done.stderr) == (1, Facts("busy", "quiet"))

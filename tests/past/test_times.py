@@ -50,6 +50,11 @@ def _in_berlin() -> Iterator[None]:
         ("Thu, 24 Dec 2026 02:13:05 +0100", "2026-12-24 01:13:05"),
         ("Thu Dec 24 02:13:05 2026", "2026-12-24 01:13:05"),
         ("24/Dec/2026:02:13:05 +0100", "2026-12-24 01:13:05"),
+        ("Thu Dec 24 02:13:05 UTC 2026", "2026-12-24 02:13:05"),
+        ("Thu Dec 24 02:13:05 AM +04 2026", "2026-12-23 22:13:05"),
+        ("2026-12-24 02:13:05.123456789 +0530 IST", "2026-12-23 20:43:05"),
+        ("2026-12-24 02:13 UTC+2", "2026-12-24 00:13:00"),
+        ("~2026-12-24 02:13:05", "2026-12-24 01:13:05"),
         ("tuesday 02:13", "2026-12-22 01:13:00"),
         ("2 hours ago", "2026-12-24 09:50:00"),
         ("-90min", "2026-12-24 10:20:00"),
@@ -74,3 +79,11 @@ def test_a_minute_and_a_day_are_as_long_as_people_mean() -> None:
     for typed, seconds in ("02:13", 60), ("2026-12-24", 86400), ("02:13:05", 1):
         begin, end = read_time(typed, NOW)
         assert round(end - begin) == seconds
+
+
+def test_the_local_zone_may_be_named_as_logs_do(monkeypatch: pytest.MonkeyPatch) -> None:
+    with monkeypatch.context() as patch:
+        patch.setenv("TZ", "PST8PDT,M3.2.0,M11.1.0")
+        time.tzset()
+        for name, utc in ("PDT", "08:30"), ("PST", "09:30"):  # this hour is there twice
+            assert read_time(f"2026-11-01 01:30 {name}", NOW) == read_time(f"2026-11-01 {utc} UTC", NOW)
