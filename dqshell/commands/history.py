@@ -93,6 +93,7 @@ class _Watch:
     def __init__(self, log: Log) -> None:
         self._log = log
         self._is_empty = True
+        self._has_unknown = False
         self._transactions = 0
         self._doubtful = 0  # the first one that may not be committed
 
@@ -100,13 +101,14 @@ class _Watch:
         committed = self._log.committed
         for step in steps:
             self._is_empty = False
+            self._has_unknown |= any(one.change == UNKNOWN for one in step.changes)
             self._transactions += bool(step.database)
             if step.event.index > committed and step.database:
                 self._doubtful = self._doubtful or step.event.index
             yield step
 
     def tell(self, console: Console, selection: Selection, directory: str) -> ExitCode:
-        """Returns FAILED if damage has made the list shorter."""
+        """Returns FAILED if damage has made the list shorter. Raises Error if it has made rows unknown."""
         log = self._log
         lost = [log.loss.described(selection.database)] if log.loss else []
         if self._is_empty:
@@ -122,6 +124,11 @@ class _Watch:
                 )
             else:
                 console.notice(f"the log begins with entry {log.first}: earlier changes were removed")
+        if self._has_unknown and not lost:
+            try:
+                log.check_snapshots("some rows are unknown")
+            except InterfaceError as error:  # the exit code is that for other damage
+                raise Error(error.message, advice=error.advice) from None
         if not lost:
             return ExitCode.OK
         console.say(f"warning: lost because of damage: {', and '.join(lost)}")

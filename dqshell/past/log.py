@@ -94,6 +94,15 @@ class Log:
         """Whether there are damaged entries before the first one."""
         return any(0 < one.last < self.first for one in self.damage)
 
+    def check_snapshots(self, what: str) -> None:
+        """Raise InterfaceError, which begins with `what`, if a snapshot was needed and turned out to be damaged."""
+        for one in self.damage:
+            if one.file.startswith("snapshot"):
+                advice = "Run dqshell inspect on it."
+                if isinstance(self.files, PackedFolder):
+                    advice = "Move that file out of the archive. Then an older snapshot is used, if there is one."
+                raise InterfaceError(f"{what}: {one.file}: {one.what}", advice=advice)
+
     def segment_of(self, index: int) -> int:
         """The number of the segment with this entry."""
         return min(bisect_left(self.ends, index), len(self.ends) - 1)

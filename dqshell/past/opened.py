@@ -55,10 +55,10 @@ def write_moment(log: Log, database: str, index: int, file: BinaryIO) -> None:
     moment = Moment(log, index, database, file)
     try:
         if not moment.is_complete:
-            damage = [f"{one.file}: {one.what}" for one in log.damage if one.file.startswith("snapshot")]
-            why = damage[0] if damage else "the node has removed what came before it"
-            advice = "Run dqshell inspect on it." if damage else f"Entries from {moment.known_from} on can be opened."
-            raise InterfaceError(f"the state after entry {index} cannot be rebuilt: {why}", advice=advice)
+            what = f"the state after entry {index} cannot be rebuilt"
+            log.check_snapshots(what)
+            advice = f"Entries from {moment.known_from} on can be opened."
+            raise InterfaceError(f"{what}: the node has removed what came before it", advice=advice)
         pages = moment.databases.get(database)
         first = pages.read(ROOT) if pages else None
         if pages is None or first is None or not database_size(first):

@@ -47,6 +47,7 @@ def undo(log: Log, index: int, wanted: str | None = None) -> Iterator[str]:
         old, counters = rows.schema, _counters(rows)
         changes = rows.take(moment.new_pages(event))
         if any(change.change == UNKNOWN for change in changes):
+            log.check_snapshots(f"entry {index} cannot be taken back")
             raise InterfaceError(
                 f"entry {index} cannot be taken back: the node has removed what its rows were before",
                 advice=f"Entries from {moment.known_from + 1} on can.",

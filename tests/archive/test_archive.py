@@ -479,3 +479,20 @@ def test_an_archive_begins_with_the_first_moment_that_opens(node: RecordedNode, 
     for path in node.path.glob("0*"):
         os.utime(path, (1e9, 1e9))
     assert "from 2001" not in copy(node, to).stdout
+
+
+def test_a_damaged_snapshot_is_named_with_the_way_around_it(node: RecordedNode, to: Path) -> None:
+    node.run("CREATE TABLE quiet(a)")
+    for turn in range(4):
+        node.fill(10)
+        if turn == 3:
+            node.run("INSERT INTO quiet VALUES (1)")
+        node.save(max(node.last - 25, 1))
+        copy(node, to)
+    name = PackedFolder(str(to)).snapshots()[-1].file
+    flip(to / f"{name}.packed", 200)
+    for words in ("history", "--last", "1"), ("history", "--undo", str(node.last)), ("library", "SELECT 1"):
+        done = within(*words, "--directory", str(to))
+        assert (done.code > 0, done.stderr) == (True, Facts(name, "out of the archive")), words
+    (to / f"{name}.packed").unlink()
+    check(node, to, first=40, count=1)
