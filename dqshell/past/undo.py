@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from .schema import Row, Schema, Table
 
 _ORDER = INSERT, UPDATE, DELETE  # so that unique values are free again when they are needed
+_MOST_ANDS = 100  # in a row; SQLite refuses an expression that is more than 1,000 deep
 _SHADOWS = "config content data docsize idx node parent rowid segdir segments stat".split()  # of FTS and R*Tree
 
 
@@ -198,8 +199,10 @@ class _Undo:
     def _is(self, table: Table, key: str, row: Fields) -> str:
         """The condition that a row has these values."""
         keys = {table.columns[at] for at in table.keys}
-        others = [column for column in table.stored if column in row and column not in keys]
-        return " AND ".join([key, *(_equals(column, row[column]) for column in others)])
+        others = [_equals(column, row[column]) for column in table.stored if column in row and column not in keys]
+        if len(others) > _MOST_ANDS:
+            others = [f"({' AND '.join(others[at : at + _MOST_ANDS])})" for at in range(0, len(others), _MOST_ANDS)]
+        return " AND ".join([key, *others])
 
     def _is_free(self, table: Table) -> str:
         """The condition that no other row would be changed, too, because it refers to this one."""

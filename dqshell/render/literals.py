@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
 
 _SURROGATES = re.compile("[\ud800-\udfff]")  # invalid UTF-8
+_MOST_NULS = 100  # each makes an expression deeper by 2, and SQLite allows 1,000
 _TINY = 1e-288  # SQLite 3.40 misreads many smaller numbers, however many digits they have
 _SCALE = 2.0**-512
 
@@ -130,7 +131,7 @@ def _real_expression(x: float) -> str:
 
 def _exactly(text: str, literal: Callable[[str], str]) -> str:
     """A text as an expression, because no literal can contain a NUL, and a script must be UTF-8."""
-    if _SURROGATES.search(text):
+    if _SURROGATES.search(text) or text.count("\0") > _MOST_NULS:
         return f"CAST({blob_literal(text.encode('utf-8', 'surrogateescape'))} AS TEXT)"
     return "||char(0)||".join(map(literal, text.split("\0")))
 

@@ -195,5 +195,8 @@ def _text_of(call: re.Match[str]) -> str:
         text.encode()
     except ValueError:  # the escape is not valid, which the server reports
         return call[0]
-    literal = "||char(0)||".join(map(text_literal, text.split("\0")))
-    return f"({literal})" if "\0" in text else literal
+    if "\0" not in text:
+        return text_literal(text)
+    from ..render.literals import expression
+
+    return f"({expression(text)})"

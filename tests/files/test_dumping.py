@@ -154,6 +154,15 @@ def test_a_text_with_a_nul_comes_back(shell: Shell) -> None:
     assert shell.run(query) == before
 
 
+def test_many_nuls_make_no_expression_that_is_too_deep(shell: Shell) -> None:
+    shell.run("CREATE TABLE t (a, b);")
+    shell.run("INSERT INTO t VALUES (5, 'é' || CAST(zeroblob(1100) AS TEXT) || char(10));")
+    dump = shell.run(".dump\n")
+    shell.run(f"DROP TABLE t;\n{dump}")
+    assert shell.run("SELECT a, typeof(b), hex(b) FROM t;") == f"5|text|C3A9{'00' * 1100}0A\n"
+    assert shell.errors == ""
+
+
 def test_columns_with_long_names_come_back_too(shell: Shell) -> None:
     names = [f"a_rather_long_name_of_a_column_{number}" for number in range(150)]
     shell.run(f"CREATE TABLE t ({','.join(names)}); INSERT INTO t ({names[0]}) VALUES (5);")

@@ -119,6 +119,14 @@ def test_a_row_that_a_trigger_changes_again_is_named(tmp_path: Path) -> None:
     assert 'INSERT INTO "t" VALUES(5,1);' in dump
 
 
+def test_a_row_of_a_very_wide_table_is_taken_back(tmp_path: Path) -> None:
+    table = f"CREATE TABLE t({','.join(f'c{number}' for number in range(1100))})"
+    # Python cannot dump such a table, so a trigger shows what is deleted.
+    trigger = "CREATE TRIGGER g AFTER DELETE ON t BEGIN SELECT RAISE(ABORT, 'it is deleted'); END"
+    with pytest.raises(sqlite3.IntegrityError, match="it is deleted"):
+        taken_back(tmp_path, table, trigger, "INSERT INTO t(c1099) VALUES (5)")
+
+
 def test_a_definition_may_end_with_a_comment(tmp_path: Path) -> None:
     said, dump = taken_back(tmp_path, "CREATE TABLE t(a)", "CREATE VIEW v AS SELECT a FROM t -- all\n", "DROP VIEW v")
     assert said == []

@@ -21,6 +21,7 @@ UNCHANGED = (r"unistr('\x')", r"unistr('\ud800')", "unistr(a)", r"'unistr(''\u00
         (r"unistr('it''s \\u000a\u0009')", "'it''s \\u000a\t'"),
         (r"UNISTR( '\+01F600\U0001F600\00e9a' )", "'😀😀éa'"),
         (r"unistr('\u0027\u0000')", "(''''||char(0)||'')"),
+        pytest.param("unistr('" + r"\u0000" * 600 + "')", f"(CAST(X'{'00' * 600}' AS TEXT))", id="many NULs"),
         *((call, call) for call in UNCHANGED),
     ],
 )
