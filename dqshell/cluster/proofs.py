@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import contextmanager
 from time import monotonic
 
-from ..driver.servers import KEEPS_TRANSACTIONS, MIXES_DATABASES, check_database, identify
+from ..driver.servers import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, KINDS, MIXES_DATABASES, check_database, identify
 from ..errors import (
     Abandoned,
     Busy,
@@ -48,11 +48,10 @@ def prove_write(database: str, view: View, target: Target, listener: Listener, r
     """
     leader = view.leader.address if view.leader else target.addresses[0]
     begun = monotonic()
-    keeps_transactions = False
+    kind = KINDS[0]
     try:
         with target.network.connect(leader) as connection:
             kind = identify(connection)
-        keeps_transactions = kind.may(KEEPS_TRANSACTIONS)
         if kind.may(MIXES_DATABASES):
             # Opening a second database is enough to make them crash. So ask for a copy instead, preferably from a node
             # that does not lead, because the node prepares the copy before it answers.
@@ -69,10 +68,12 @@ def prove_write(database: str, view: View, target: Target, listener: Listener, r
             session.run("COMMIT")
     except Busy:
         problem = f"a transaction has blocked all writes to {database!r} for {monotonic() - begun:.0f} s"
-        if keeps_transactions:
+        if kind.may(KEEPS_TRANSACTIONS):
             problem += f", and may hide rows that are committed. Transfer the leadership, then restart {leader}"
         else:
             problem += ". End it, or transfer the leadership: that rolls it back"
+            if kind.may(HANGS_ON_CUT_RESULTS):
+                problem += f". If its client is gone, restart {leader} before it leads again"
     except NoLeader as error:
         problem = f"no write to {database!r} was tried: {error.message}"
     except DatabaseError as error:

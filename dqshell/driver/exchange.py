@@ -30,6 +30,8 @@ class Exchange:
         timeout    seconds for each step, unless a `reply_timeout` is given for the request
         last_used  when the last answer came
         requests   how many were sent, at least in part
+        linger     seconds for which `close` reads the answers that are left (see servers.HANGS_ON_CUT_RESULTS)
+        was_cut    whether that failed
     """
 
     def __init__(self, stream: Stream, address: str, timeout: float) -> None:
@@ -37,6 +39,8 @@ class Exchange:
         self.timeout = timeout
         self.last_used = monotonic()
         self.requests = 0
+        self.linger = 0.0
+        self.was_cut = False
         self._stream = stream
         self._reader = FrameReader()
         self._buffer = memoryview(bytearray(_BUFFER_SIZE))
@@ -56,16 +60,26 @@ class Exchange:
     def close(self) -> None:
         """Close the connection. The server rolls an open transaction back, but finishes the statement that it is
         running."""
-        self._closed = True
-        self._stream.close()
-        self._reader = FrameReader()  # frees the buffer, which may be very large
+        linger, self.linger = self.linger, 0.0
+        try:
+            if linger and not self._closed:
+                self.was_cut = True
+                self._ahead.extendleft([b""] * self._awaiting)
+                self._skip_ahead(monotonic() + linger)
+                self.was_cut = False
+        except Error:  # also a second interrupt
+            pass
+        finally:
+            self._closed = True
+            self._stream.close()
+            self._reader = FrameReader()  # frees the buffer, which may be very large
 
     @property
     def closed(self) -> bool:
         return self._closed
 
     def _broken(self, error: Error) -> Error:
-        error.node = self.address
+        error.node, self.linger = self.address, 0.0
         self.close()
         return error
 
@@ -99,6 +113,7 @@ class Exchange:
             lost = ConnectionLost if sent else NotSent
             raise self._broken(lost(f"the connection was lost: {reason_of(error)}")) from None
         except BaseException:
+            self.linger = 0.0  # half a request has no answer
             self.close()
             raise
         self._greeting = b""
@@ -121,6 +136,8 @@ class Exchange:
             reads = sum(isinstance(one, str) for one in self._ahead)
             if isinstance(error, ConnectionLost) and reads:
                 error.message += f"; reads behind this one were on their way, too ({reads})"
+            if isinstance(error, (ConnectionLost, NoAnswer)):
+                self.linger = 0.0
             self.close()
             raise
         self._heard = True
@@ -160,14 +177,16 @@ class Exchange:
 
     # Answers that nobody reads.
 
-    def _skip_ahead(self) -> None:
-        """Read and discard the answers to requests that were sent in advance. Raises NotSent if that fails."""
+    def _skip_ahead(self, until: float = float("inf")) -> None:
+        """Read and discard the answers to requests that were sent in advance. Raises NotSent if that fails, or is not
+        done at the time `until`."""
         while self._ahead:
             self._ahead.popleft()
             self._awaiting = True
             try:
                 while (frame := self._frame(None)).type == ROWS and not frame.body.endswith(_LAST):
-                    pass
+                    if monotonic() > until:
+                        raise NoAnswer("the result has no end")
                 if isinstance(frame, FilesStart):
                     self._discard_files(frame)
             except (ConnectionLost, NoAnswer, RemoteProtocolError) as error:

@@ -113,11 +113,16 @@ class Link:
         if self.connection is None:
             return
         self.connection.close()
-        self.before = self.connection.address
+        self.before, was_cut = self.connection.address, self.connection.was_cut
         self.connection = None
         self.lost = reason
         self.is_told = False
         self._quiet = quietly
+        if was_cut:
+            self.listener.notice(
+                f"a result was cut off inside a transaction, so {self.before} may keep the database locked. If it "
+                "does, transfer the leadership, then restart that node"
+            )
 
     def _forget_voters(self) -> None:
         if self.voters is not None:

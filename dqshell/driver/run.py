@@ -42,7 +42,7 @@ from ..interrupts import MOMENT, look, sleep
 from .connection import Unsent
 from .outcome import judge, may_run_again
 from .reply import ReplyTimeout, Result
-from .servers import KEEPS_LOCK_AFTER_FAIL, check_statement, spills
+from .servers import HANGS_ON_CUT_RESULTS, KEEPS_LOCK_AFTER_FAIL, check_statement, spills
 from .state import GIVEN_UP, RUN_AGAIN
 from .statement import BEGIN, COMMIT, ROLLBACK, SAVEPOINT, Statement, bound
 
@@ -271,6 +271,9 @@ class Run:
         limit = ReplyTimeout(state.link, moment=MOMENT if state.transaction.would_commit(statement) else 0.0)
         self._phase, self._requests = phase, connection.requests
         state.transaction.sent(statement)
+        has_lock = statement.returning or state.transaction.may_have_written
+        may_hang = has_lock and statement.yields_rows and state.link.kind.may(HANGS_ON_CUT_RESULTS)
+        connection.linger = state.link.limits.wait if may_hang else 0.0
         if isinstance(params, BulkWork):
             params.send(connection, statement, partial(ReplyTimeout, state.link))
             return Result(connection.address)

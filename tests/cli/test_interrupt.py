@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.driver import Session
+from dqshell.driver import Connection, Session
+from dqshell.driver.servers import HANGS_ON_CUT_RESULTS, identify
 from dqshell.errors import Error
 from tests.cli.frozen import TABLE, frozen_with
 from tests.cli.program import COUNTING, Running, command, surroundings
@@ -48,7 +49,11 @@ def test_while_rows_stream_in_a_transaction_which_is_lost_by_that(cluster: Sandb
         running.interrupt()
         _, done = running.seconds_to_finish()
     assert done.code == 130
-    assert done.first == Facts("transaction", "lost", "nothing")
+    lines = done.stderr.splitlines()
+    with Connection.connect(cluster.addresses[0]) as connection:
+        if identify(connection).may(HANGS_ON_CUT_RESULTS):  # the result was too long to be read to its end
+            assert lines.pop(0) == Facts("notice", "locked", "restart")
+    assert lines[0] == Facts("transaction", "lost", "nothing")
 
 
 def test_while_the_first_row_is_awaited_for_which_the_node_may_go_on(fresh_cluster: ClusterFactory) -> None:

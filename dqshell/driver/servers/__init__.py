@@ -101,6 +101,10 @@ MIXES_DATABASES = Releases("1.17.0", "1.18.1")
 KEEPS_LOCK_AFTER_FAIL = Releases("1.18.2", "")
 """If a change of rows fails under FAIL outside a transaction, they leave the database locked."""
 
+HANGS_ON_CUT_RESULTS = Releases("1.18.2", "")
+"""If a connection ends while a result is being sent, its statement and its transaction never end (gateway.c,
+gateway__close waits for work that nobody resumes). A write lock then stays until the node is restarted."""
+
 KEEPS_TRANSACTIONS = Releases("1.18.2", "1.18.2")
 """A node that loses the leadership keeps databases and transactions open, and goes on with them when it leads again
 (server.c, state_cb). A write transaction that was open then hides what was committed meanwhile, from everybody, and

@@ -1,0 +1,71 @@
+"""A result that is given up inside a write transaction leaves the database unlocked (servers.HANGS_ON_CUT_RESULTS)."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import pytest
+
+from dqshell import driver
+from dqshell.driver import Session
+from dqshell.errors import Cancelled, Interrupted
+from tests.facts import Facts
+
+from .nodes import Notices
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from dqshell.driver.dbapi import Connection
+    from dqshell.sandbox.local import Sandbox
+    from tests.conftest import ClusterFactory
+
+ROWS = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT {}) SELECT i, zeroblob(500) FROM n"
+MANY = ROWS.format(30_000)  # more than the system's buffers hold
+
+
+@pytest.fixture
+def writer(cluster: Sandbox, database: str) -> Iterator[Connection]:
+    """A connection in a write transaction. After the test, somebody else must be able to write."""
+    connection = driver.connect(cluster.addresses, database, wait=60)
+    with connection:
+        connection.execute("CREATE TABLE t (n)")
+    connection.execute("INSERT INTO t VALUES (1)")
+    yield connection
+    connection.close()
+    with Session(cluster.addresses, database) as other:
+        other.run("INSERT INTO t VALUES (2)")
+        assert other.run("SELECT n FROM t").fetchall() == [(2,)]
+
+
+@pytest.mark.parametrize("end", ["rollback", "close"])
+def test_a_transaction_ends_with_unread_rows(writer: Connection, end: str) -> None:
+    writer.execute(MANY).fetchone()
+    getattr(writer, end)()
+
+
+@pytest.mark.parametrize("has_rows", [False, True])
+def test_a_query_is_interrupted(writer: Connection, has_rows: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    def interrupt(*_: object) -> int:
+        monkeypatch.undo()
+        raise Cancelled("interrupted")
+
+    cursor = writer.execute(MANY)
+    if not has_rows:
+        cursor.fetchall()
+    connection = writer.session._state.link.connection
+    assert connection is not None
+    monkeypatch.setattr(connection._stream, "receive_into", interrupt)
+    with pytest.raises(Interrupted):
+        cursor.fetchall() if has_rows else cursor.execute(MANY)
+
+
+@pytest.mark.servers(since="1.18.2")
+def test_a_result_without_an_end_is_cut_off_with_a_notice(fresh_cluster: ClusterFactory) -> None:
+    notices = Notices()
+    with Session(fresh_cluster(1).addresses, "d", create=True, listener=notices) as session:
+        session.run("CREATE TABLE t (n)")
+        session.run("BEGIN IMMEDIATE")
+        session.limits.wait, node = 0.2, session.node
+        session.run(ROWS.format(-1))
+    assert notices.heard[-1] == Facts(f"{node}", "locked", "restart")
