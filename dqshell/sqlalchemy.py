@@ -18,7 +18,7 @@ from . import driver
 from .errors import Error
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Callable, Iterable, Mapping, Sequence
     from types import ModuleType
 
     from sqlalchemy import URL
@@ -78,6 +78,11 @@ def _is_plain_insert(compiled: Any, rows: Sequence[Mapping[str, object]]) -> boo
     return bool(names) and all(row.keys() == names for row in rows)
 
 
+def _column(rows: Sequence[Mapping[str, object]], name: str, convert: Callable[[Any], Any] | None) -> Iterable[object]:
+    """The values to send. `map` would end silently if `convert` raised StopIteration."""
+    return map(itemgetter(name), rows) if convert is None else (convert(row[name]) for row in rows)
+
+
 class _Context(SQLiteExecutionContext):
     @classmethod
     def _init_compiled(cls, *arguments: Any, **named: Any) -> Any:
@@ -87,12 +92,10 @@ class _Context(SQLiteExecutionContext):
             return _make(partial(initialize, *arguments))
         # SQLAlchemy looks for defaults and conversions value by value, which takes longer than sending the rows.
         context = initialize(*before, compiled, rows[:2], statement, extracted)
-        columns = []
-        for name in compiled.positiontup:
-            values, convert = map(itemgetter(name), rows), compiled._bind_processors.get(name)
-            columns.append(values if convert is None else map(convert, values))
+        rest = rows[2:]
+        columns = [_column(rest, name, compiled._bind_processors.get(name)) for name in compiled.positiontup]
         context.compiled_parameters = rows
-        context.parameters = _make(partial(list, zip(*columns, strict=True)))
+        context.parameters += _make(partial(list, zip(*columns, strict=True)))
         return context
 
     def _setup_result_proxy(self) -> Any:

@@ -98,6 +98,23 @@ def test_a_bad_row_at_the_end_of_many_inserts_none(last: dict[str, object], engi
         assert connection.scalars(sa.select(Book.title)).all() == []
 
 
+def test_each_of_many_values_is_converted_once_and_none_is_dropped(engine: sa.Engine) -> None:
+    class Ticket(sa.TypeDecorator[int]):
+        impl, cache_ok = sa.Integer, True
+
+        def process_bind_param(self, value: object, dialect: object) -> int:
+            return next(tickets)
+
+    table = sa.Table("tickets", sa.MetaData(), sa.Column("number", Ticket))
+    tickets = iter(range(2900))
+    with engine.begin() as connection:
+        table.create(connection)
+        connection.execute(table.insert(), [{"number": None}] * 1500)
+        assert connection.scalars(sa.select(table)).all() == list(range(1500))
+        with pytest.raises(sa.exc.StatementError):  # StopIteration
+            connection.execute(table.insert(), [{"number": None}] * 1500)
+
+
 def test_a_transaction_and_a_savepoint_are_what_they_say(engine: sa.Engine) -> None:
     titles = sa.select(Book.title)
     with engine.connect() as connection:
