@@ -245,7 +245,7 @@ class Connection(Exchange):
         """Copy the database's main file and WAL from this node: for each, its name and size, its content in pieces, and
         its end.
 
-        The server builds the whole answer in memory first. Servers up to 1.18.1 answer with two empty files if the
+        The server builds the whole answer in memory first. Servers up to 1.18.2 answer with two empty files if the
         database does not exist.
         """
         from ..wire.files import FilesDecoder

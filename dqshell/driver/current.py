@@ -180,7 +180,8 @@ class Look:
         usual, connection.timeout = connection.timeout, min(connection.timeout, VOTER_TIMEOUT)
         try:
             if self._keeps_transactions and hides_rows(connection):
-                return f"a transaction that is open on {leader} may hide what was committed since"
+                cure = "if it stays open, transfer the leadership, then restart that node"
+                return f"a transaction that is open on {leader} may hide what was committed since; {cure}"
             answer = connection.ask(QuerySql(0, "SELECT 1"))
         except DatabaseError as error:
             return f"{leader}: {error.message}"

@@ -60,8 +60,9 @@ def test_a_transaction_that_may_hide_rows_leaves_them_in_doubt(session: Session,
     session.run("SELECT n FROM t").fetchall()
     assert session.doubt() == Facts("transaction", f"open on {nodes[0].address}", "may hide")
     session.run("SELECT n FROM t").fetchall()
-    with pytest.raises(Outdated):
+    with pytest.raises(Outdated) as raised:
         session.confirm()
+    assert raised.value.message == Facts("transfer the leadership", "restart")
     nodes[0].is_locked = False
     session.run("SELECT n FROM t").fetchall()
     session.confirm()
