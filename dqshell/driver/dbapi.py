@@ -101,6 +101,7 @@ class Connection:
     Error, InterfaceError, DatabaseError = errors.Error, errors.InterfaceError, errors.DatabaseError
     DataError, OperationalError, IntegrityError = errors.DataError, errors.OperationalError, errors.IntegrityError
     ProgrammingError, NotSupportedError = errors.ProgrammingError, errors.NotSupportedError
+    isolation_level = row_factory = text_factory = property()  # of sqlite3: setting one must fail, not be ignored
 
     def __init__(self, session: Session, autocommit: bool = False) -> None:
         self.session = session
@@ -175,15 +176,25 @@ class Connection:
         if self._is_closed:
             raise InterfaceError("the connection is closed")
 
+    def _receive(self) -> None:
+        if self._arriving is not None:
+            self._arriving.receive()
+            self._arriving = None
+
+    def _taken(self, rows: Iterable[Parameters]) -> Iterator[Parameters]:
+        """Copy each row when it is given. An iterator may reuse its row, or run queries on this connection."""
+        for row in rows:
+            self._receive()
+            yield sql_parameters(row)
+        self._receive()
+
     def _prepare(self, statement: Statement) -> None:
         """Get ready for a statement: receive what is left of the last result, and begin a transaction if necessary."""
         self._check()
         ends = statement.control in (BEGIN, COMMIT, ROLLBACK)
         if self.is_supervised and ends:
             raise ProgrammingError(f"run_transaction begins and ends the transaction, so {statement.verb} is refused")
-        if self._arriving is not None:
-            self._arriving.receive()
-            self._arriving = None
+        self._receive()
         transaction = self.session.transaction
         if self._autocommit or transaction.is_open or (transaction.is_lost and not transaction.unbegun):
             return
@@ -295,7 +306,7 @@ class Cursor:
             try:
                 if is_part:
                     session.run("SAVEPOINT dqshell_rows")
-                work.run(rows)
+                work.run(rows if isinstance(rows, (list, tuple)) else self.connection._taken(rows))
             except BaseException:
                 if is_part and session.transaction.is_open:
                     session.run("ROLLBACK TO dqshell_rows")

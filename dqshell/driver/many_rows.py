@@ -64,15 +64,24 @@ class ManyRows:
 
 
 def sql_parameters(given: Any) -> Any:
-    """The parameters of a statement as SQL values."""
+    """The parameters of a statement as SQL values, which later changes of `given` do not affect. Raises
+    ProgrammingError."""
+    if type(given) is tuple and _PLAIN.issuperset(map(type, given)):
+        return given
     if isinstance(given, Mapping):
         return dict(zip(given, sql_values(given.values()), strict=True))
-    return sql_values(given) if isinstance(given, (list, tuple)) else given
+    if not _is_sequence(type(given)):
+        raise ProgrammingError(f"parameters must be a sequence or a mapping, not {type(given).__name__}")
+    return sql_values(given)
+
+
+def _is_sequence(kind: type) -> bool:
+    return hasattr(kind, "__getitem__") and hasattr(kind, "__len__") and not issubclass(kind, Mapping)
 
 
 def _packs(rows: Iterator[Sequence[object]], width: int) -> Iterator[Pack]:
     while some := list(islice(rows, most_rows(width))):
-        if {*map(len, some)} != {width} or any(issubclass(kind, Mapping) for kind in {*map(type, some)}):
+        if not all(map(_is_sequence, {*map(type, some)})) or {*map(len, some)} != {width}:
             raise ProgrammingError(f"each row must be a sequence of {counted(width, 'value')}")
         pack = Pack(sql_values(chain.from_iterable(some)), width, int)
         pack.encode()  # that is needed anyway, and tells the size

@@ -6,8 +6,9 @@ import sqlite3
 import subprocess
 import sys
 import threading
+from collections import deque
 from datetime import date, datetime
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -165,6 +166,40 @@ def test_many_rows_arrive_as_if_inserted_one_by_one(connection: Connection, sql:
     assert rows_elsewhere(connection) == rows
 
 
+def test_rows_are_stored_as_they_were_when_an_iterator_gave_them(connection: Connection) -> None:
+    def rows() -> Iterator[list[object]]:
+        buffer = bytearray(1)
+        row: list[object] = [0, buffer]
+        for row[0] in range(3):
+            buffer[0] += 1
+            yield row
+
+    connection.executemany("INSERT INTO t VALUES (?, ?)", rows())
+    assert connection.execute("SELECT * FROM t").fetchall() == [(0, b"\1"), (1, b"\2"), (2, b"\3")]
+
+
+@pytest.mark.parametrize("sql", ["INSERT INTO t (b) VALUES (?)", "INSERT INTO t (b) SELECT ?"])
+def test_an_iterator_of_rows_may_leave_a_query_unread(connection: Connection, sql: str) -> None:
+    def rows() -> Iterator[tuple[object, ...]]:
+        query = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 3000) SELECT i FROM n"
+        yield next(connection.execute(query))
+        connection.execute(query)
+
+    connection.executemany(sql, rows())
+    connection.commit()
+    assert rows_elsewhere(connection) == [(1, 1)]
+
+
+def test_parameters_are_any_sequence_and_nothing_else(connection: Connection) -> None:
+    assert connection.execute("SELECT ?", deque([date(2026, 1, 2)])).fetchall() == [("2026-01-02",)]
+    others: list[Any] = [None, 5, {1, 2}, iter([1, 2])]
+    for other in others:
+        with pytest.raises(ProgrammingError):
+            connection.execute("SELECT ?, ?", other)
+        with pytest.raises(ProgrammingError):
+            connection.executemany("INSERT INTO t VALUES (?, ?)", [other])
+
+
 def test_a_bad_row_leaves_nothing_of_its_statement(connection: Connection) -> None:
     connection.execute("INSERT INTO t VALUES (200, 'before')")
     cursor = connection.cursor()
@@ -292,6 +327,12 @@ def test_the_function_cannot_end_its_transaction(connection: Connection, end: st
         driver.run_transaction(connection, add)
     connection.commit()
     assert rows_elsewhere(connection) == [(2, 2)]
+
+
+@pytest.mark.parametrize("name", ["isolation_level", "row_factory", "text_factory"])
+def test_a_setting_of_sqlite3_is_not_ignored(connection: Connection, name: str) -> None:
+    with pytest.raises(AttributeError):
+        setattr(connection, name, None)
 
 
 def test_what_is_closed_is_closed(connection: Connection) -> None:
