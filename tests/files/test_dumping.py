@@ -46,6 +46,8 @@ INSERT INTO times VALUES (NULL, NULL, NULL, NULL, NULL), ('2024-01-01 10:00', ''
 INSERT INTO times VALUES (1.5, x'00', 2.5, 'yes', 0);
 INSERT INTO words VALUES ('a word'), ('another');
 ANALYZE;
+UPDATE sqlite_stat1 AS s SET rowid = 100 + ( -- each version of SQLite has its own order
+    SELECT count(*) FROM sqlite_stat1 WHERE (tbl, coalesce(idx, '')) < (s.tbl, coalesce(s.idx, '')));
 """
 
 OPTIONS = [
