@@ -217,7 +217,7 @@ class Interrupted(OperationalError):
     survives = False
 
 
-# A server cannot be told to stop a statement before its first row. Before 1.18.2, it does nothing else in the meantime.
+# A server cannot be told to stop a statement before its first row. Up to 1.18.2, it does nothing else in the meantime.
 # If the user tries again, the next leader is blocked, too.
 GOES_ON = "the node may continue with it, and answer nothing until it has finished or is restarted"
 

@@ -31,6 +31,7 @@ class Exchange:
         last_used  when the last answer came
         requests   how many were sent, at least in part
         linger     seconds for which `close` reads the answers that are left (see servers.HANGS_ON_CUT_RESULTS)
+        waiting    is told about that, like a Listener
         was_cut    whether that failed
     """
 
@@ -40,6 +41,7 @@ class Exchange:
         self.last_used = monotonic()
         self.requests = 0
         self.linger = 0.0
+        self.waiting: Callable[[str], object] = lambda _: None
         self.was_cut = False
         self._stream = stream
         self._reader = FrameReader()
@@ -64,6 +66,7 @@ class Exchange:
         try:
             if linger and not self._closed:
                 self.was_cut = True
+                self.waiting(f"discarding the result, so that no lock stays: at most {linger:g} s")
                 self._ahead.extendleft([b""] * self._awaiting)
                 self._skip_ahead(monotonic() + linger)
                 self.was_cut = False
@@ -73,6 +76,8 @@ class Exchange:
             self._closed = True
             self._stream.close()
             self._reader = FrameReader()  # frees the buffer, which may be very large
+            if linger:
+                self.waiting("")
 
     @property
     def closed(self) -> bool:

@@ -274,6 +274,7 @@ class Run:
         has_lock = statement.returning or state.transaction.may_have_written
         may_hang = has_lock and statement.yields_rows and state.link.kind.may(HANGS_ON_CUT_RESULTS)
         connection.linger = state.link.limits.wait if may_hang else 0.0
+        connection.waiting = state.link.listener.waiting
         if isinstance(params, BulkWork):
             params.send(connection, statement, partial(ReplyTimeout, state.link))
             return Result(connection.address)

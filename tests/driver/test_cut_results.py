@@ -62,10 +62,12 @@ def test_a_query_is_interrupted(writer: Connection, has_rows: bool, monkeypatch:
 
 @pytest.mark.servers(since="1.18.2")
 def test_a_result_without_an_end_is_cut_off_with_a_notice(fresh_cluster: ClusterFactory) -> None:
-    notices = Notices()
+    notices, waits = Notices(), []
+    notices.waiting = waits.append
     with Session(fresh_cluster(1).addresses, "d", create=True, listener=notices) as session:
         session.run("CREATE TABLE t (n)")
         session.run("BEGIN IMMEDIATE")
         session.limits.wait, node = 0.2, session.node
         session.run(ROWS.format(-1))
     assert notices.heard[-1] == Facts(f"{node}", "locked", "restart")
+    assert waits[-2:] == [Facts("discarding", "0.2 s"), ""]
