@@ -12,7 +12,7 @@ from zlib import crc32
 from ..cluster.draft import Draft, explained
 from ..cluster.packed import SUFFIX, Mark, PackedFolder, is_packed, pack
 from ..errors import Error
-from ..storage.metadata import Metadata, encode_metadata
+from ..storage.metadata import RaftMetadata, encode_metadata
 from ..storage.names import META, Closed, SnapshotName, closed_segments, snapshot_names
 from ..storage.segments import COMMAND, FIRST_BATCH, Entry, encode_head, read_batches, read_command
 from ..storage.source import ByteSource, checksum
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 _MERGED = 64  # small segments that become one
 _LARGE = 1 << 20  # bytes, uncompressed; a segment of this size stays as it is
-_TERM = Metadata(1, 0, 0)
+_TERM = RaftMetadata(1, 0, 0)
 _LEFT_FOR_READERS = 3600.0  # seconds until a merged segment is removed, because somebody may be reading it
 
 

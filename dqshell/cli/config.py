@@ -21,7 +21,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from ..config.file import File, Problem
+    from ..config.file import ConfigFile, Problem
     from ..config.schema import Key, Setting
     from ..environment import Environment
 
@@ -82,7 +82,7 @@ def mistakes(environment: Environment, path: str) -> list[str]:
     return file.told()
 
 
-def _of_values(environment: Environment, file: File) -> Iterator[Problem]:
+def _of_values(environment: Environment, file: ConfigFile) -> Iterator[Problem]:
     """Mistakes that appear only when a setting is used."""
     if "mode" in file.shell:
         try:

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from ..cluster.target import Target
-    from ..config.file import File
+    from ..config.file import ConfigFile
     from ..config.settings import ChosenSettings
     from ..driver import Session
     from ..driver.exactly_once.journal import Journal
@@ -81,7 +81,7 @@ class Call:
         self._check_readonly(chosen)
         return chosen
 
-    def _offered(self, file: File | None) -> str | None:
+    def _offered(self, file: ConfigFile | None) -> str | None:
         """The name of the only known cluster, if the user agrees to use it.
 
         Raises Refused if the user does not, and ConfigurationError, which lists what is known, if nobody can be asked,

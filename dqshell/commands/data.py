@@ -138,9 +138,9 @@ def _dump(shell: Shell, arguments: Arguments) -> None:
         for line in files if console.is_for_a_person else ["OK"]:
             console.line(line)
         return
-    from ..files.dumping import Dump
+    from ..files.dumping import SqlDump
 
-    Dump(shell.session, shell.console, arguments, arguments.options).run()
+    SqlDump(shell.session, shell.console, arguments, arguments.options).run()
 
 
 def _chosen(shell: Shell, names: Sequence[str] = ()) -> str:

@@ -33,7 +33,7 @@ _MARK = (
 _SECTIONS = ("clusters", "shell", "queries")
 
 
-class File:
+class ConfigFile:
     """The content of the file: `clusters` by name, `shell`, and `queries` (SQL by name)."""
 
     def __init__(self, path: str, text: str) -> None:
@@ -103,14 +103,14 @@ class File:
             cluster.update(from_directory(os.path.dirname(self.path), cluster))
 
 
-def read(path: str) -> File:
-    """Read the file as far as it is valid; see `File.problems`. Raises ConfigurationError if it cannot be read."""
+def read(path: str) -> ConfigFile:
+    """Read the file as far as it is valid; see `problems`. Raises ConfigurationError if it cannot be read."""
     try:
-        return File(path, small_files.read(path).decode("utf-8-sig").replace("\r\n", "\n"))
+        return ConfigFile(path, small_files.read(path).decode("utf-8-sig").replace("\r\n", "\n"))
     except OSError as error:
         raise ConfigurationError(f"cannot read {path}: {reason_of(error)}") from None
     except UnicodeDecodeError as error:
-        file = File(path, "")
+        file = ConfigFile(path, "")
         file.problems.append(("not UTF-8", error.object.count(b"\n", 0, error.start) + 1))
         return file
 

@@ -20,7 +20,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from .file import File
+    from .file import ConfigFile
     from .schema import Key, Setting
     from .servers import GivenServers
 
@@ -114,10 +114,10 @@ def databases() -> str:
     return os.path.join(directories.cache(), "databases")
 
 
-_pipes: dict[str, File] = {}  # by path; a pipe can be read only once
+_pipes: dict[str, ConfigFile] = {}  # by path; a pipe can be read only once
 
 
-def load(variables: Mapping[str, str]) -> File | None:
+def load(variables: Mapping[str, str]) -> ConfigFile | None:
     """The configuration file, if there is one. Raises ConfigurationError."""
     path = locate(variables)
     if path is None:
@@ -148,7 +148,7 @@ def named(options: Mapping[str, object], variables: Mapping[str, str]) -> str | 
     return None if options.get("servers") is not None else variables.get(NAME) or None
 
 
-def cluster(options: Mapping[str, object], variables: Mapping[str, str], file: File | None) -> ChosenSettings:
+def cluster(options: Mapping[str, object], variables: Mapping[str, str], file: ConfigFile | None) -> ChosenSettings:
     """The settings for the chosen cluster. Raises ConfigurationError."""
     given: dict[str, Setting] = {}
     for key in CLUSTER.values():
@@ -182,7 +182,7 @@ def _option(key: str, value: Setting) -> str:
     return f"--{name.replace('_', '-')}"
 
 
-def _add_named(chosen: ChosenSettings, name: str, variables: Mapping[str, str], file: File | None) -> None:
+def _add_named(chosen: ChosenSettings, name: str, variables: Mapping[str, str], file: ConfigFile | None) -> None:
     """Add the settings with this name in the file, and those of the product with this name."""
     from .profiles import ALL, Absent, Denied, Machine
 

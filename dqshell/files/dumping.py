@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 _SAVEPOINT = "dqshell_dump"  # begins a transaction, or joins the open one
 
 
-class Dump:
+class SqlDump:
     """One run of `.dump`. After a failure, the output ends with a ROLLBACK, so that nobody restores half of it by
     mistake."""
 

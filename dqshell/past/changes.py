@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from ..interrupts import look
 from .btree import LEAVES, cells, chain, free_pages, type_of
 from .moment import Moment, Pages, earlier_places
-from .schema import OBJECTS, ROOT, Definition, Schema, Table, page_count, read_schema, version
+from .schema import OBJECTS, ROOT, Definition, Schema, TableDecoder, page_count, read_schema, version
 from .trees import Holders, Trees
 
 TYPE_CHECKING = False
@@ -31,9 +31,9 @@ _ENCODING = 59  # its offset in the first page
 INSERT, UPDATE, DELETE, SCHEMA, UNKNOWN = "insert", "update", "delete", "schema", "unknown"
 
 
-def rows_at(moment: Moment, database: str) -> Rows:
+def rows_at(moment: Moment, database: str) -> RowChanges:
     """The rows of a database at this moment, which can be followed from there on."""
-    return Rows(moment.of(database), None if moment.is_complete else earlier_places(moment, database))
+    return RowChanges(moment.of(database), None if moment.is_complete else earlier_places(moment, database))
 
 
 @dataclass(frozen=True)
@@ -54,7 +54,7 @@ class Change:
     rowid: int | None = None
 
 
-class Rows:
+class RowChanges:
     """The rows of one database, from one transaction to the next. Begins with the state in `pages`.
 
     `places`: if some pages are unknown, the page above others in their tree. `is_complete`: none is.
@@ -62,7 +62,7 @@ class Rows:
 
     def __init__(self, pages: Pages, places: Mapping[int, int] | None = None) -> None:
         self.pages = pages
-        self.tables: dict[str, Table] = {}  # by their SQL
+        self.tables: dict[str, TableDecoder] = {}  # by their SQL
         self.is_complete = places is None
         self.form = pages.page_size, 1  # the size of pages, and the number of the encoding
         self.schema = self.read_schema(pages.read)
@@ -199,13 +199,13 @@ class Rows:
         if not (has_all_before and has_all_after):
             yield Change(name, UNKNOWN, None, None, None)
 
-    def table(self, definition: Definition) -> Table:
+    def table(self, definition: Definition) -> TableDecoder:
         """The decoder for a table."""
         return self._table(definition.name, definition.sql)
 
-    def _table(self, name: str, sql: str) -> Table:
+    def _table(self, name: str, sql: str) -> TableDecoder:
         if sql not in self.tables:
-            self.tables[sql] = Table(name, sql, *self.form)
+            self.tables[sql] = TableDecoder(name, sql, *self.form)
         return self.tables[sql]
 
     def _decoded(self, side: _Side, same: set[int | bytes], read: Read) -> tuple[dict[Key, _Row], bool]:

@@ -27,7 +27,7 @@ from ..storage.damage import Damaged
 from ..storage.pages import database_size, page_size, read_wal
 from ..storage.source import ByteSource
 from .btree import free_pages
-from .changes import Change, Rows, rows_at
+from .changes import Change, RowChanges, rows_at
 from .log import Log, open_log
 from .moment import Moment, Pages
 from .schema import ROOT
@@ -252,10 +252,10 @@ def _describe(result: Compared, node: _Copy, leader: _Copy, numbers: Sequence[in
         return
     result.pages = len(numbers)
     pages = {number: node.page(number) if number <= len(node.hashes) else b"" for number in numbers[:_MOST]}
-    result.places, result.changes = _rows(Rows(leader.pages()), pages)
+    result.places, result.changes = _rows(RowChanges(leader.pages()), pages)
 
 
-def _rows(rows: Rows, pages: Mapping[int, bytes]) -> tuple[list[str], list[Change]]:
+def _rows(rows: RowChanges, pages: Mapping[int, bytes]) -> tuple[list[str], list[Change]]:
     """The tables and indexes that these pages belong to, and the rows that differ if they replace those in `rows`."""
     try:
         roots = dict.fromkeys(rows.trees.root_of(number) for number in pages)

@@ -19,8 +19,8 @@ from ..cluster.packed import PackedFolder
 from ..driver import ROLE_NAMES, Value
 from ..errors import Error
 from ..interrupts import look
-from .changes import Change, Rows, rows_at
-from .log import Event, Log, elections
+from .changes import Change, RowChanges, rows_at
+from .log import Log, LogEvent, elections
 from .moment import Moment
 
 TYPE_CHECKING = False
@@ -42,7 +42,7 @@ _UNITS = (1e18, 1e9), (1e15, 1e6), (1e12, 1e3), (1e9, 1.0)  # nanoseconds, ..., 
 class Step:
     """The changes of one entry, which was written at about this `time`. `database` is "" if it concerns the cluster."""
 
-    event: Event
+    event: LogEvent
     time: float
     database: str
     changes: Sequence[Change]
@@ -52,7 +52,7 @@ def history(log: Log, first: int, last: int, database: str | None = None) -> Ite
     """Yield what the entries from `first` to `last` have changed, in one database or in all."""
     moment = Moment(log, first - 1, database)
     clock = Clock(log)
-    rows: dict[str, Rows] = {}
+    rows: dict[str, RowChanges] = {}
     members = log.members
     try:
         for event in log.events:
@@ -66,7 +66,7 @@ def history(log: Log, first: int, last: int, database: str | None = None) -> Ite
                         rows[name] = rows_at(moment, name)
                     if event.index > moment.known_from and not rows[name].is_complete:  # all pages are known by now
                         rows[name].close()
-                        rows[name] = Rows(moment.of(name))
+                        rows[name] = RowChanges(moment.of(name))
                     try:
                         changes = rows[name].take(moment.new_pages(event))
                     except (IndexError, ValueError, struct_error):
@@ -91,7 +91,7 @@ def cluster_history(log: Log) -> Iterator[Step]:
         members = event.members if event.members is not None else members
 
 
-def _of_cluster(event: Event, members: Sequence[StoredMember] | None, clock: Clock) -> Iterator[Step]:
+def _of_cluster(event: LogEvent, members: Sequence[StoredMember] | None, clock: Clock) -> Iterator[Step]:
     """What an entry has changed in the cluster, which had these members before."""
     if event.elected:
         change = Change("", ELECTION, None, {"term": event.term - 1}, {"term": event.term})
@@ -132,7 +132,7 @@ class Clock:
         self._at = log.first - 1  # the entry that `_last` is from
         self._source: _Column | None = None  # the column that `_last` is from
 
-    def time(self, event: Event, changes: Iterable[Change] = ()) -> float:
+    def time(self, event: LogEvent, changes: Iterable[Change] = ()) -> float:
         """The time of an entry that has changed these rows."""
         begin, end = self._log.bounds(event.index)
         segment = self._log.segment_of(event.index)

@@ -32,7 +32,7 @@ _COPYING = 5.0  # seconds
 
 
 @dataclass(frozen=True)
-class Event:
+class LogEvent:
     """An entry that did something.
 
         frames   the pages that a transaction has written
@@ -64,7 +64,7 @@ class Log:
     first: int = 1
     last: int = 0
     term: int = 0
-    events: list[Event] = field(default_factory=list)
+    events: list[LogEvent] = field(default_factory=list)
     segments: list[str] = field(default_factory=list)
     ends: list[int] = field(default_factory=list)
     times: list[float] = field(default_factory=list)
@@ -228,7 +228,7 @@ class _Reader:
             members = decode_configuration(source.read(entry.at, entry.size), entry.index).members
         elected = 0 < self.log.term < entry.term
         if (frames and frames.numbers) or members is not None or elected:
-            log.events.append(Event(entry.index, entry.term, frames, members, elected))
+            log.events.append(LogEvent(entry.index, entry.term, frames, members, elected))
         self.log.term = entry.term
         log.last = entry.index
 

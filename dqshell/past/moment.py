@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from typing import BinaryIO
 
     from ..storage.names import SnapshotName
-    from .log import Event, Log
+    from .log import Log, LogEvent
 
 _MOST_SEGMENTS = 50  # that are open at the same time
 _TOGETHER = 64  # pages that are copied at once
@@ -114,13 +114,13 @@ class Moment(Collector):
         for pages in self.databases.values():
             pages.close()
 
-    def new_page(self, event: Event, at: int) -> bytes:
+    def new_page(self, event: LogEvent, at: int) -> bytes:
         """One of the pages that a transaction has written. `at`: its place among them."""
         assert event.frames
         size = event.frames.page_size
         return self._source(event.index).read(event.frames.at + at * size, size)
 
-    def new_pages(self, event: Event) -> dict[int, bytes]:
+    def new_pages(self, event: LogEvent) -> dict[int, bytes]:
         """The pages that a transaction has written, by number."""
         assert event.frames
         return {number: self.new_page(event, at) for at, number in enumerate(event.frames.numbers)}
@@ -218,7 +218,7 @@ def earlier_places(moment: Moment, database: str) -> dict[int, int]:
     pages = moment.of(database)
     found: dict[int, int] = {}
     placed: set[int] = set()  # pages that an entry has placed below an inner page
-    latest: dict[int, tuple[Event, int]] = {}
+    latest: dict[int, tuple[LogEvent, int]] = {}
     for event in moment.log.events:
         if event.frames is None or event.frames.database != database or event.index <= moment.index:
             continue

@@ -45,7 +45,7 @@ class Unreadable(Error):
     """SQLite cannot decode these rows."""
 
 
-class Table:
+class TableDecoder:
     """A table of a database, as its CREATE statement `sql` describes it.
 
         columns  the names of all columns
@@ -228,7 +228,7 @@ def page_count(first_page: bytes) -> int:
     return int.from_bytes(first_page[_SIZE], "big")
 
 
-def read_schema(read: Read, objects: Table) -> Schema:
+def read_schema(read: Read, objects: TableDecoder) -> Schema:
     """Read the schema. `objects`: decodes its rows."""
     rows, is_whole = read_table(read, ROOT, objects)
     definitions = [
@@ -238,7 +238,7 @@ def read_schema(read: Read, objects: Table) -> Schema:
     return Schema(definitions, is_whole)
 
 
-def read_table(read: Read, root: int, table: Table) -> tuple[list[Row], bool]:
+def read_table(read: Read, root: int, table: TableDecoder) -> tuple[list[Row], bool]:
     """The known rows of a small table, and whether these are all."""
     tree = Trees()
     tree.add([root], read)

@@ -23,9 +23,9 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Sequence
 
     from ..driver import Value
-    from .changes import Change, Fields, Key, Rows
+    from .changes import Change, Fields, Key, RowChanges
     from .log import Log
-    from .schema import Row, Schema, Table
+    from .schema import Row, Schema, TableDecoder
 
 _ORDER = INSERT, UPDATE, DELETE  # so that unique values are free again when they are needed
 _MOST_ANDS = 100  # in a row; SQLite refuses an expression that is more than 1,000 deep
@@ -68,7 +68,7 @@ def undo(log: Log, index: int, wanted: str | None = None) -> Iterator[str]:
         moment.close()
 
 
-def _counters(rows: Rows) -> list[Row]:
+def _counters(rows: RowChanges) -> list[Row]:
     """The name of each table with AUTOINCREMENT, and the greatest id that it ever had."""
     found = rows.schema.all.get(("table", "sqlite_sequence"))
     if found is None:
@@ -77,7 +77,7 @@ def _counters(rows: Rows) -> list[Row]:
     return read_table(rows.pages.read, found.root, table)[0]
 
 
-def _lost(rows: Rows, old: Schema, changes: Sequence[Change]) -> Iterator[str]:
+def _lost(rows: RowChanges, old: Schema, changes: Sequence[Change]) -> Iterator[str]:
     """Yield the dropped virtual tables, and the columns that changed rows had, and their tables have no more."""
     yield from [f"the virtual table {name}" for name in sorted(old.virtual - rows.schema.virtual)]
     for name, before in {one.table: one.before for one in changes if one.change != SCHEMA and one.before}.items():
@@ -88,7 +88,7 @@ def _lost(rows: Rows, old: Schema, changes: Sequence[Change]) -> Iterator[str]:
 class _Undo:
     """Writes the statements. `old` and `rows.schema`: the schema before and after the transaction."""
 
-    def __init__(self, rows: Rows, old: Schema) -> None:
+    def __init__(self, rows: RowChanges, old: Schema) -> None:
         self._old = old
         self._new = rows.schema
         self._tables = {
@@ -151,7 +151,7 @@ class _Undo:
         """Whether a trigger of a table may write to the other one."""
         return table != other and any(fold(other) in sql for sql in self._triggers.get(fold(table), ()))
 
-    def _row(self, table: Table, change: Change) -> Iterator[str]:
+    def _row(self, table: TableDecoder, change: Change) -> Iterator[str]:
         name = identifier(table.name)
         before, after = change.before, change.after
         key = self._key(table, change)
@@ -186,7 +186,7 @@ class _Undo:
             what = f"{table.name} {_shown(change.key)} was taken back, and a trigger has changed it again"
             yield f"SELECT {text_literal(what)} WHERE changes() > 0 AND {stays};"
 
-    def _key(self, table: Table, change: Change, row: Fields | None = None) -> str:
+    def _key(self, table: TableDecoder, change: Change, row: Fields | None = None) -> str:
         """The condition for the row with this key."""
         fields = row or change.after or change.before or {}
         keys = {table.columns[at]: fields.get(table.columns[at]) for at in table.keys}
@@ -196,7 +196,7 @@ class _Undo:
             return f"{table.rowid} = {change.rowid}"
         return " AND ".join(_equals(column, value) for column, value in (change.after or change.before or {}).items())
 
-    def _is(self, table: Table, key: str, row: Fields) -> str:
+    def _is(self, table: TableDecoder, key: str, row: Fields) -> str:
         """The condition that a row has these values."""
         keys = {table.columns[at] for at in table.keys}
         others = [_equals(column, row[column]) for column in table.stored if column in row and column not in keys]
@@ -204,7 +204,7 @@ class _Undo:
             others = [f"({' AND '.join(others[at : at + _MOST_ANDS])})" for at in range(0, len(others), _MOST_ANDS)]
         return " AND ".join([key, *others])
 
-    def _is_free(self, table: Table) -> str:
+    def _is_free(self, table: TableDecoder) -> str:
         """The condition that no other row would be changed, too, because it refers to this one."""
         found, name, alias = "", identifier(table.name), identifier(f"{table.name}_")
         for other in self._tables.values():
@@ -217,7 +217,7 @@ class _Undo:
         return found
 
 
-def _references(table: Table, other: Table) -> Iterator[list[tuple[str, str]]]:
+def _references(table: TableDecoder, other: TableDecoder) -> Iterator[list[tuple[str, str]]]:
     """Yield the pairs of columns of each foreign key by which a DELETE in the `other` table changes this one."""
     names = {fold(column): column for column in other.columns}
     for to, columns, wanted, action in table.foreign_keys:
@@ -226,7 +226,7 @@ def _references(table: Table, other: Table) -> Iterator[list[tuple[str, str]]]:
             yield list(zip(columns, there, strict=False))
 
 
-def _referring_first(table: Table, changes: Sequence[Change]) -> Sequence[Change]:
+def _referring_first(table: TableDecoder, changes: Sequence[Change]) -> Sequence[Change]:
     """Move each new row behind the rows of the same table that refer to it."""
     order = TopologicalSorter[int]({at: [] for at in range(len(changes))})
     rows = [one.after or {} for one in changes]

@@ -9,7 +9,7 @@ from .configuration import MOST, Configuration, StoredMember, decode_configurati
 from .damage import CutOff, Damaged, Finding, Loss, finding
 from .files import Files, Folder
 from .log import LogReader, Segment
-from .metadata import Metadata, decode_metadata
+from .metadata import RaftMetadata, decode_metadata
 from .names import META, SnapshotName, chain, snapshot_names
 from .pages import Collector, is_compressed, read_snapshot, visitor
 from .segments import CONFIGURATION, Entry
@@ -59,7 +59,7 @@ class DataDirectory:
     """
 
     files: Files
-    metadata: Metadata | None = None
+    metadata: RaftMetadata | None = None
     snapshots: list[Snapshot] = field(default_factory=list)
     segments: list[Segment] = field(default_factory=list)
     terms: list[Position] = field(default_factory=list)

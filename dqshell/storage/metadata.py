@@ -17,7 +17,7 @@ _NEVER = 1 << 40  # both numbers count elections, of which there are only a few 
 
 
 @dataclass(frozen=True)
-class Metadata:
+class RaftMetadata:
     """`vote`: the id of the node that got the vote in this `term`; 0 for none."""
 
     version: int
@@ -30,7 +30,7 @@ class Metadata:
         return "metadata1" if self.version % 2 else "metadata2"
 
 
-def decode_metadata(data: bytes) -> Metadata:
+def decode_metadata(data: bytes) -> RaftMetadata:
     """Decode the file. Raises Damaged; nodes remove a file that raises CutOff, and use the other one."""
     if len(data) < _LAYOUT.size:
         raise CutOff(f"{len(data)} bytes instead of {_LAYOUT.size}", len(data))
@@ -45,8 +45,8 @@ def decode_metadata(data: bytes) -> Metadata:
         raise Damaged(f"version {version}, which no node reaches", 8)
     if term >= _NEVER:
         raise Damaged(f"term {term}, which no node reaches", 16)
-    return Metadata(version, term, vote)
+    return RaftMetadata(version, term, vote)
 
 
-def encode_metadata(metadata: Metadata) -> bytes:
+def encode_metadata(metadata: RaftMetadata) -> bytes:
     return _LAYOUT.pack(FORMAT, metadata.version, metadata.term, metadata.vote)

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from .configuration import Configuration, StoredMember, encode_configuration
 from .damage import Damaged
 from .directory import DataDirectory, Position
-from .metadata import Metadata, encode_metadata
+from .metadata import RaftMetadata, encode_metadata
 from .names import META
 from .segments import COMMAND, CONFIGURATION, FIRST_BATCH, DamagedBatch, encode_segment, read_batch
 from .source import ByteSource
@@ -70,7 +70,7 @@ def recover_log(found: DataDirectory, members: Sequence[StoredMember], command: 
     term = max(found.last.term, voted) + 1
     entries = [(term, CONFIGURATION, entry)] + [(term, COMMAND, command)] * bool(command)
     last = Position(term, end + len(entries))
-    metadata = Metadata(found.metadata.version + 1 if found.metadata else 1, last.term, 0)
+    metadata = RaftMetadata(found.metadata.version + 1 if found.metadata else 1, last.term, 0)
     segment = f"{end + 1:016}-{last.index:016}"
     written = {metadata.file: encode_metadata(metadata), segment: encode_segment(entries)}
     for snapshot in found.snapshots:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.config.file import File, lines, read
+from dqshell.config.file import ConfigFile, lines, read
 from dqshell.errors import ConfigurationError, ExitCode
 from tests.limits import AT_ONCE
 
@@ -44,7 +44,7 @@ WHERE due < date('now')'''
 
 def test_clusters_the_prompt_and_queries_have_their_sections(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", "/home/ada")
-    file = File("/home/ada/.config/dqshell/config.toml", WHOLE)
+    file = ConfigFile("/home/ada/.config/dqshell/config.toml", WHOLE)
     assert file.problems == []
     assert file.clusters["prod"] == {
         "servers": "10.0.0.1:9001,10.0.0.2:9001",
@@ -75,7 +75,7 @@ def test_clusters_the_prompt_and_queries_have_their_sections(monkeypatch: pytest
     ],
 )
 def test_the_line_of_everything_is_known(place: tuple[str, ...], line: int) -> None:
-    assert File("config.toml", WHOLE).where(*place) == f"config.toml, line {line}"
+    assert ConfigFile("config.toml", WHOLE).where(*place) == f"config.toml, line {line}"
 
 
 def test_lines_are_known_however_toml_is_written() -> None:
@@ -130,7 +130,7 @@ def test_lines_are_known_however_toml_is_written() -> None:
     ],
 )
 def test_what_is_wrong_is_said_with_its_line(text: str, problem: str) -> None:
-    file = File("config.toml", text)
+    file = ConfigFile("config.toml", text)
     assert [one[: len(problem) + 13] for one in file.told()] == [f"config.toml, {problem}"]
     with pytest.raises(ConfigurationError) as caught:
         file.check()
@@ -140,7 +140,7 @@ def test_what_is_wrong_is_said_with_its_line(text: str, problem: str) -> None:
 
 
 def test_of_many_problems_the_first_is_told_and_what_shows_the_others() -> None:
-    file = File("c", "[shell]\nmoed = 1\n[clusters.a]\nwait = ''\ntimeout = ''\n")
+    file = ConfigFile("c", "[shell]\nmoed = 1\n[clusters.a]\nwait = ''\ntimeout = ''\n")
     assert [text.partition(":")[0] for text in file.told()] == ["c, line 2", "c, line 4", "c, line 5"]
     with pytest.raises(ConfigurationError, match="c, line 2: unknown key 'moed': did you mean mode") as caught:
         file.check()
@@ -163,6 +163,6 @@ def test_a_file_that_cannot_be_read_is_named_with_its_reason(tmp_path: Path) -> 
 def test_a_long_text_takes_no_longer_for_each_of_its_lines() -> None:
     text = "[queries]\nq = '''\n" + "SELECT [1]\n" * 50_000 + "'''\nx = 7\n"
     begun = monotonic()
-    [problem] = File("f", text).told()
+    [problem] = ConfigFile("f", text).told()
     assert problem.startswith("f, line 50004: query 'x'")
     assert monotonic() - begun < AT_ONCE

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.config import settings
-from dqshell.config.file import File
+from dqshell.config.file import ConfigFile
 from dqshell.config.profiles import ALL, Absent, Denied, Machine
 from dqshell.errors import ConfigurationError
 from tests.config.machines import MICROK8S, closed, go_dqlite, juju, lxd, microcluster, public, write
@@ -194,7 +194,7 @@ def test_a_leftover_directory_does_not_hide_one_that_may_not_be_looked_at() -> N
 
 
 def cluster(options: dict[str, object], root: Path, text: str = "") -> ChosenSettings:
-    return settings.cluster(options, {"DQSHELL_ROOT": str(root)}, File("config.toml", text))
+    return settings.cluster(options, {"DQSHELL_ROOT": str(root)}, ConfigFile("config.toml", text))
 
 
 def test_the_file_may_change_and_extend_a_profile(tmp_path: Path) -> None:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.config import settings
-from dqshell.config.file import File
+from dqshell.config.file import ConfigFile
 from dqshell.errors import ConfigurationError
 from tests.facts import Facts
 
@@ -22,7 +22,7 @@ TEXT = (
     "[clusters.other]\nservers = 'dqlite://o:1/books?timeout=3&read-only'\nwait = 4\n"
     "[shell]\npager = 'most'\n"
 )
-FILE = File("config.toml", TEXT)
+FILE = ConfigFile("config.toml", TEXT)
 
 
 def cluster(options: dict[str, object] | None = None, **variables: str) -> ChosenSettings:
@@ -95,7 +95,7 @@ def test_a_flag_that_is_not_given_does_not_hide_what_the_file_says() -> None:
 @pytest.mark.parametrize("choice", [{"ca": "c.crt"}, {"pin": "p.crt"}, {"insecure": True}])
 def test_whom_to_trust_is_one_choice(choice: dict[str, object]) -> None:
     """A pin that was written down, or that any server is trusted, does not outdo an option."""
-    file = File("/etc/x.toml", "[clusters.a]\nservers = 'a:1'\nca = 'ca.crt'\npin = 'pin.crt'\ninsecure = true\n")
+    file = ConfigFile("/etc/x.toml", "[clusters.a]\nservers = 'a:1'\nca = 'ca.crt'\npin = 'pin.crt'\ninsecure = true\n")
     found = settings.cluster({"cluster": "a", **choice}, {}, file)
     assert {key: found[key] for key in ("ca", "pin", "insecure") if found[key]} == choice
     assert settings.cluster({"cluster": "a"}, {}, file)["pin"] == "/etc/pin.crt"
@@ -103,7 +103,7 @@ def test_whom_to_trust_is_one_choice(choice: dict[str, object]) -> None:
 
 
 def test_paths_begin_at_the_file_that_they_stand_in() -> None:
-    file = File(
+    file = ConfigFile(
         "/etc/x.toml", "[clusters]\na.servers = 'file://a.yaml'\nb.servers = 'dqlite://b:1?cert=b.crt&pin=/p'\n"
     )
     assert settings.cluster({"cluster": "a"}, {}, file)["servers"] == "file:///etc/a.yaml"

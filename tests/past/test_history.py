@@ -15,7 +15,7 @@ from dqshell.past.btree import Cell
 from dqshell.past.changes import SCHEMA, UNKNOWN
 from dqshell.past.history import history
 from dqshell.past.log import open_log
-from dqshell.past.schema import Table, Unreadable
+from dqshell.past.schema import TableDecoder, Unreadable
 from tests.past.recorded import Recorded, record
 from tests.storage.build import Home, compress, snapshot_data
 
@@ -120,7 +120,7 @@ def test_pages_that_change_their_owner_within_a_transaction(tmp_path: Path) -> N
 
 @pytest.mark.usefixtures("hears")
 def test_an_interrupt_ends_the_reading_of_a_large_transaction() -> None:
-    table = Table("t", "CREATE TABLE t (a INTEGER PRIMARY KEY, b)", 4096)
+    table = TableDecoder("t", "CREATE TABLE t (a INTEGER PRIMARY KEY, b)", 4096)
     null = Cell(1, bytes([3, 1, 3, 0, 0]), 0)
     assert list(table.decode([null], {}.get)) == [(1, None)]
     interrupts.note()

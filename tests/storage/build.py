@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from dqshell.storage import lz4
 from dqshell.storage.configuration import Configuration, StoredMember, encode_configuration
-from dqshell.storage.metadata import Metadata, encode_metadata
+from dqshell.storage.metadata import RaftMetadata, encode_metadata
 from dqshell.storage.segments import COMMAND, encode_segment
 from dqshell.storage.source import ByteSource, checksum
 
@@ -115,7 +115,7 @@ class Home:
 
     def __init__(self, path: Path, term: int = 9) -> None:
         self.path = path
-        (path / "metadata1").write_bytes(encode_metadata(Metadata(1, term, 0)))
+        (path / "metadata1").write_bytes(encode_metadata(RaftMetadata(1, term, 0)))
 
     def __str__(self) -> str:
         return str(self.path)

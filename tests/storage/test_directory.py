@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from dqshell.storage.configuration import Configuration, StoredMember, encode_configuration
 from dqshell.storage.directory import Position, read_directory
-from dqshell.storage.metadata import Metadata, encode_metadata
+from dqshell.storage.metadata import RaftMetadata, encode_metadata
 from dqshell.storage.pages import Collector, Sizes
 from dqshell.storage.segments import COMMAND, CONFIGURATION, encode_segment
 from tests.storage.build import ONE, SIZE, Home, command, first_page, flip, page, segment
@@ -57,8 +57,8 @@ def damage(found: DataDirectory) -> list[tuple[str, str, int, int]]:
 
 
 def test_a_log_without_a_snapshot(home: Home) -> None:
-    (home.path / "metadata1").write_bytes(encode_metadata(Metadata(3, 4, 1)))
-    (home.path / "metadata2").write_bytes(encode_metadata(Metadata(2, 2, 2)))
+    (home.path / "metadata1").write_bytes(encode_metadata(RaftMetadata(3, 4, 1)))
+    (home.path / "metadata2").write_bytes(encode_metadata(RaftMetadata(2, 2, 2)))
     configuration = encode_segment([(1, CONFIGURATION, encode_configuration(ONE))])
     (home.path / f"{1:016}-{1:016}").write_bytes(configuration)
     home.closed(2, 9, term=2)
@@ -66,7 +66,7 @@ def test_a_log_without_a_snapshot(home: Home) -> None:
     home.opened(2, 12, 12, term=4)
     (home.path / "open-3").write_bytes(bytes(4096))
     found = read(home)
-    assert found.metadata == Metadata(3, 4, 1)
+    assert found.metadata == RaftMetadata(3, 4, 1)
     assert found.configuration == ONE
     assert (found.first, found.last) == (1, Position(4, 12))
     assert found.terms == [Position(1, 1), Position(2, 2), Position(4, 12)]

@@ -16,7 +16,7 @@ from dqshell.storage.configuration import (
     encode_configuration,
 )
 from dqshell.storage.damage import CutOff, Damaged
-from dqshell.storage.metadata import Metadata, decode_metadata, encode_metadata
+from dqshell.storage.metadata import RaftMetadata, decode_metadata, encode_metadata
 from dqshell.storage.segments import FIRST_BATCH, MOST_ENTRIES, Entry, encode_segment, read_batch, read_format
 from dqshell.storage.source import checksum
 from tests.storage.build import encode_snapshot_meta, source_of
@@ -51,7 +51,7 @@ def test_the_checksum_is_that_of_the_polynomial(data: bytes, more: bytes) -> Non
 
 @given(version=st.integers(1, 2**40 - 1), term=st.integers(0, 2**40 - 1), vote=U64)
 def test_metadata_are_read_as_they_were_written(version: int, term: int, vote: int) -> None:
-    metadata = Metadata(version, term, vote)
+    metadata = RaftMetadata(version, term, vote)
     assert decode_metadata(encode_metadata(metadata)) == metadata
 
 

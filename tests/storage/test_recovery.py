@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from dqshell.storage.configuration import Configuration, StoredMember
 from dqshell.storage.directory import DataDirectory, Position, read_directory
-from dqshell.storage.metadata import Metadata, encode_metadata
+from dqshell.storage.metadata import RaftMetadata, encode_metadata
 from dqshell.storage.recovery import RecoveredLog, recover_log
 from tests.storage.build import Home, flip
 
@@ -40,12 +40,12 @@ def test_the_entry_is_newer_than_all_entries_and_votes(tmp_path: Path) -> None:
     home = Home(tmp_path)
     home.closed(1, 5, term=2)
     home.opened(1, 6, 8, term=3)
-    (tmp_path / "metadata2").write_bytes(encode_metadata(Metadata(4, 9, 1)))
+    (tmp_path / "metadata2").write_bytes(encode_metadata(RaftMetadata(4, 9, 1)))
     found = recovered(tmp_path)
     assert not found.damage
     assert found.last == Position(10, 9)
     assert found.configuration == Configuration(MEMBERS, 9)
-    assert found.metadata == Metadata(5, 10, 0)
+    assert found.metadata == RaftMetadata(5, 10, 0)
     assert [one.closed for one in found.segments] == [True] * 3
 
 
