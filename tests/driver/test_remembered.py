@@ -73,7 +73,8 @@ def test_writes_go_on_while_the_only_named_server_is_down(
     wait_until(lambda: leader_of(cluster, [2, 3]) != 1, "no other node leads")
     write()
     assert any(named in heard for heard in notices.heard)
-    assert within("-s", named, "nodes").code == 3, "nothing was remembered for this user"
+    done = within("-s", named, "nodes", XDG_STATE_HOME=str(tmp_path))  # other tests have used these ports, too
+    assert done.code == 3, "nothing was remembered for this user"
 
 
 @pytest.mark.parametrize("are_new", [True, False])
