@@ -8,6 +8,7 @@ import subprocess
 import threading
 from typing import TYPE_CHECKING, Any
 
+from dqshell.cluster.dump import PREPARING
 from dqshell.errors import Outcome
 from tests.cli.program import command, surroundings
 
@@ -16,7 +17,7 @@ if TYPE_CHECKING:
 
 # Patient enough for an election, and quick to notice a node that is frozen.
 LIMITS = ("--timeout", "1", "--wait", "15")
-HANGS = 120.0  # seconds after which a run is taken for one that never ends
+HANGS = PREPARING + 60.0  # seconds after which a run is taken for one that never ends
 
 _SIGNALS = (None, None, None, signal.SIGINT, signal.SIGTERM)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections import Counter
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from dqshell.driver import VOTER, Connection
@@ -84,4 +85,7 @@ class Trouble:
         try:
             act(number)
         except SandboxError:
-            pass  # it has died by itself, as old servers do of some things
+            # It has died by itself, as old servers do of some things. Or it hangs in its shutdown, as 1.18.2 may do for
+            # minutes: then it neither votes nor can be started, so kill it, as systemd does.
+            with suppress(SandboxError):
+                self._cluster.kill(number)
