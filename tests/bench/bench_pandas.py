@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
-TURNS = 2
+TURNS = 4
 
 
 def seconds(work: Callable[[], object]) -> float:
