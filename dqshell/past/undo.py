@@ -228,7 +228,7 @@ def _references(table: TableDecoder, other: TableDecoder) -> Iterator[list[tuple
 
 def _referring_first(table: TableDecoder, changes: Sequence[Change]) -> Sequence[Change]:
     """Move each new row behind the rows of the same table that refer to it."""
-    order = TopologicalSorter[int]({at: [] for at in range(len(changes))})
+    order: TopologicalSorter[int] = TopologicalSorter({at: [] for at in range(len(changes))})
     rows = [one.after or {} for one in changes]
     for pairs in _references(table, table):
         new = {tuple([row.get(to) for _, to in pairs]): at for at, row in enumerate(rows) if not changes[at].before}
