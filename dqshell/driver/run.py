@@ -60,9 +60,9 @@ if TYPE_CHECKING:
 
 _OPENERS = (BEGIN, SAVEPOINT)
 
-# The answer of servers from 1.18.2 on to RETURNING inside a transaction while another one writes (gateway.c,
-# handle_query_sql_done_cb). We never send a second statement that it could mean.
-_BUSY_RETURNING = "nonempty statement tail"
+# The answer of servers from 1.18.2 on to a query that could not begin, as RETURNING and EXPLAIN of a write cannot while
+# another one writes (gateway.c, handle_query_sql_done_cb). We never send a second statement that it could mean.
+_NOT_BEGUN = "nonempty statement tail"
 
 
 class Phase(Enum):
@@ -307,7 +307,7 @@ class Run:
             result.columns, result.pages = ["journal_mode"], iter([[("wal",)]])
             return result
         except ProgrammingError as error:
-            if not statement.returning or error.message != _BUSY_RETURNING:
+            if error.message != _NOT_BEGUN:
                 raise
             raise Busy("database is locked", node=error.node) from None
         state.has_read(is_confirmed, connection.last_used - limit.begun)

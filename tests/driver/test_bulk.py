@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from threading import Timer
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -19,6 +20,7 @@ from dqshell.errors import (
     LeadershipLost,
     Outcome,
     OutcomeUnknown,
+    ProgrammingError,
     TransactionLost,
 )
 from tests.driver.proxy import Cut, through
@@ -444,3 +446,19 @@ def test_what_a_row_does_before_it_fails_under_fail_is_taken_back(session: Sessi
     good = [number for number in range(20) if number not in (3, 7)]
     assert [row[0] for row in session.run("SELECT a FROM f ORDER BY a").fetchall()] == good
     assert [row[0] for row in session.run("SELECT a FROM log ORDER BY a").fetchall()] == good
+
+
+def test_the_check_waits_for_another_writer(cluster: Sandbox, database: str) -> None:
+    """From 1.18.2 on, even EXPLAIN of a write has to, and the server's refusal names another cause."""
+    with Session(cluster.addresses, database, create=True) as other, Session(cluster.addresses, database) as session:
+        other.run("CREATE TABLE t (a)")
+        session.run("SELECT * FROM t")
+        other.run("BEGIN IMMEDIATE")
+        later = Timer(0.5, other.run, ["COMMIT"])
+        later.start()
+        try:
+            Bulk(session, "t", width=1).check()
+            with pytest.raises(ProgrammingError, match="no such table"):
+                Bulk(session, "u", width=1).check()
+        finally:
+            later.join()
