@@ -132,7 +132,7 @@ _OPTIONS: dict[str, Sequence[Option]] = {
         *SHOW,
     ],
     "recover": [
-        Option("--keep NODE,NODE", "the remaining nodes, by address or id, or the beginning of one"),
+        Option("--keep NODE,NODE...", "the remaining nodes, by address or id, or the beginning of one; repeatable"),
         Option("--move NODE=ADDRESS...", "give a remaining node a new address; repeatable"),
         Option("--undo", "undo the last recovery of DIR"),
         *(FORCE, YES, DRY_RUN, *READONLY, *DATA),

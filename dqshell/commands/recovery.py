@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 def recover(
-    call: Call, *directories: str, keep: str | None, move: list[str], undo: bool, force: bool, dry_run: bool
+    call: Call, *directories: str, keep: list[str], move: list[str], undo: bool, force: bool, dry_run: bool
 ) -> None:
     """Form a new cluster from the remaining nodes, if a majority of the voters is lost for good.
 
@@ -38,7 +38,7 @@ def recover(
       dqshell recover --undo /var/lib/app
     """
     found = directories or call.data_directories()
-    nodes = [node for part in (keep or "").split(",") if (node := part.strip())]
+    nodes = [node for part in ",".join(keep).split(",") if (node := part.strip())]
     moves = dict(map(_move, move))
     if undo:
         if nodes or moves or len(found) > 1:
