@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER, ServerInfo
-from ..driver.leader import ELECTION, NOBODY_ELECTED
+from ..driver.leader import ELECTION, nobody_elected
 from ..shell_command import shell_command
 from .node import Node, View, leads_its_own
 from .quorum import Standing
@@ -97,9 +97,10 @@ def nobody_leads(view: View, seconds: float) -> str:
         return f"there is no leader, for lack of a majority: {for_a_majority(view)}"
     if seconds < ELECTION:
         return "there is no leader: an election may be in progress"
+    lists = {node.address: node.members for node in view.voters if node.is_online}
     return (
         f"there has been no leader for {seconds:.0f} s or longer, though {standing.online} of {standing.voters} voters "
-        f"answer. {NOBODY_ELECTED}"
+        f"answer. {nobody_elected([node.address for node in view.voters], lists)}"
     )
 
 

@@ -22,10 +22,6 @@ if TYPE_CHECKING:
 
     Progress = Callable[[float, Sequence["Verdict"]], object]
 
-NOBODY_ELECTED = (
-    "This is longer than an election takes. Check in the nodes' logs whether they can reach each other and write to "
-    "their disks. Then restart them one by one."
-)
 ELECTION = 12.0  # seconds; with default settings, every election has ended by then
 _HEAD_START = 0.005  # seconds; the first node often leads, and connecting to all of them doubles the cost
 _FIRST_PAUSE = 0.02
@@ -87,6 +83,24 @@ def believed(lists: Mapping[str, Sequence[ServerInfo]]) -> str | None:
         return sum((address, VOTER) in [(one.address, one.role) for one in members] for members in lists.values())
 
     return max(lists, key=votes, default=None)
+
+
+def nobody_elected(voters: Sequence[str], lists: Mapping[str, Sequence[ServerInfo]]) -> str:
+    """Why a majority of these voters elects no leader, and what helps. `lists`: those of the nodes that answer.
+
+    A node votes only if its own list has it as a voter, and only a leader updates that list.
+    """
+    up = [address for address in voters if lists.get(address)]
+    unaware = [address for address in up if (address, VOTER) not in [(one.address, one.role) for one in lists[address]]]
+    if 2 * (len(up) - len(unaware)) > len(voters):
+        return (
+            "This is longer than an election takes. Check in the nodes' logs whether they can reach each other and "
+            "write to their disks. Then restart them one by one."
+        )
+    cause = f"The vote of {' and '.join(unaware)} is missing: no leader told it that it is a voter."
+    if 2 * len(unaware) < len(voters):
+        return f"{cause} Start {' and '.join(address for address in voters if address not in up)}."
+    return f"{cause} No restart ends this. Stop the nodes, and run dqshell recover on their directories."
 
 
 class Search:
@@ -243,7 +257,9 @@ class Search:
         missing = [address for address in voters if not (address in self._lists and self._answers_now(address))]
         if 2 * len(missing) < len(voters):
             text = f"{len(voters) - len(missing)} of {len(voters)} voters answered"
-            return f"{text}: a majority, which has not elected a leader yet", NOBODY_ELECTED * (seconds >= ELECTION)
+            lists = {address: self._lists[address] for address in voters if address not in missing}
+            cure = nobody_elected(voters, lists) if seconds >= ELECTION else ""
+            return f"{text}: a majority, which has not elected a leader yet", cure
         down = [address for address in missing if not self._answers_now(address)]
         text = f"{len(missing)} of {len(voters)} voters unreachable: no majority"
         return text, f"Start {' and '.join(down)}." if 2 * (len(missing) - len(down)) < len(voters) else ""

@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import os
+import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.cli.program import within
+from dqshell.driver import STANDBY, VOTER, Connection
+from dqshell.errors import LeadershipLost
+from tests.cli.program import dqshell, within
 from tests.conftest import UNHURRIED_MS
 from tests.facts import Facts
 from tests.sandbox.conftest import eventually
@@ -25,6 +29,11 @@ def rows(address: str) -> str:
 def members(address: str) -> set[tuple[str, str]]:
     lines = within("-s", address, "-f", "csv", "nodes").stdout.splitlines()
     return {(line.split(",")[1], line.split(",")[2]) for line in lines}
+
+
+def own_role(address: str) -> int | None:
+    with Connection.connect(address, 30.0) as connection:
+        return {member.address: member.role for member in connection.cluster()}.get(address)
 
 
 @pytest.fixture
@@ -66,6 +75,44 @@ def test_two_of_five_go_on(broken: Sandbox) -> None:
     assert f"dqshell -s {leader} assign {other} voter\n" in done.stdout
     assert within("-s", leader, "assign", "--yes", other, "voter").code == 0
     assert within("-s", leader, "demo", "INSERT INTO t VALUES (3)").code == 0
+
+
+def test_each_keep_counts(broken: Sandbox) -> None:
+    first, second, *lost = broken.addresses
+    planned = within("recover", *homes(broken), "--keep", first, "--keep", second, "--dry-run")
+    assert f"left out: {', '.join(lost)}\n" in planned.stdout
+
+
+@pytest.mark.slow
+def test_a_voter_that_was_never_told_so_is_named_and_recovery_loses_nothing(fresh_cluster: ClusterFactory) -> None:
+    cluster = fresh_cluster(1, latency_ms=UNHURRIED_MS, spares=1)
+    first, second = cluster.addresses
+    assert within("-s", first, "demo", "CREATE TABLE t (a); INSERT INTO t VALUES (1), (2)").code == 0
+    with Connection.connect(first, 30.0) as connection:
+        connection.assign(cluster.nodes[1].id, STANDBY)
+        assert eventually(lambda: own_role(second) == STANDBY)
+        time.sleep(1.0)  # for its confirmation: the leader promotes only a node that has all entries
+        cluster.kill(2)
+        with pytest.raises(LeadershipLost):
+            connection.assign(cluster.nodes[1].id, VOTER)
+    cluster.kill(1)  # with the messages that it has not sent
+    for number in (1, 2):
+        cluster.start(number)
+
+    with ThreadPoolExecutor() as pool:
+        health, query = pool.map(lambda words: dqshell("-s", first, *words), (["health"], ["demo", "SELECT 1"]))
+    told = Facts(f"vote of {second}", "dqshell recover")
+    assert (health.code, health.stdout) == (3, told)
+    assert (query.code, query.stderr) == (3, told)
+
+    for number in (1, 2):
+        cluster.stop(number)
+    done = within("recover", *homes(cluster), "--keep", f"{first},{second}", "--yes")
+    assert (done.code, done.stderr) == (0, Facts("lost: nothing"))
+    for number in (1, 2):
+        cluster.start(number)
+    assert rows(first) == "1\n2\n"
+    assert within("-s", first, "assign", "--yes", second, "voter").code == 0
 
 
 def test_a_lost_node_that_is_back_with_its_old_data_is_named(fresh_cluster: ClusterFactory) -> None:

@@ -77,6 +77,17 @@ def test_voters_that_answer_and_elect_nobody_for_long_are_no_election() -> None:
     assert problem == Facts("no leader for 15 s", "3 of 3 voters answer")
 
 
+def test_a_voter_that_was_never_told_so_is_no_reason_for_a_recovery_if_another_can_be_started() -> None:
+    cluster = voters(3)
+    cluster.kill(2)
+    for node in cluster.nodes:
+        node.named_leader, node.is_leader = "", False
+    cluster.nodes[2].members = cluster.nodes[2].members[:2]
+    problem = Health(cluster.view, {}, None, leaderless=15.2).problems[0]
+    assert problem == Facts("vote of n3:1", "Start n2:1")
+    assert "recover" not in problem
+
+
 def test_where_voters_are_missing_they_are_to_be_started() -> None:
     cluster = voters(3)
     cluster.kill(2)
