@@ -15,7 +15,7 @@ from dqshell.driver import ROLE_NAMES
 from dqshell.errors import ExitCode, Outcome
 from tests.driver.workload import DATABASE
 
-from .bare import move_leadership, settled
+from .bare import Deadlock, move_leadership, settled
 from .claims import Claims, Copy, Write
 from .program import Run
 
@@ -174,6 +174,12 @@ class Operator(Actor):
         self._late: deque[str] = deque(maxlen=4)  # steps of unknown outcome: a leader may wait a minute with one
 
     def step(self) -> None:
+        try:
+            self._change()
+        except Deadlock as deadlock:
+            self._trouble.recover(deadlock.members)
+
+    def _change(self) -> None:
         # Often enough, a vote is given: with a single voter, little can go wrong.
         name = self.random.choice("drain undrain undrain assign assign assign add add remove transfer transfer".split())
         node = self.random.choice(self.cluster.nodes)

@@ -21,6 +21,14 @@ class ClusterLost(Exception):
     """Nobody leads, though the nodes run."""
 
 
+class Deadlock(ClusterLost):
+    """The second voter was never told that it is one (docs/recovery.md). `members`: addresses."""
+
+    def __init__(self, members: list[str]) -> None:
+        super().__init__(f"one of two voters does not vote, among {members}")
+        self.members = members
+
+
 def settled(cluster: Sandbox) -> Seen:
     """What a leader says that has just committed something: what earlier ones were told has happened by then, or never
     will. A majority of the voters has to say the same. A leader may lack the last change for good (libraft before
@@ -48,7 +56,12 @@ def settled(cluster: Sandbox) -> Seen:
             except Error:
                 pass  # another writer, or another leader
         time.sleep(0.05)
-    raise ClusterLost(f"for {_BACK:g} s, no leader has committed anything")
+    lists = Seen(cluster).lists
+    for address, roles in lists.items():
+        voters = [other for other, role in roles.items() if role == VOTER]
+        if len(voters) == 2 and address in voters and any(lists.get(one, roles).get(one) != VOTER for one in voters):
+            raise Deadlock(list(roles))
+    raise ClusterLost(f"for {_BACK:g} s, no leader has committed anything; the nodes list {lists}")
 
 
 def move_leadership(cluster: Sandbox) -> None:

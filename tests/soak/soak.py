@@ -44,7 +44,7 @@ def run(cluster: Sandbox, seconds: float, seed: int) -> Claims:
         session.run("CREATE TABLE fixed (i INTEGER PRIMARY KEY, data TEXT)")
         many = f"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT {FIXED})"
         session.run(f"{many} INSERT INTO fixed SELECT i, hex(randomblob(20)) FROM n")
-    claims, stop = Claims(), threading.Event()
+    claims, stop, is_lost = Claims(), threading.Event(), threading.Event()
 
     def chance(name: str) -> Random:
         return Random(f"{seed} {name}")
@@ -56,6 +56,7 @@ def run(cluster: Sandbox, seconds: float, seed: int) -> Claims:
                     step()
             except ClusterLost as error:
                 claims.lie(f"the cluster is lost: {error}", name)
+                is_lost.set()
                 stop.set()
             except Exception:
                 claims.lie(f"{name} broke", traceback.format_exc())
@@ -90,6 +91,10 @@ def run(cluster: Sandbox, seconds: float, seed: int) -> Claims:
         for thread in threads:
             thread.join()
         trouble.mend()
+        if is_lost.is_set():  # the writers would wait for a leader with each statement that is left
+            for writer in steady:
+                writer.abort()
+            return claims
         for writer in steady:
             writer.finish()
             if writer.problem:
@@ -116,6 +121,8 @@ def main(minutes: str = "10", seed: str = "") -> int:
     for (what, outcome), times in sorted(claims.counts.items()):
         print(f"{what:20} {outcome:40} {times:6}")
     print(f"{len(claims.lies)} lies in {time.monotonic() - begun:.0f} s (seed {number})")
+    for lie in claims.lies[:20]:  # each was printed in full when it was found
+        print(f"  {lie.splitlines()[0]}")
     return 1 if claims.lies else 0
 
 

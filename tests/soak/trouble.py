@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 import time
 from collections import Counter
 from contextlib import suppress
@@ -10,6 +11,7 @@ from typing import TYPE_CHECKING
 from dqshell.driver import VOTER, Connection
 from dqshell.errors import Error, SandboxError
 from tests.cli.campaign import Seen
+from tests.cli.program import dqshell
 from tests.limits import LIMIT
 
 if TYPE_CHECKING:
@@ -31,11 +33,27 @@ class Trouble:
         self.events: Counter[str] = Counter()
         self._cluster = cluster
         self._random = random
+        self._lock = threading.Lock()  # held for an event
 
     def step(self) -> None:
         kind, which = self._random.choice(_KINDS), self._random.randrange(100)
         length, pause = self._random.uniform(0.0, 2.0), self._random.uniform(0.5, 4.0)
         time.sleep(pause)
+        with self._lock:
+            self._cause(kind, which, length)
+
+    def recover(self, members: list[str]) -> None:
+        """End a deadlock of these members, as docs/recovery.md says."""
+        with self._lock:
+            self.events["recover"] += 1
+            for address in self._cluster.addresses:
+                self._do("kill", address)
+            homes = [node.home for node in self._cluster.nodes if node.address in members]
+            done = dqshell("recover", "--yes", *homes, "--keep", ",".join(members))
+            self.mend()
+            assert done.code == 0, done
+
+    def _cause(self, kind: str, which: int, length: float) -> None:
         seen = Seen(self._cluster)
         end = time.monotonic() + LIMIT
         while not seen.leader and time.monotonic() < end:  # an election is under way
