@@ -5,7 +5,7 @@ from __future__ import annotations
 from ..config.schema import FLAG
 from ..errors import InterfaceError, Interrupted, Refused
 from .declared import check_number, text_of
-from .options import Arguments, Option
+from .options import Option, given_options
 from .words import split_words
 
 TYPE_CHECKING = False
@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from ..output.recent import Recent
     from ..sql.executor import RunOptions
     from ..sql.parameters import Parameters
+    from .options import Values
 
     class Shell(Protocol):
         """The parts of the interpreter that a command may use."""
@@ -51,11 +52,13 @@ if TYPE_CHECKING:
 
         def run_lines(self, lines: Iterable[bytes], name: str = "") -> bool: ...
 
-    Action = Callable[[Shell, Arguments], object]
+    Action = Callable[..., object]
 
 
 class Command:
     """One dot-command. The docstring of its function is the help, and may have examples.
+
+    The function gets a `Shell`, the arguments in their order, and as keywords the options that were given.
 
     arguments  as help shows them. [X] is optional, X... can be repeated. The words select what Tab offers: FILE,
                NODE, TABLE, PATTERN, MODE, DATABASE, COMMAND, ..., or the words of on|off. A final STATEMENT or LINE
@@ -97,11 +100,6 @@ class Command:
         return first[0].lower() + first[1:]
 
     @property
-    def option_help(self) -> list[tuple[str, str]]:
-        """The options with their explanations, if the text does not explain them."""
-        return [(option.long, option.help) for option in self.options if option.help]
-
-    @property
     def most(self) -> int:
         """The largest number of arguments."""
         return 100 if self.arguments.endswith(("...", "...]")) else len(self.arguments.split())
@@ -123,18 +121,21 @@ class Command:
             return [word.rstrip() for word in rest.split(maxsplit=self.most - 1)]
         return split_words(rest, self.name)
 
-    def given(self, words: Sequence[str]) -> Arguments:
+    def given(self, words: Sequence[str]) -> tuple[Values, Sequence[str]]:
         """Separate the options from the arguments. Raises InterfaceError."""
-        arguments = Arguments(words, self.options, f".{self.name}", before="FILE..." in self.arguments)
-        check_number(arguments, self.arguments, self.usage, f".help {self.name}")
-        return arguments
+        options: Values = {}
+        if self.options:
+            options, words = given_options(words, self.options, f".{self.name}", before="FILE..." in self.arguments)
+        check_number(words, self.arguments, self.usage, f".help {self.name}")
+        return options, words
 
     def run(self, shell: Shell, words: Sequence[str]) -> bool:
         """Run the command. Returns False if input must stop, because a script that it ran was stopped by an error."""
-        arguments = self.given(words)
-        if self.changes and "dry_run" not in arguments.options:
-            check_changes(shell, self.name)
-        return self.action(shell, arguments) is not False
+        options, arguments = self.given(words)
+        if self.changes and not options.get("dry_run") and shell.session.readonly:
+            advice = "dqshell --no-readonly allows changes."
+            raise Refused(f".{self.name} refused: this session is read-only", advice=advice)
+        return self.action(shell, *arguments, **options) is not False
 
 
 DECLARED: dict[str, Command] = {}
@@ -149,12 +150,6 @@ def dot_command(group: str, usage: str, options: Iterable[str] = (), **more: Any
         return action
 
     return declare
-
-
-def check_changes(shell: Shell, name: str) -> None:
-    """Raise Refused if the session is read-only, and therefore cannot run the command `name`."""
-    if shell.session.readonly:
-        raise Refused(f".{name} refused: this session is read-only", advice="dqshell --no-readonly allows changes.")
 
 
 def check_free(shell: Shell) -> None:

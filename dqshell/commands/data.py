@@ -6,15 +6,16 @@ import os
 from functools import partial
 
 from ..errors import InterfaceError
+from .call import AtPrompt
 from .command import check_free, dot_command, on_off
-from .options import OF_MODES, choose_by
+from .options import OF_MODES
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
+    from typing import Any
 
     from .command import Shell
-    from .options import Arguments
 
 _database = partial(dot_command, "Database")
 _data = partial(dot_command, "Data")
@@ -22,11 +23,11 @@ _output = partial(dot_command, "Output", offline=True, sets=True)
 
 
 @_database("tables [PATTERN]")
-def _tables(shell: Shell, arguments: Arguments) -> None:
+def _tables(shell: Shell, pattern: str = "%") -> None:
     """The names of tables and views."""
     from ..sql.schema import table_lines
 
-    lines = list(table_lines(shell.session, *arguments))
+    lines = list(table_lines(shell.session, pattern))
     for line in lines:
         shell.console.line(line)
     if not lines and shell.session.is_new():
@@ -34,16 +35,16 @@ def _tables(shell: Shell, arguments: Arguments) -> None:
 
 
 @_database("indexes [TABLE]")
-def _indexes(shell: Shell, arguments: Arguments) -> None:
+def _indexes(shell: Shell, table: str = "%") -> None:
     """The names of indexes, of one table or all."""
     from ..sql.schema import index_lines
 
-    for line in index_lines(shell.session, *arguments):
+    for line in index_lines(shell.session, table):
         shell.console.line(line)
 
 
 @_database("databases", offline=True)
-def _databases(shell: Shell, arguments: Arguments) -> None:
+def _databases(shell: Shell) -> None:
     """The database that is open, and others that are known here."""
     session, is_for_a_person = shell.session, shell.console.is_for_a_person
     if session.database or not is_for_a_person:
@@ -56,7 +57,7 @@ def _databases(shell: Shell, arguments: Arguments) -> None:
 
 
 @_database("schema [PATTERN...]", options=("--indent", "--nosys"))
-def _schema(shell: Shell, arguments: Arguments) -> None:
+def _schema(shell: Shell, *patterns: str, indent: bool = False, nosys: bool = False) -> None:
     """The CREATE statements.
 
     --indent lays long ones out in lines, and --nosys leaves SQLite's own tables out.
@@ -67,15 +68,13 @@ def _schema(shell: Shell, arguments: Arguments) -> None:
     """
     from ..sql.schema import create_statements, indented
 
-    options = arguments.options
-    patterns: list[str | None] = [word.removeprefix("main.") for word in arguments]
     for pattern in patterns or [None]:
-        for statement in create_statements(shell.session, pattern, own="nosys" not in options):
-            shell.console.line(indented(statement) if "indent" in options else statement)
+        for statement in create_statements(shell.session, pattern and pattern.removeprefix("main."), own=not nosys):
+            shell.console.line(indented(statement) if indent else statement)
 
 
 @_data("import FILE TABLE", options=("--csv", "--ascii", "--skip N", "--schema NAME", "-v"), changes=True)
-def _import(shell: Shell, arguments: Arguments) -> None:
+def _import(shell: Shell, file: str, table: str, **options: Any) -> None:
     """Insert the records of a file into a table.
 
     At the prompt, the format of the file is detected, as by dqshell import. In a script, and with --ascii, --schema or
@@ -87,11 +86,10 @@ def _import(shell: Shell, arguments: Arguments) -> None:
       .import --csv people.csv people
       .import --csv --skip 1 people.csv people
     """
-    file, table = arguments
-    if shell.reads_script or arguments.options.keys() - {"csv", "skip"}:
+    if shell.reads_script or options.keys() - {"csv", "skip"}:
         from ..files.importing.like_sqlite3 import DotImport
 
-        importing = DotImport(shell.session, shell.console, file, table, arguments.options)
+        importing = DotImport(shell.session, shell.console, file, table, options)
         shell.if_interrupted = importing.interrupted
         importing.run()
         return
@@ -100,12 +98,12 @@ def _import(shell: Shell, arguments: Arguments) -> None:
     from ..files.importing.source import ImportSource
     from ..files.importing.table import TargetTable
 
-    skip = arguments.options.get("skip", 0)
+    skip = options.get("skip", 0)
     is_new = TargetTable(shell.session, table).columns() is None  # then the first record behind them names the columns
     separator = shell.console.settings.separator
     form = form_of(
         file if not file.startswith("|") else "",
-        "csv" if "csv" in arguments.options else "",
+        "csv" if "csv" in options else "",
         delimiter=None if separator in "|,;\t" else separator,
         skip_lines=skip if is_new else 0,
     )
@@ -115,7 +113,7 @@ def _import(shell: Shell, arguments: Arguments) -> None:
 
 
 @_data("dump [PATTERN...]", options=("--data-only", "--newlines", "--nosys", "--preserve-rowids", "--force"))
-def _dump(shell: Shell, arguments: Arguments) -> None:
+def _dump(shell: Shell, *words: str, **options: object) -> None:
     """The database as SQL.
 
     As in sqlite3, out of one transaction: --data-only, --newlines, --nosys, --preserve-rowids. As in go-dqlite's shell,
@@ -129,39 +127,39 @@ def _dump(shell: Shell, arguments: Arguments) -> None:
     """
     from .copies import dump_files, is_node_address
 
-    if arguments and is_node_address(arguments[0]) and not arguments[2:]:
+    if len(words) in (1, 2) and is_node_address(words[0]):
         from ..cluster.target import Target
 
-        node, database = arguments[0], _chosen(shell, arguments[1:])
-        console, replace = shell.console, "force" in arguments.options
-        files = dump_files(console, Target.of(shell.session), database, node, replace=replace)
+        console, database = shell.console, _chosen(shell, *words[1:])
+        files = dump_files(console, Target.of(shell.session), database, words[0], replace="force" in options)
         for line in files if console.is_for_a_person else ["OK"]:
             console.line(line)
         return
     from ..files.dumping import SqlDump
 
-    SqlDump(shell.session, shell.console, arguments, arguments.options).run()
+    SqlDump(shell.session, shell.console, words, options).run()
 
 
-def _chosen(shell: Shell, names: Sequence[str] = ()) -> str:
+def _chosen(shell: Shell, name: str | None = None) -> str:
     """The database that was named, or that of the session. Raises InterfaceError if there is none."""
-    name = names[0] if names else shell.session.database
+    name = shell.session.database if name is None else name
     if not name:
         raise InterfaceError("no database was chosen", advice="Choose one with .use DATABASE.")
     return name
 
 
 @_data("backup FILE", offline=True)
-def _backup(shell: Shell, arguments: Arguments) -> None:
+def _backup(shell: Shell, file: str) -> None:
     """Make a backup of the database."""
-    from .call import AtPrompt
     from .copies import backup
 
-    backup(AtPrompt(shell, {}), _chosen(shell), arguments[0], node=None, directory=None, at=None, verify=False)
+    backup(AtPrompt(shell, {}), _chosen(shell), file, node=None, directory=None, at=None, verify=False)
 
 
 @_data("restore FILE [DATABASE]", options=("--dry-run", "--force"), offline=True, changes=True)
-def _restore(shell: Shell, arguments: Arguments) -> None:
+def _restore(
+    shell: Shell, file: str, database: str | None = None, *, force: bool = False, dry_run: bool = False
+) -> None:
     """Put a SQLite file into a database.
 
     It goes into DATABASE (the session's, if none is named); --force drops all that this has before; --dry-run only
@@ -170,16 +168,14 @@ def _restore(shell: Shell, arguments: Arguments) -> None:
     Examples:
       .restore library.db library2
     """
-    from .call import AtPrompt
     from .copies import restore
 
     check_free(shell)
-    force, dry_run = "force" in arguments.options, "dry_run" in arguments.options
-    restore(AtPrompt(shell, {}), arguments[0], _chosen(shell, arguments[1:]), force=force, dry_run=dry_run)
+    restore(AtPrompt(shell, {}), file, _chosen(shell, database), force=force, dry_run=dry_run)
 
 
 @_data("output [FILE...]", options=["--bom"], offline=True, sets=True)
-def _send_output(shell: Shell, arguments: Arguments) -> None:
+def _send_output(shell: Shell, *words: str, bom: bool = False) -> None:
     """Send results to a file, or to stdout again.
 
     FILE may be |COMMAND, with words behind it. Without FILE, and with off or stdout, results go to standard output
@@ -190,11 +186,11 @@ def _send_output(shell: Shell, arguments: Arguments) -> None:
       .output |sort -u
       .output
     """
-    _send_results(shell, arguments, None)
+    _send_results(shell, words, bom, None)
 
 
 @_data("once FILE...", options=["--bom"], offline=True, sets=True)
-def _once(shell: Shell, arguments: Arguments) -> None:
+def _once(shell: Shell, *words: str, bom: bool = False) -> None:
     """Send the next result to a file.
 
     FILE may be |COMMAND, with words behind it.
@@ -203,13 +199,13 @@ def _once(shell: Shell, arguments: Arguments) -> None:
       .once people.csv
       .once |wc -l
     """
-    _send_results(shell, arguments, 2)  # this command counts as the first of them
+    _send_results(shell, words, bom, 2)  # this command counts as the first of them
 
 
-def _send_results(shell: Shell, arguments: Arguments, lasts: int | None) -> None:
-    path = " ".join(arguments)
-    if len(arguments) > 1 and not path.startswith("|"):
-        raise InterfaceError(f"unexpected {arguments[1]!r} after {arguments[0]}")
+def _send_results(shell: Shell, words: Sequence[str], bom: bool, lasts: int | None) -> None:
+    path = " ".join(words)
+    if len(words) > 1 and not path.startswith("|"):
+        raise InterfaceError(f"unexpected {words[1]!r} after {words[0]}")
     if path == "stderr":
         raise InterfaceError("results cannot go to stderr, which is for messages")
     shell.console.send_to(None)
@@ -219,12 +215,12 @@ def _send_results(shell: Shell, arguments: Arguments, lasts: int | None) -> None
 
     adds = shell.was_run(0 if lasts is None else 1)  # when a script is resumed, the file already has earlier results
     shell.console.send_to(OutputFile(path, lasts, adds))
-    if arguments.options and not adds:
+    if bom and not adds:
         shell.console.write("\ufeff")
 
 
 @_data("excel [FILE]", offline=True, sets=True)
-def _excel(shell: Shell, arguments: Arguments) -> None:
+def _excel(shell: Shell, path: str = "") -> None:
     """Write the next result for a spreadsheet.
 
     As .xlsx or, if FILE has another ending, as CSV with the mark by which spreadsheets know UTF-8. Texts stay texts,
@@ -233,7 +229,6 @@ def _excel(shell: Shell, arguments: Arguments) -> None:
     Examples:
       .excel people.xlsx
     """
-    path = arguments[0] if arguments else ""
     if not path:
         from tempfile import mkstemp
 
@@ -254,44 +249,44 @@ def _excel(shell: Shell, arguments: Arguments) -> None:
 
 
 @_data("echo on|off", offline=True, sets=True)
-def _echo(shell: Shell, arguments: Arguments) -> None:
+def _echo(shell: Shell, flag: str) -> None:
     """Print each statement and command before it is run."""
-    shell.options.echo = on_off(arguments[0])
+    shell.options.echo = on_off(flag)
 
 
 @_data("timer on|off", offline=True, sets=True)
-def _timer(shell: Shell, arguments: Arguments) -> None:
+def _timer(shell: Shell, flag: str) -> None:
     """Say how long each statement took."""
-    shell.options.timer = on_off(arguments[0])
+    shell.options.timer = on_off(flag)
 
 
 @_data("eqp on|off", offline=True, sets=True)
-def _eqp(shell: Shell, arguments: Arguments) -> None:
+def _eqp(shell: Shell, flag: str) -> None:
     """Show how each statement will find its rows, before it is run.
 
     A scan of a large table is marked. Old servers answer nobody meanwhile, and may lose the leadership.
     """
-    shell.options.plans = on_off(arguments[0])
+    shell.options.plans = on_off(flag)
 
 
 @_data("changes on|off", offline=True, sets=True)
-def _changes(shell: Shell, arguments: Arguments) -> None:
+def _changes(shell: Shell, flag: str) -> None:
     """Print how many rows were changed, after each statement."""
     options = shell.options
-    options.changes = on_off(arguments[0])
+    options.changes = on_off(flag)
     if options.changes and options.is_behind:
         [(changed, total)] = shell.session.run("SELECT changes(), total_changes()").fetchall()
         options.count(int(changed), int(total))  # type: ignore[arg-type]
 
 
 @_data("log FILE|off", offline=True, sets=True)
-def _log(shell: Shell, arguments: Arguments) -> None:
+def _log(shell: Shell, file: str) -> None:
     """Add all that is said beside results to a file."""
-    shell.console.log_to("" if arguments[0] == "off" else arguments[0])
+    shell.console.log_to("" if file == "off" else file)
 
 
 @_output("mode [MODE] [TABLE]", options=OF_MODES)
-def _mode(shell: Shell, arguments: Arguments) -> None:
+def _mode(shell: Shell, name: str | None = None, table: str = "table", **options: object) -> None:
     """How results look: table, list, csv, json, and others.
 
     TABLE is for insert mode. Options are --wrap N, --wordwrap on|off, --ww, --quote, --noquote and --exact-widths and
@@ -305,14 +300,15 @@ def _mode(shell: Shell, arguments: Arguments) -> None:
       .mode csv --null NULL
       .mode insert people
     """
-    if arguments or arguments.options:
-        choose_by(shell.console.settings, arguments)
+    settings = shell.console.settings
+    if name is not None or options:
+        settings.set_mode(settings.mode if name is None else name, table, options)
     else:
-        shell.console.line(f"current output mode: {shell.console.settings}")
+        shell.console.line(f"current output mode: {settings}")
 
 
 @_output("width [NUMBER...]")
-def _width(shell: Shell, arguments: Arguments) -> None:
+def _width(shell: Shell, *widths: str) -> None:
     """Widths of a table's columns, in characters.
 
     0 stands for as wide as needed, a negative width aligns to the right; without numbers, all are forgotten.
@@ -320,27 +316,28 @@ def _width(shell: Shell, arguments: Arguments) -> None:
     Examples:
       .width 10 -5 0
     """
-    for text in arguments:
+    for text in widths:
         digits = text.removeprefix("-")
         if not (digits.isascii() and digits.isdigit()) or len(digits) > 6:
             raise InterfaceError(f"{text!r}: expected a number")
-    shell.console.settings.widths = list(map(int, arguments))
+    shell.console.settings.widths = list(map(int, widths))
 
 
 @_output("headers on|off")
-def _headers(shell: Shell, arguments: Arguments) -> None:
+def _headers(shell: Shell, flag: str) -> None:
     """Show column names, or not."""
-    shell.console.settings.headers = on_off(arguments[0])
+    shell.console.settings.headers = on_off(flag)
 
 
 @_output("nullvalue TEXT")
-def _nullvalue(shell: Shell, arguments: Arguments) -> None:
+def _nullvalue(shell: Shell, text: str) -> None:
     """What to show for NULL."""
-    shell.console.settings.nullvalue = arguments[0]
+    shell.console.settings.nullvalue = text
 
 
 @_output("separator COLUMN [ROW]")
-def _separator(shell: Shell, arguments: Arguments) -> None:
+def _separator(shell: Shell, column: str, row: str | None = None) -> None:
     """What to put between columns, and between rows."""
-    settings = shell.console.settings
-    settings.separator, settings.row_separator = (*arguments, settings.row_separator)[:2]
+    shell.console.settings.separator = column
+    if row is not None:
+        shell.console.settings.row_separator = row

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ..errors import EXIT_CODE_MEANINGS, Error, ExitCode
 from . import data, program, session  # noqa: F401  they declare commands
 from .call import AtPrompt
-from .command import DECLARED, Command, check_changes
+from .command import DECLARED, Command
 from .declared import COMMANDS as EVERYWHERE
 from .declared import Declared, check_number, split
 from .options import CONNECTION, OUTPUT, YES, parse
@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from .command import Shell
+    from .options import Values
 
 _GROUPS = ("Database", "Session", "Data", "Output", "Program")  # in the order of help, after "Cluster"
 
@@ -33,7 +34,7 @@ class ClusterCommand(Command):
         self._fixed = fixed
         options = [option for option in declared.options if option.name not in _LEFT_OUT | fixed.keys()]
         usage = f"{declared.name.rpartition(' ')[2]} {declared.arguments}"
-        super().__init__(usage, group, declared.run, options=options, offline=True)
+        super().__init__(usage, group, self._call, options=options, offline=True, changes=declared.changes)
 
     @property
     def text(self) -> str:
@@ -43,23 +44,26 @@ class ClusterCommand(Command):
     def help(self) -> str:
         return self._declared.help
 
+    def given(self, words: Sequence[str]) -> tuple[Values, Sequence[str]]:
+        values, arguments = parse(words, self.options, f".{self.name}", at_prompt=True)
+        check_number(arguments, self.arguments, self.usage, f".help {self.name}")
+        return values, arguments
+
     def run(self, shell: Shell, words: Sequence[str]) -> bool:
-        """Run the command. An exit code that is not 0 is an error here."""
         if self.name == "plan":
             name, rest = split(["plan", *words])
             if name != "plan":
                 return COMMANDS[name].run(shell, rest)
-        values, arguments = parse(words, self.options, f".{self.name}", at_prompt=True)
-        check_number(arguments, self.arguments, self.usage, f".help {self.name}")
-        if self._declared.changes and not values.get("dry_run"):
-            check_changes(shell, self.name)
+        return super().run(shell, words)
+
+    def _call(self, shell: Shell, *arguments: str, **values: object) -> None:
+        """Run the command. An exit code that is not 0 is an error here."""
         defaults = {option.name: option.default for option in self._declared.options}
         code = self._declared.run(AtPrompt(shell, {**defaults, **self._fixed, **values}), arguments)
         if isinstance(code, ExitCode) and code is not ExitCode.OK:
             error = Error(EXIT_CODE_MEANINGS[code])
             error.exit_code = code
             raise error
-        return True
 
 
 COMMANDS: dict[str, Command] = {

@@ -105,9 +105,9 @@ def dot_explanation(command: Command, width: int) -> Iterator[str]:
     width = _fitting(width)
     yield command.usage
     yield from _paragraphs(command.text, width)
-    if command.option_help:
+    if options := [(option.long, option.help) for option in command.options if option.help]:
         yield ""
-        yield from _table(command.option_help, width)
+        yield from _table(options, width)
 
 
 # SQLite's names of its primary codes, by number, and of the extended codes that dqlite's servers send.

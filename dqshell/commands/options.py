@@ -317,22 +317,19 @@ def parse(
     return values, words
 
 
-class Arguments(list[str]):
-    """The arguments of a dot-command, and its `options` by name: only those that were given, the last one last.
+def given_options(
+    words: Sequence[str], options: Sequence[Option], command: str, before: bool = False
+) -> tuple[Values, list[str]]:
+    """Like `parse`, for a dot-command: only the options that were given, the last one last.
 
     The value of an option without one is how often it was given.
     """
-
-    def __init__(
-        self, words: Sequence[str], options: Sequence[Option] = (), command: str = "", before: bool = False
-    ) -> None:
-        self.options: Values = {}
-        if options:
-            values, words = parse(words, options, command, at_prompt=True, before=before)
-            for name, value in values[ORDER]:
-                earlier = self.options.pop(name, 0)
-                self.options[name] = earlier + 1 if value is True else value
-        super().__init__(words)
+    values, arguments = parse(words, options, command, at_prompt=True, before=before)
+    given: Values = {}
+    for name, value in values[ORDER]:
+        earlier = given.pop(name, 0)
+        given[name] = earlier + 1 if value is True else value
+    return given, arguments
 
 
 # The options of `.mode` and -f. In this order: for the cells of tables, as in sqlite3; for columns as wide as all of
@@ -348,15 +345,11 @@ def choose(settings: Settings, text: str) -> None:
     """Set the mode from a text like "box --wrap 20". Raises InterfaceError without changing anything."""
     from .words import split_words
 
-    choose_by(settings, Arguments(split_words(text, "mode"), list(map(Option, OF_MODES)), ".mode"))
-
-
-def choose_by(settings: Settings, arguments: Arguments) -> None:
-    """The same from the arguments of `.mode`."""
+    options, arguments = given_options(split_words(text, "mode"), list(map(Option, OF_MODES)), ".mode")
     if len(arguments) > 2:
         raise InterfaceError(f"{arguments[2]!r}: a mode is one word, and a table's name follows only in insert mode")
     name, table = [*arguments, *(settings.mode, "table")[len(arguments) :]]
-    settings.set_mode(name, table, arguments.options)
+    settings.set_mode(name, table, options)
 
 
 def _unknown(flag: str, options: Sequence[Option], command: str, at_prompt: bool) -> InterfaceError:

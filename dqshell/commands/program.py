@@ -16,7 +16,6 @@ from .session import last_statement
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from .command import Shell
-    from .options import Arguments
 
 _TO_END = 0.25  # seconds for a shell command to end after Ctrl-C
 
@@ -24,7 +23,7 @@ _command = partial(dot_command, "Program")
 
 
 @_command("help [COMMAND]", offline=True)
-def _help(shell: Shell, arguments: Arguments) -> None:
+def _help(shell: Shell, name: str | None = None) -> None:
     """Show the commands, or explain one of them.
 
     Examples:
@@ -35,34 +34,34 @@ def _help(shell: Shell, arguments: Arguments) -> None:
 
     width = shell.console.environment.width
     lines = dot_overview(shell.commands, width)
-    if arguments:
-        lines = dot_explanation(named(shell.commands, arguments[0]), width)
+    if name is not None:
+        lines = dot_explanation(named(shell.commands, name), width)
     for line in lines:
         shell.console.line(line)
 
 
 @_command("quit [CODE]", offline=True)
 @_command("exit [CODE]", offline=True)
-def _quit(shell: Shell, arguments: Arguments) -> None:
+def _quit(shell: Shell, code: str | None = None) -> None:
     """Leave, with an exit code.
 
     With --transaction, nothing is applied if CODE is not 0.
     """
-    if arguments:
-        if not arguments[0].isdecimal() or int(arguments[0]) > 255:
-            raise InterfaceError(f"{arguments[0]!r} is not an exit code")
-        shell.left_with = int(arguments[0])
+    if code is not None:
+        if not code.isdecimal() or int(code) > 255:
+            raise InterfaceError(f"{code!r} is not an exit code")
+        shell.left_with = int(code)
     raise Quit
 
 
 @_command("shell LINE", offline=True)
 @_command("system LINE", offline=True)
-def _shell(shell: Shell, arguments: Arguments) -> None:
+def _shell(shell: Shell, line: str) -> None:
     """Run a command of the system's shell."""
     import subprocess
 
     shell.console.flush()
-    process = subprocess.Popen(arguments[0], shell=True)
+    process = subprocess.Popen(line, shell=True)
     try:
         code = wait_for_end(process)
     except Cancelled:
@@ -75,7 +74,7 @@ def _shell(shell: Shell, arguments: Arguments) -> None:
 
 
 @_command("edit [STATEMENT]")
-def _edit(shell: Shell, arguments: Arguments) -> bool | None:
+def _edit(shell: Shell, statement: str = "") -> bool | None:
     """Change the last statement in $EDITOR, and run it.
 
     Nothing is run if you change nothing, or delete everything.
@@ -84,7 +83,7 @@ def _edit(shell: Shell, arguments: Arguments) -> bool | None:
     from tempfile import NamedTemporaryFile
 
     last = last_statement(shell)
-    text = arguments[0] if arguments else f"{last};\n" if last else ""
+    text = statement or (f"{last};\n" if last else "")
     variables = shell.console.environment.variables
     editor = variables.get("VISUAL") or variables.get("EDITOR") or "vi"
     with NamedTemporaryFile("w", suffix=".sql", encoding="utf-8", errors="surrogateescape") as file:
@@ -103,13 +102,13 @@ def _edit(shell: Shell, arguments: Arguments) -> bool | None:
 
 
 @_command("print [TEXT...]", offline=True)
-def _print(shell: Shell, arguments: Arguments) -> None:
+def _print(shell: Shell, *words: str) -> None:
     """Print a text."""
-    shell.console.line(" ".join(arguments))
+    shell.console.line(" ".join(words))
 
 
 @_command("read FILE")
-def _read(shell: Shell, arguments: Arguments) -> bool:
+def _read(shell: Shell, path: str) -> bool:
     """Run the statements and commands in a file.
 
     FILE may be |COMMAND, whose output is run.
@@ -118,7 +117,6 @@ def _read(shell: Shell, arguments: Arguments) -> bool:
       .read people.sql
       .read '|zcat people.sql.gz'
     """
-    path = arguments[0]
     if not path.startswith("|"):
         with open_script(path) as file:
             return shell.run_lines(file, path)
@@ -135,13 +133,13 @@ def _read(shell: Shell, arguments: Arguments) -> bool:
 
 
 @_command("bail on|off", offline=True, sets=True)
-def _bail(shell: Shell, arguments: Arguments) -> None:
+def _bail(shell: Shell, flag: str) -> None:
     """Stop a script at its first error, or go on."""
-    shell.options.keeps_going = not on_off(arguments[0])
+    shell.options.keeps_going = not on_off(flag)
 
 
 @_command("parameter init|list|set|unset|clear [NAME] [VALUE]", sets=True)
-def _parameter(shell: Shell, arguments: Arguments) -> None:
+def _parameter(shell: Shell, what: str, *rest: str) -> None:
     """The values of parameters in statements.
 
     set gives the parameter NAME, which begins with : @ $ or ?, the value of an SQL expression, or plain text if it is
@@ -152,7 +150,6 @@ def _parameter(shell: Shell, arguments: Arguments) -> None:
       .parameter set @name "'Ada'"
       .parameter list
     """
-    what, *rest = arguments
     if what == "list":
         for line in shell.parameters.lines():
             shell.console.line(line)

@@ -15,13 +15,12 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from ..config.schema import Setting
     from .command import Shell
-    from .options import Arguments
 
 _command = partial(dot_command, "Session")
 
 
 @_command("show", offline=True)
-def _show(shell: Shell, arguments: Arguments) -> None:
+def _show(shell: Shell) -> None:
     """Show the session and the settings for results."""
     session, settings = shell.session, shell.console.settings
     facts = {
@@ -51,7 +50,7 @@ def _quoted(text: str) -> str:
 
 
 @_command("cluster", offline=True)
-def _cluster(shell: Shell, arguments: Arguments) -> None:
+def _cluster(shell: Shell) -> None:
     """The members, as go-dqlite's shell prints them."""
     from ..cluster.target import Target
     from .nodes import cluster
@@ -60,7 +59,7 @@ def _cluster(shell: Shell, arguments: Arguments) -> None:
 
 
 @_command("last [N]", offline=True)
-def _last(shell: Shell, arguments: Arguments) -> None:
+def _last(shell: Shell, number: str = "10") -> None:
     """Show the outcome of the last statements.
 
     Applied, not applied or unknown, on which node, and when. Statements inside an open transaction are pending: their
@@ -68,9 +67,8 @@ def _last(shell: Shell, arguments: Arguments) -> None:
     """
     from ..output.report import shortened
 
-    if arguments and not arguments[0].isdecimal():
-        raise InterfaceError(f"{arguments[0]!r}: expected a number")
-    number = int(arguments[0]) if arguments else 10
+    if not number.isdecimal():
+        raise InterfaceError(f"{number!r}: expected a number")
     console = shell.console
     width = max(console.environment.width - 70, 20) if console.is_for_a_person else 100
     rows = [
@@ -82,24 +80,24 @@ def _last(shell: Shell, arguments: Arguments) -> None:
             done.changed if done.changed is not None else done.rows,
             shortened(done.statement.sql, width),
         )
-        for done in shell.recent.last(number, shell.session.transaction)
+        for done in shell.recent.last(int(number), shell.session.transaction)
     ]
     console.show(("time", "outcome", "node", "ms", "rows", "statement"), rows)
 
 
 @_command("use DATABASE", sets=True)
-def _use(shell: Shell, arguments: Arguments) -> None:
+def _use(shell: Shell, database: str) -> None:
     """Switch to another database of the cluster.
 
     Examples:
       .use library
     """
     check_free(shell)
-    shell.use(shell.session.elsewhere(arguments[0]))
+    shell.use(shell.session.elsewhere(database))
 
 
 @_command("connect [SERVERS] [DATABASE]", sets=True)
-def _connect(shell: Shell, arguments: Arguments) -> None:
+def _connect(shell: Shell, where: str | None = None, database: str | None = None) -> None:
     """Connect now, or to another cluster.
 
     SERVERS is anything that -s accepts. The new cluster is reached in the same way as this one, for example with the
@@ -109,21 +107,17 @@ def _connect(shell: Shell, arguments: Arguments) -> None:
       .connect
       .connect 10.0.0.1:9001,10.0.0.2:9001 library
     """
-    if arguments:
+    if where is not None:
         from ..config import servers
 
         check_free(shell)
-        given = (
-            servers.read_dsn(arguments[0], ".connect")
-            if arguments[0].startswith(servers.SCHEME)
-            else {"servers": arguments[0]}
-        )
+        given = servers.read_dsn(where, ".connect") if where.startswith(servers.SCHEME) else {"servers": where}
         if others := given.keys() - {"servers", "database"}:
             raise InterfaceError(
                 f".connect uses this cluster's settings, which {', '.join(sorted(others))} might change",
                 advice="Start another dqshell with -s instead.",
             )
-        database = arguments[1] if len(arguments) > 1 else str(given.get("database", shell.session.database))
+        database = str(given.get("database", shell.session.database)) if database is None else database
         session = shell.session.elsewhere(database, servers.addresses(str(given["servers"])))
         if not shell.reads_script:  # if a failure went unnoticed, the following statements would go to the old cluster
             session.connect()
@@ -133,19 +127,19 @@ def _connect(shell: Shell, arguments: Arguments) -> None:
 
 
 @_command("timeout MS", offline=True, sets=True)
-def _timeout(shell: Shell, arguments: Arguments) -> None:
+def _timeout(shell: Shell, milliseconds: str) -> None:
     """Milliseconds to retry while another writer holds the database.
 
     Examples:
       .timeout 2000
     """
-    if not arguments[0].isdecimal():
-        raise InterfaceError(f"{arguments[0]!r}: expected milliseconds")
-    shell.session.limits.busy = int(arguments[0]) / 1000
+    if not milliseconds.isdecimal():
+        raise InterfaceError(f"{milliseconds!r}: expected milliseconds")
+    shell.session.limits.busy = int(milliseconds) / 1000
 
 
 @_command("reconnect")
-def _reconnect(shell: Shell, arguments: Arguments) -> None:
+def _reconnect(shell: Shell) -> None:
     """Close the connection, and find the leader again."""
     if shell.session.transaction.is_open:
         shell.console.confirm("the open transaction would be lost")
@@ -154,7 +148,7 @@ def _reconnect(shell: Shell, arguments: Arguments) -> None:
 
 
 @_command("set [SETTING] [VALUE]", offline=True, sets=True)
-def _set(shell: Shell, arguments: Arguments) -> None:
+def _set(shell: Shell, name: str | None = None, value: str | None = None) -> None:
     """Show settings of the prompt, or change one until you leave.
 
     For permanent changes, use the configuration file. exactly_once is for the session: see --exactly-once.
@@ -169,27 +163,26 @@ def _set(shell: Shell, arguments: Arguments) -> None:
     preferences = shell.console.preferences
     settings: dict[str, Setting | None] = {known: preferences[known] for known in SHELL}
     settings["exactly_once"] = shell.session.exactly_once
-    name, *value = arguments or [""]
-    if name and name not in settings:
+    if name is not None and name not in settings:
         raise InterfaceError(f"there is no setting {name!r}; there are: {', '.join(sorted(settings))}")
-    if not value:
+    if name is None or value is None:
         for known, present in sorted(settings.items()):
-            if name in ("", known):
+            if name in (None, known):
                 shown = _on_off(present) if isinstance(present, bool) else present or ""
                 shell.console.line(f"{known:>12}: {shown}")
     elif name == "exactly_once":
         try:
-            shell.session.exactly_once = FLAG.parse(value[0]) is True
+            shell.session.exactly_once = FLAG.parse(value) is True
         except ValueError as error:
-            raise InterfaceError(f"{name}: expected {error}, not {value[0]!r}") from None
+            raise InterfaceError(f"{name}: expected {error}, not {value!r}") from None
     else:
         if name == "mode":
-            choose(shell.console.settings, value[0])
-        preferences.set(name, value[0])
+            choose(shell.console.settings, value)
+        preferences.set(name, value)
 
 
 @_command("save NAME [STATEMENT]", offline=True)
-def _save(shell: Shell, arguments: Arguments) -> None:
+def _save(shell: Shell, name: str, statement: str = "") -> None:
     """Save the last statement, or this one, under a name.
 
     It is saved in its own file in the data directory. .run runs it.
@@ -200,10 +193,10 @@ def _save(shell: Shell, arguments: Arguments) -> None:
     """
     from . import queries
 
-    sql = arguments[1] if len(arguments) > 1 else last_statement(shell)
+    sql = statement or last_statement(shell)
     if not sql:
         raise InterfaceError("there is no last statement to save")
-    shell.console.notice(f"saved in {queries.save(arguments[0], sql)}")
+    shell.console.notice(f"saved in {queries.save(name, sql)}")
 
 
 def last_statement(shell: Shell) -> str:
@@ -213,7 +206,7 @@ def last_statement(shell: Shell) -> str:
 
 
 @_command("run [QUERY] [ARGUMENT...]")
-def _run(shell: Shell, arguments: Arguments) -> bool | None:
+def _run(shell: Shell, query: str | None = None, *arguments: str) -> bool | None:
     """Run a named query, or list them.
 
     Arguments are the values of ?1, ?2, ...: numbers, NULL, or texts. Queries come from .save, and from the section
@@ -227,23 +220,23 @@ def _run(shell: Shell, arguments: Arguments) -> bool | None:
     from ..sql.parameters import argument
     from . import queries
 
-    if not arguments:
+    if query is None:
         for name in queries.names(shell.console.preferences):
             shell.console.line(f"{name:<16}  {' '.join(queries.find(name, shell.console.preferences).split())}")
         return None
-    sql = queries.find(arguments[0], shell.console.preferences)
-    expected, given = len(names(sql)), len(arguments) - 1
+    sql = queries.find(query, shell.console.preferences)
+    expected, given = len(names(sql)), len(arguments)
     if expected != given and (given or not shell.parameters):
-        raise InterfaceError(f"{arguments[0]} needs {counted(expected, 'argument')}, and {given} were given")
+        raise InterfaceError(f"{query} needs {counted(expected, 'argument')}, and {given} were given")
     if not given:
         return shell.run(sql)
-    values = [None if text.upper() == "NULL" else argument(text) for text in arguments[1:]]
+    values = [None if text.upper() == "NULL" else argument(text) for text in arguments]
     shell.execute(sql, values)
     return None
 
 
 @_command("watch SECONDS STATEMENT")
-def _watch(shell: Shell, arguments: Arguments) -> None:
+def _watch(shell: Shell, seconds: str, sql: str) -> None:
     """Repeat a statement until Ctrl-C.
 
     It continues after the loss of a leader. Any other failure ends it, and so does an unknown outcome.
@@ -251,7 +244,6 @@ def _watch(shell: Shell, arguments: Arguments) -> None:
     Examples:
       .watch 2 SELECT count(*) FROM jobs
     """
-    seconds, sql = arguments
     try:
         pause = float(seconds)
     except ValueError:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.commands.options import Arguments, Option
+from dqshell.commands.options import Option, given_options
 from dqshell.errors import InterfaceError
 
 OPTIONS = [Option(usage) for usage in ("--skip N", "--null TEXT", "--blobs hex|base64", "--force", "-v")]
@@ -23,17 +23,16 @@ OPTIONS = [Option(usage) for usage in ("--skip N", "--null TEXT", "--blobs hex|b
     ],
 )
 def test_options_may_stand_anywhere(line: str, arguments: list[str], options: dict[str, object]) -> None:
-    found = Arguments(line.split(), OPTIONS, ".it")
-    assert (found, found.options) == (arguments, options)
+    assert given_options(line.split(), OPTIONS, ".it") == (options, arguments)
 
 
 def test_of_two_that_exclude_each_other_the_last_one_stands_last() -> None:
-    assert list(Arguments(["--force", "-v", "--force"], OPTIONS, ".it").options) == ["v", "force"]
+    assert list(given_options(["--force", "-v", "--force"], OPTIONS, ".it")[0]) == ["v", "force"]
 
 
 def test_a_command_with_options_of_its_own_keeps_them() -> None:
-    found = Arguments(["--force", "|sort", "--force", "-u"], OPTIONS, ".it", before=True)
-    assert (found, found.options) == (["|sort", "--force", "-u"], {"force": 1})
+    found = given_options(["--force", "|sort", "--force", "-u"], OPTIONS, ".it", before=True)
+    assert found == ({"force": 1}, ["|sort", "--force", "-u"])
 
 
 @pytest.mark.parametrize(
@@ -49,5 +48,5 @@ def test_a_command_with_options_of_its_own_keeps_them() -> None:
 )
 def test_a_mistake_is_named(line: str, message: str) -> None:
     with pytest.raises(InterfaceError) as caught:
-        Arguments(line.split(), OPTIONS, ".it")
+        given_options(line.split(), OPTIONS, ".it")
     assert caught.value.message == message
