@@ -119,12 +119,11 @@ def profiles(call: Call) -> None:
     Examples:
       sudo dqshell profiles
     """
-    machine = products.Machine(call.environment.variables)
     rows = []
     for profile in products.ALL:
         state, reason, values = "found", None, dict(profile.static)
         try:
-            values = profile.find(machine)
+            values = profile.find(call.environment.variables)
         except products.Absent as error:
             state, reason = "not found", str(error)
         except products.Denied as error:

@@ -118,7 +118,7 @@ def _connect(shell: Shell, where: str | None = None, database: str | None = None
                 advice="Start another dqshell with -s instead.",
             )
         database = str(given.get("database", shell.session.database)) if database is None else database
-        session = shell.session.elsewhere(database, servers.addresses(str(given["servers"])))
+        session = shell.session.elsewhere(database, servers.read(str(given["servers"])).addresses)
         if not shell.reads_script:  # if a failure went unnoticed, the following statements would go to the old cluster
             session.connect()
         shell.use(session)

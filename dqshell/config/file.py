@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import sys
+from functools import cached_property
 
 from .. import small_files
 from ..errors import ConfigurationError, reason_of
@@ -39,7 +40,6 @@ class ConfigFile:
     def __init__(self, path: str, text: str) -> None:
         self.path = path
         self._text = text
-        self._lines: Mapping[tuple[str, ...], int] | None = None
         self.clusters: dict[str, dict[str, Setting]] = {}
         self.shell: dict[str, Setting] = {}
         self.queries: dict[str, str] = {}
@@ -47,7 +47,7 @@ class ConfigFile:
 
     def where(self, *place: str) -> str:
         """The file's path, and the line of the setting with these names."""
-        return f"{self.path}, line {self._line(place)}"
+        return f"{self.path}, line {self._lines.get(place, 1)}"
 
     def check(self) -> None:
         """Raise ConfigurationError if there are problems."""
@@ -60,13 +60,14 @@ class ConfigFile:
 
     def told(self) -> list[str]:
         """All problems, in the order of their lines."""
-        found = [(place if isinstance(place, int) else self._line(place), text) for text, place in self.problems]
+        found = [
+            (place if isinstance(place, int) else self._lines.get(place, 1), text) for text, place in self.problems
+        ]
         return [f"{self.path}, line {line}: {text}" for line, text in sorted(found)]
 
-    def _line(self, place: tuple[str, ...]) -> int:
-        if self._lines is None:
-            self._lines = lines(self._text)
-        return self._lines.get(place, 1)
+    @cached_property
+    def _lines(self) -> Mapping[tuple[str, ...], int]:
+        return lines(self._text)
 
     def _take(self) -> Iterator[Problem]:
         try:
@@ -79,14 +80,17 @@ class ConfigFile:
         except RecursionError:
             yield "too deeply nested", 1
             return
+        sections: dict[str, Mapping[str, object]] = {name: {} for name in _SECTIONS}
         for section, value in document.items():
             if section not in _SECTIONS:
                 yield _unknown("section", section, _SECTIONS), (section,)
             elif not isinstance(value, dict):
                 yield f"{section!r} is a section: expected [{section}]", (section,)
-        yield from self._take_clusters(_section(document, "clusters"))
-        yield from _take_table(_section(document, "shell"), SHELL, ("shell",), self.shell)
-        for name, sql in _section(document, "queries").items():
+            else:
+                sections[section] = value
+        yield from self._take_clusters(sections["clusters"])
+        yield from _take_table(sections["shell"], SHELL, ("shell",), self.shell)
+        for name, sql in sections["queries"].items():
             if isinstance(sql, str):
                 self.queries[name] = sql
             else:
@@ -147,11 +151,6 @@ def _paths(table: Mapping[str, Any], above: tuple[str, ...]) -> Iterator[tuple[s
         yield (*above, name)
         if isinstance(value, dict):
             yield from _paths(value, (*above, name))
-
-
-def _section(document: Mapping[str, object], name: str) -> Mapping[str, object]:
-    section = document.get(name)
-    return section if isinstance(section, dict) else {}
 
 
 def _take_table(

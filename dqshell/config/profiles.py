@@ -14,7 +14,7 @@ from functools import partial
 from .. import small_files
 from ..errors import ConfigurationError, Error, SandboxError, reason_of
 from ..shell_command import shell_command
-from .servers import addresses
+from .servers import read
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -22,9 +22,7 @@ if TYPE_CHECKING:
 
     from .schema import Setting
 
-    Look = Callable[["Machine", str], dict[str, Setting]]
-
-ROOT = "DQSHELL_ROOT"
+    Look = Callable[[str], dict[str, Setting]]
 
 
 class Absent(Exception):
@@ -40,36 +38,35 @@ class Denied(Exception):
     """We may not read the product's files. The message names the first one."""
 
 
-class Machine:
-    """A file system, with `root` before all paths, and the environment variables that products use."""
+def _root(variables: Mapping[str, str]) -> str:
+    """The directory before all paths of products; "" for the real file system."""
+    return variables.get("DQSHELL_ROOT", "").rstrip("/")
 
-    def __init__(self, variables: Mapping[str, str]) -> None:
-        self.variables = variables
-        self.root = variables.get(ROOT, "").rstrip("/")
 
-    def exists(self, path: str) -> bool:
-        """Whether the file exists. Raises Denied if we may not check."""
+def _exists(path: str) -> bool:
+    """Whether the file exists. Raises Denied if we may not check."""
+    try:
+        os.stat(path)
+    except (FileNotFoundError, NotADirectoryError):
+        return False
+    except OSError as error:
+        raise Denied(f"{path}: {reason_of(error)}") from None
+    return True
+
+
+def _demand(*paths: str) -> None:
+    """Raise Absent or Denied unless all of these files can be read."""
+    for path in paths:
         try:
-            os.stat(path)
+            descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK)  # do not wait for a pipe
+            is_file = stat.S_ISREG(os.fstat(descriptor).st_mode)
+            os.close(descriptor)
         except (FileNotFoundError, NotADirectoryError):
-            return False
+            raise Absent(f"{path}: no such file") from None
         except OSError as error:
             raise Denied(f"{path}: {reason_of(error)}") from None
-        return True
-
-    def demand(self, *paths: str) -> None:
-        """Raise Absent or Denied unless all of these files can be read."""
-        for path in paths:
-            try:
-                descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK)  # do not wait for a pipe
-                is_file = stat.S_ISREG(os.fstat(descriptor).st_mode)
-                os.close(descriptor)
-            except (FileNotFoundError, NotADirectoryError):
-                raise Absent(f"{path}: no such file") from None
-            except OSError as error:
-                raise Denied(f"{path}: {reason_of(error)}") from None
-            if not is_file:
-                raise Absent(f"{path}: not a file")
+        if not is_file:
+            raise Absent(f"{path}: not a file")
 
 
 class Profile:
@@ -93,26 +90,26 @@ class Profile:
         self.variable = more.get("variable", "")
         self.data = more.get("data", "")
 
-    def _places(self, machine: Machine) -> list[str]:
-        named = machine.variables.get(self.variable, "") if self.variable else ""
-        return [named] if named else [machine.root + path for path in self.directories]
+    def _places(self, variables: Mapping[str, str]) -> list[str]:
+        named = variables.get(self.variable)
+        return [named] if named else [_root(variables) + path for path in self.directories]
 
-    def data_directories(self, machine: Machine) -> list[str]:
+    def data_directories(self, variables: Mapping[str, str]) -> list[str]:
         """The directories of dqlite's files on this machine, whether the node runs or not. Raises Absent, Denied."""
-        places = [os.path.join(place, self.data).rstrip("/") for place in self._places(machine)]
-        found = [place for place in places if machine.exists(place)]
+        places = [os.path.join(place, self.data).rstrip("/") for place in self._places(variables)]
+        found = [place for place in places if _exists(place)]
         if not found:
             raise Absent(f"no {' or '.join(places)}")
         return found
 
-    def find(self, machine: Machine) -> dict[str, Setting]:
+    def find(self, variables: Mapping[str, str]) -> dict[str, Setting]:
         """The settings of the cluster on this machine. Raises Absent, Denied."""
-        directories = self._places(machine)
+        directories = self._places(variables)
         failure: Exception = Absent(f"no {' or '.join(directories)}")
         for directory in directories:
             try:
-                if machine.exists(directory):
-                    return {**self.static, **self.look(machine, directory)}
+                if _exists(directory):
+                    return {**self.static, **self.look(directory)}
             except Denied as error:
                 failure = error
             except Absent as error:
@@ -120,41 +117,41 @@ class Profile:
         raise failure
 
 
-def _go_dqlite(machine: Machine, directory: str) -> dict[str, Setting]:
+def _go_dqlite(directory: str) -> dict[str, Setting]:
     """The directory of a go-dqlite app: nodes and clients share one certificate."""
     nodes, cert, key = (f"{directory}/{name}" for name in ("cluster.yaml", "cluster.crt", "cluster.key"))
-    machine.demand(nodes, cert, key)
+    _demand(nodes, cert, key)
     return {"servers": f"file://{nodes}", "cert": cert, "key": key}
 
 
-def _microcluster(machine: Machine, directory: str) -> dict[str, Setting]:
+def _microcluster(directory: str) -> dict[str, Setting]:
     """The state directory of microcluster: each member has its own certificate, and all servers show the cluster's."""
     nodes = f"{directory}/database/cluster.yaml"
-    if not machine.exists(nodes):
+    if not _exists(nodes):
         raise Absent(f"{nodes}: no such file: this member belongs to no cluster yet")
-    machine.demand(nodes)
-    return {"servers": f"file://{nodes}", **_member(machine, directory)}
+    _demand(nodes)
+    return {"servers": f"file://{nodes}", **_member(directory)}
 
 
-def _lxd(machine: Machine, directory: str, name: str = "lxd", own: str = "lxd sql") -> dict[str, Setting]:
+def _lxd(directory: str, name: str = "lxd", own: str = "lxd sql") -> dict[str, Setting]:
     """The directory of LXD or Incus. An SQLite database lists the members. `own`: the product's command for SQL."""
     database = f"{directory}/database/local.db"
-    machine.demand(database)
+    _demand(database)
     members = [address for address in _raft_nodes(database) if address not in ("", "1")]
-    if not members or not machine.exists(f"{directory}/cluster.crt"):
+    if not members or not _exists(f"{directory}/cluster.crt"):
         look = shell_command("dqshell", "-C", name, "inspect")
         copy = shell_command("dqshell", "backup", "db.bin", "FILE", "--directory", f"{directory}/database/global")
         raise Absent(
             f"{directory}: not clustered, so only `{own}` reaches its database",
             advice=f"To read its files: {look}\n  To copy its database: {copy}",
         )
-    return {"servers": ",".join(members), **_member(machine, directory)}
+    return {"servers": ",".join(members), **_member(directory)}
 
 
-def _member(machine: Machine, directory: str) -> dict[str, Setting]:
+def _member(directory: str) -> dict[str, Setting]:
     """Use the member's own certificate as a client, and expect the cluster's certificate from servers."""
     cert, key, pin = (f"{directory}/{name}" for name in ("server.crt", "server.key", "cluster.crt"))
-    machine.demand(cert, key, pin)
+    _demand(cert, key, pin)
     return {"cert": cert, "key": key, "pin": pin}
 
 
@@ -172,20 +169,20 @@ def _raft_nodes(path: str) -> list[str]:
     return [str(row[0]) for row in rows]
 
 
-def _juju(machine: Machine, directory: str) -> dict[str, Setting]:
+def _juju(directory: str) -> dict[str, Setting]:
     """A Juju controller. The certificate is in the agent's configuration."""
     nodes = f"{directory}/dqlite/cluster.yaml"
-    machine.demand(nodes)
+    _demand(nodes)
     servers = f"file://{nodes}"
     try:
-        if all(address.startswith("127.") for address in addresses(servers)):
+        if all(address.startswith("127.") for address in read(servers).addresses):
             return {"servers": servers, "transport": "tcp"}  # a single controller does not use TLS
     except ConfigurationError as error:
         raise Absent(error.message) from None
-    return {"servers": servers, "transport": "tls", **_agent(machine, f"{directory}/agents")}
+    return {"servers": servers, "transport": "tls", **_agent(f"{directory}/agents")}
 
 
-def _agent(machine: Machine, agents: str) -> dict[str, Setting]:
+def _agent(agents: str) -> dict[str, Setting]:
     """The controller's certificate and key, from the agent.conf of the agent that has them."""
     import yaml
 
@@ -197,9 +194,9 @@ def _agent(machine: Machine, agents: str) -> dict[str, Setting]:
         raise Denied(f"{agents}: {reason_of(error)}") from None
     for name in names:
         path = f"{agents}/{name}/agent.conf"
-        if not name.startswith(("machine-", "controller-")) or not machine.exists(path):
+        if not name.startswith(("machine-", "controller-")) or not _exists(path):
             continue
-        machine.demand(path)
+        _demand(path)
         try:
             content = yaml.safe_load(small_files.read(path, small_files.YAML))
         except (OSError, yaml.YAMLError):
@@ -207,11 +204,11 @@ def _agent(machine: Machine, agents: str) -> dict[str, Setting]:
         found = content if isinstance(content, dict) else {}
         cert, key = found.get("controllercert"), found.get("controllerkey")
         if isinstance(cert, str) and isinstance(key, str):
-            return {"cert": in_memory("cert", cert), "key": in_memory("key", key)}
+            return {"cert": _in_memory("cert", cert), "key": _in_memory("key", key)}
     raise Absent(f"{agents}: no controller among the agents")
 
 
-def in_memory(name: str, text: str) -> str:
+def _in_memory(name: str, text: str) -> str:
     """The path of a file that contains this text, exists only in memory, and disappears with the program.
 
     `dqshell config` shows settings, so a setting must not contain the key itself. The key must not be written to disk,
@@ -226,9 +223,9 @@ def in_memory(name: str, text: str) -> str:
 class _Sandbox(Profile):
     """The cluster of `dqshell sandbox up`."""
 
-    def find(self, machine: Machine) -> dict[str, Setting]:
-        if machine.root:
-            raise Absent(f"not looked for below {machine.root}")
+    def find(self, variables: Mapping[str, str]) -> dict[str, Setting]:
+        if root := _root(variables):
+            raise Absent(f"not looked for below {root}")
         from . import sandbox as record
 
         try:
@@ -239,10 +236,10 @@ class _Sandbox(Profile):
         found = {**self.static, "create": True, "servers": servers, "transport": transport}
         return {**found, "cert": sandbox.cert, "key": sandbox.key} if sandbox.tls else found
 
-    def data_directories(self, machine: Machine) -> list[str]:
+    def data_directories(self, variables: Mapping[str, str]) -> list[str]:
         from . import sandbox as record
 
-        self.find(machine)
+        self.find(variables)
         return [record.default_directory()]
 
 
@@ -281,7 +278,7 @@ def survey(variables: Mapping[str, str]) -> tuple[list[Profile], list[tuple[Prof
     here, denied = [], []
     for profile in ALL:
         try:
-            profile.find(Machine(variables))
+            profile.find(variables)
         except Absent:
             continue
         except Denied as error:
@@ -300,7 +297,7 @@ def data_directories(variables: Mapping[str, str], name: str | None) -> list[str
     if profile is None:
         raise ConfigurationError(f"cannot tell where the data of {name!r} is", advice="Name the directory.")
     try:
-        return profile.data_directories(Machine(variables))
+        return profile.data_directories(variables)
     except Absent as error:
         raise Error(f"{profile.title}: {error}") from None
     except Denied as error:

@@ -17,7 +17,6 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 STATE_FILE = "sandbox.json"
-LOG_FILE = "node.log"
 
 
 class SandboxNode:
@@ -33,7 +32,7 @@ class SandboxNode:
     def log(self) -> Path:
         from pathlib import Path
 
-        return Path(self.home, LOG_FILE)
+        return Path(self.home, "node.log")
 
 
 class SandboxRecord:
@@ -63,18 +62,15 @@ class SandboxRecord:
         """The path of its key."""
         return os.path.join(self.directory, "cluster.key")
 
-    def write(self) -> None:
-        """Reserve the directory. If two processes try at the same time, one of them gets FileExistsError."""
-        self._write(os.path.join(self.directory, STATE_FILE))
-
     def rewrite(self) -> None:
         """Record that a node's id or address has changed."""
         path = os.path.join(self.directory, STATE_FILE)
         draft = f"{path}.{os.getpid()}"
-        self._write(draft)
+        self.write(draft)
         os.replace(draft, path)
 
-    def _write(self, path: str) -> None:
+    def write(self, path: str) -> None:
+        """Write a new file. If two processes try at the same time, one of them gets FileExistsError."""
         import json
 
         nodes = list(map(vars, self.nodes))

@@ -26,11 +26,6 @@ class GivenServers:
         self.flaws: list[str] = []
 
 
-def addresses(text: str) -> list[str]:
-    """Only the addresses. Raises ConfigurationError."""
-    return read(text).addresses
-
-
 def read(text: str) -> GivenServers:
     """Read `a,b,c` or `file://cluster.yaml`. Raises ConfigurationError."""
     if text.startswith("file://"):

@@ -61,21 +61,14 @@ class ChosenSettings:
             if is_lasting and values[key]:
                 self._lasting.add(key)
 
-    def add_defaults(self) -> None:
-        for key in self._keys.values():
-            if key.default is not None:
-                self._found.setdefault(key.name, (key.default, lambda: "default"))
-
-    def __contains__(self, key: str) -> bool:
-        return key in self._found
-
     def __getitem__(self, key: str) -> Setting | None:
-        assert key in self._keys, key
-        return self._found[key][0] if key in self._found else None
+        return self._found[key][0] if key in self._found else self._keys[key].default
 
     def origin(self, key: str) -> str:
         """A description of where the value comes from; "" if there is none."""
-        return self._found[key][1]() if key in self._found else ""
+        if key in self._found:
+            return self._found[key][1]()
+        return "" if self[key] is None else "default"
 
     def text(self, key: str) -> str | None:
         value = self[key]
@@ -151,14 +144,13 @@ def named(options: Mapping[str, object], variables: Mapping[str, str]) -> str | 
 def cluster(options: Mapping[str, object], variables: Mapping[str, str], file: ConfigFile | None) -> ChosenSettings:
     """The settings for the chosen cluster. Raises ConfigurationError."""
     given: dict[str, Setting] = {}
+    exported: dict[str, Setting] = {}
     for key in CLUSTER.values():
         value = options.get(key.option)
         if value is not None and value is not False:  # 0 is a valid value
             given[key.name] = value  # type: ignore[assignment]
         elif options.get(key.off):
             given[key.name] = False
-    exported: dict[str, Setting] = {}
-    for key in CLUSTER.values():
         if text := variables.get(key.variable):
             try:
                 exported[key.name] = key.kind.parse(text)
@@ -173,7 +165,6 @@ def cluster(options: Mapping[str, object], variables: Mapping[str, str], file: C
     chosen.add(exported, lambda key: CLUSTER[key].variable)
     if chosen.name is not None:
         _add_named(chosen, chosen.name, variables, file)
-    chosen.add_defaults()
     return chosen
 
 
@@ -184,7 +175,7 @@ def _option(key: str, value: Setting) -> str:
 
 def _add_named(chosen: ChosenSettings, name: str, variables: Mapping[str, str], file: ConfigFile | None) -> None:
     """Add the settings with this name in the file, and those of the product with this name."""
-    from .profiles import ALL, Absent, Denied, Machine
+    from .profiles import ALL, Absent, Denied
 
     clusters = file.clusters if file is not None else {}
     if file is not None and name in clusters:
@@ -193,9 +184,9 @@ def _add_named(chosen: ChosenSettings, name: str, variables: Mapping[str, str], 
     if profile is not None:
         found = profile.static
         try:
-            found = profile.find(Machine(variables))
+            found = profile.find(variables)
         except (Absent, Denied) as error:
-            if "servers" not in chosen:  # otherwise, the product's cluster need not be on this machine
+            if chosen["servers"] is None:  # otherwise, the product's cluster need not be on this machine
                 advice = "Try sudo." if isinstance(error, Denied) else error.advice or _SURVEY
                 raise ConfigurationError(f"{profile.title} is not reached from here: {error}", advice=advice) from None
         chosen.add(found, lambda _: f"profile {name}", True)
@@ -225,7 +216,6 @@ class Preferences(ChosenSettings):
             self.add(file.shell, lambda key: file.where("shell", key))
         if "PAGER" in variables:
             self.add({"pager": variables["PAGER"]}, lambda _: "PAGER")
-        self.add_defaults()
 
     def text(self, key: str) -> str:
         return super().text(key) or ""

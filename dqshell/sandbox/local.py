@@ -10,6 +10,7 @@ its data and log. Which nodes run is read from /proc, never from a file.
 from __future__ import annotations
 
 import os
+import shutil
 import signal
 import time
 from dataclasses import dataclass
@@ -236,7 +237,6 @@ class Sandbox(SandboxRecord):
         id, node 1 would form a new cluster.
         """
         import secrets
-        import shutil
 
         node = self._node(number)
         if node.home in processes.find(self.directory):
@@ -296,7 +296,7 @@ class Sandbox(SandboxRecord):
                     f"{self.directory} is not empty, and contains no sandbox",
                     advice="Name a new or empty directory, because `down` removes all of it.",
                 )
-            self.write()
+            self.write(os.path.join(self.directory, STATE_FILE))
         except FileExistsError:
             if not os.path.isdir(self.directory):
                 raise SandboxError(f"{self.directory} is not a directory") from None
@@ -332,10 +332,9 @@ class Sandbox(SandboxRecord):
         return processes.spawn(words, str(node.log)), offset
 
     def _node(self, number: int) -> SandboxNode:
-        for node in self.nodes:
-            if node.number == number:
-                return node
-        raise SandboxError(f"there is no node {number}", advice=f"The nodes are 1 to {len(self.nodes)}.")
+        if not 1 <= number <= len(self.nodes):
+            raise SandboxError(f"there is no node {number}", advice=f"The nodes are 1 to {len(self.nodes)}.")
+        return self.nodes[number - 1]
 
     def _running(self, number: int) -> tuple[SandboxNode, int]:
         node = self._node(number)

@@ -170,9 +170,8 @@ def run(
         undo_truncation()
         check("create", library.dqlite_node_create(node_id, where, home, ctypes.byref(node)))
         if pair:
-            kept = shut_in(library, node, address, pair)
+            _kept = shut_in(library, node, address, pair)
         else:
-            kept = None
             check("set_bind_address", library.dqlite_node_set_bind_address(node, where))
         if latency_ms:
             check("set_latency", library.dqlite_node_set_network_latency_ms(node, latency_ms))
@@ -185,7 +184,6 @@ def run(
         signal.sigwait(signals)
         check("stop", library.dqlite_node_stop(node))
         library.dqlite_node_destroy(node)
-        del kept
         print("stopped", flush=True)
 
 

@@ -19,7 +19,7 @@ import time
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable
 
 SCRIPT = "node.py"
 
@@ -35,12 +35,11 @@ def interpreter(script: str) -> list[str]:
     return [sys.executable, "-IS", "-c", code, script]
 
 
-def spawn(words: Iterable[str], output: str, stdin: int | None = None) -> int:
+def spawn(command: list[str], output: str, stdin: int | None = None) -> int:
     """Start a process in its own session, which no Ctrl-C and no closing terminal reaches.
 
     Its output is appended to the file `output`. Returns its pid. Raises OSError if the program cannot be run.
     """
-    command = list(words)
     read = os.O_RDONLY
     return os.posix_spawnp(
         command[0],

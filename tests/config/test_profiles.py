@@ -11,7 +11,7 @@ import pytest
 
 from dqshell.config import settings
 from dqshell.config.file import ConfigFile
-from dqshell.config.profiles import ALL, Absent, Denied, Machine
+from dqshell.config.profiles import ALL, Absent, Denied
 from dqshell.errors import ConfigurationError
 from tests.config.machines import MICROK8S, closed, go_dqlite, juju, lxd, microcluster, public, write
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 def find(name: str, root: Path, **variables: str) -> dict[str, Setting]:
     profile = next(profile for profile in ALL if profile.name == name)
-    return profile.find(Machine({"DQSHELL_ROOT": str(root), **variables}))
+    return profile.find({"DQSHELL_ROOT": str(root), **variables})
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.config.servers import addresses, read
+from dqshell.config.servers import read
 from dqshell.errors import ConfigurationError, ExitCode
 from tests.facts import Facts
 
@@ -31,18 +31,18 @@ AS_GO_DQLITE_WRITES_IT = """\
 
 def failure(text: str) -> ConfigurationError:
     with pytest.raises(ConfigurationError) as caught:
-        addresses(text)
+        read(text)
     assert caught.value.exit_code is ExitCode.USAGE
     return caught.value
 
 
 def test_a_list_is_cut_at_its_commas() -> None:
-    assert addresses("a:1") == ["a:1"]
-    assert addresses(" a:1 , b:2,,[::1]:3, ") == ["a:1", "b:2", "[::1]:3"]
+    assert read("a:1").addresses == ["a:1"]
+    assert read(" a:1 , b:2,,[::1]:3, ").addresses == ["a:1", "b:2", "[::1]:3"]
 
 
 def test_an_address_that_is_named_twice_is_asked_once() -> None:
-    assert addresses("a:1,b:1,a:1") == ["a:1", "b:1"]
+    assert read("a:1,b:1,a:1").addresses == ["a:1", "b:1"]
 
 
 @pytest.mark.parametrize("nothing", ["", " , "])
@@ -56,13 +56,13 @@ def test_without_any_server_it_says_how_to_name_one(nothing: str) -> None:
 def test_a_file_of_go_dqlite_gives_its_addresses_voters_first(tmp_path: Path) -> None:
     path = tmp_path / "cluster.yaml"
     path.write_text(AS_GO_DQLITE_WRITES_IT)
-    assert addresses(f"file://{path}") == ["10.0.0.1:9001", "10.0.0.4:9001", "10.0.0.3:9001", "[fd00::2]:9001"]
+    assert read(f"file://{path}").addresses == ["10.0.0.1:9001", "10.0.0.4:9001", "10.0.0.3:9001", "[fd00::2]:9001"]
 
 
 def test_a_file_needs_nothing_but_addresses(tmp_path: Path) -> None:
     path = tmp_path / "cluster.yaml"
     path.write_text('[{"Address": "a:1"}, {"Address": "b:2", "Role": 0, "Unknown": {}}]')
-    assert addresses(f"file://{path}") == ["b:2", "a:1"]
+    assert read(f"file://{path}").addresses == ["b:2", "a:1"]
 
 
 def test_the_file_of_one_node_gives_its_address(tmp_path: Path) -> None:
