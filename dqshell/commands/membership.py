@@ -11,7 +11,7 @@ from ..driver import ROLE_NAMES, SPARE, VOTER
 from ..driver.transport.dial import check_address
 from ..errors import ConfigurationError, InterfaceError, Refused
 from .declared import PLANNABLE
-from .operator import Operator, member, taken_back
+from .operator import Operator, member
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -237,8 +237,7 @@ def transfer(call: Call, voter: str | None = None, *, expect_leader: str | None,
     if plan.is_done:
         console.line(f"{plan.heir.address} leads already")
         return
-    if sentence := taken_back([(plan.heir.address, VOTER)], target, console):
-        console.notice(sentence)
+    operator.warn_if_taken_back([(plan.heir.address, VOTER)])
     text = f"{plan}; {moving.consequence(plan.leader.address, target.network)}"
     if operator.dry_run:
         console.line(text)

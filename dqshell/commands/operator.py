@@ -7,7 +7,6 @@ control-plane: if three members have it, only these can vote (lxd/cluster/member
 from __future__ import annotations
 
 from contextlib import contextmanager
-from functools import partial
 
 from ..cluster import drains
 from ..cluster.change import carry_out, survey
@@ -15,7 +14,7 @@ from ..cluster.node import View, manager
 from ..cluster.plan import Plan, Transfer, after_steps, remedy
 from ..cluster.quorum import Member, Standing
 from ..cluster.transfer import consequence
-from ..driver import SPARE, Listener
+from ..driver import SPARE
 from ..errors import Cancelled, Error, Interrupted, NoLeader, Outcome, Refused
 
 TYPE_CHECKING = False
@@ -25,14 +24,16 @@ if TYPE_CHECKING:
     from ..cluster.target import Target
     from ..output.console import Console
 
+_CONTROL_PLANE = 3  # the role's number in nodes_roles
+_ENOUGH = 3  # members with that role
+_MEMBERS = f"SELECT address, name, id IN (SELECT node_id FROM nodes_roles WHERE role = {_CONTROL_PLANE}) FROM nodes"
+
 
 class Operator:
     """Changes the cluster `target`, and informs the user through `console`.
 
     `force`: ignore safety checks. `dry_run`: only show the plan. `done`: descriptions of all changes so far.
     """
-
-    __slots__ = ("console", "done", "dry_run", "force", "target")
 
     def __init__(self, console: Console, target: Target, *, force: bool = False, dry_run: bool = False) -> None:
         self.console = console
@@ -47,18 +48,13 @@ class Operator:
         Raises NoLeader, Refused (there are several clusters).
         """
         view = survey(self.target, self.console, patient)
-        view.names = partial(names, self.target, self.console)
+        view.names = self._names
         return view
 
     def members(self, patient: bool = False) -> tuple[View, list[Member]]:
         """The same, and its members, with drained ones marked."""
         view = self.survey(patient)
         return view, drains.marked(view.members())
-
-    def check(self, change: str, address: str) -> None:
-        """Raise Refused if a product manages the members itself."""
-        if not self.force:
-            check_managed(change, address, self.target, self.console)
 
     def show(self, plan: Plan) -> None:
         """Show the plan. Raises Refused if it is dangerous."""
@@ -75,8 +71,7 @@ class Operator:
             raise Refused(f"not done: {'; '.join(plan.dangers)}", advice=advice)
         for danger in plan.dangers:
             self.console.notice(f"forced, although {danger}")
-        if sentence := taken_back(plan.new_roles, self.target, self.console):
-            self.console.notice(sentence)
+        self.warn_if_taken_back(plan.new_roles)
 
     def tell(self, line: str) -> None:
         """Show what will be done: as the result of a dry run, otherwise as a notice."""
@@ -125,6 +120,56 @@ class Operator:
             judge(members)
         self.console.line(f"{what}; {Standing(members)}")
 
+    # Clusters that a product manages.
+
+    def check(self, change: str, address: str) -> None:
+        """Raise Refused if the product would take this change of a member back. `change`: add, remove or assign."""
+        product = manager(self.target.network.transport)
+        if product is None or self.force:
+            return
+        if change == "add":
+            why, words = "prepares new members itself", ("cluster", "add", "NAME")
+        elif change == "remove":
+            name = next((name for at, name, _ in self._listed() if at == address), "NAME")
+            why, words = f"would take {address} in again within seconds", ("cluster", "remove", name)
+        else:
+            why = f"chooses the voters itself, and would change {address} back within seconds"
+            words = ("config", "set", "cluster.max_voters=N")
+        advice = f"Run: {product.command(*words)}\n  --force does it anyway."
+        raise Refused(f"not done: {product.title} {why}", advice=advice)
+
+    def warn_if_taken_back(self, roles: Iterable[tuple[str, int]]) -> None:
+        """Say which of these new roles, by address, LXD takes away again because of its role control-plane."""
+        new = [address for address, role in roles if role != SPARE]
+        product = manager(self.target.network.transport)
+        if not new or product is None:
+            return
+        voting = [address for address, _, is_able in self._listed() if is_able]
+        losing = [address for address in new if address not in voting]
+        if len(voting) >= _ENOUGH and losing:
+            self.console.notice(
+                f"{product.title} will take this back within seconds: {' and '.join(losing)} cannot vote without the "
+                f"role control-plane, which {', '.join(voting)} have"
+            )
+
+    def _names(self) -> dict[str, str]:
+        """The members' names in LXD or Incus, in lower case, with their addresses; empty for other clusters."""
+        if manager(self.target.network.transport) is None:
+            return {}
+        return {name.lower(): address for address, name, _ in self._listed()}
+
+    def _listed(self) -> list[tuple[str, str, bool]]:
+        """Address, name, and whether it has the role control-plane, for each member in the product's own list. Empty if
+        that cannot be read."""
+        try:
+            with self.target.session("db.bin", self.console, readonly=True, create=True) as session:
+                rows = session.run(_MEMBERS).fetchall()
+        except Interrupted:
+            raise
+        except Error:
+            return []
+        return [(str(address), str(name), bool(able)) for address, name, able in rows]
+
 
 def member(view: View, members: Sequence[Member], wanted: str) -> Member:
     """The member of `view` with this address, id, or unique prefix. Raises InterfaceError, Refused (not a member)."""
@@ -138,62 +183,3 @@ def still_present(members: Sequence[Member], id: int | None, address: str) -> Me
         if found.id == id:
             return found
     raise Refused(f"{address} is not a member of this cluster")
-
-
-_CONTROL_PLANE = 3  # the role's number in nodes_roles
-_ENOUGH = 3  # members with that role
-_MEMBERS = f"SELECT address, name, id IN (SELECT node_id FROM nodes_roles WHERE role = {_CONTROL_PLANE}) FROM nodes"
-
-
-def names(target: Target, listener: Listener) -> dict[str, str]:
-    """The members' names in LXD or Incus, in lower case, with their addresses; empty for other clusters."""
-    if manager(target.network.transport) is None:
-        return {}
-    return {name.lower(): address for address, name, _ in _members(target, listener)}
-
-
-def check_managed(change: str, address: str, target: Target, listener: Listener) -> None:
-    """Raise Refused if the product would take this change of a member back. `change`: add, remove or assign."""
-    product = manager(target.network.transport)
-    if product is None:
-        return
-    if change == "add":
-        why, words = "prepares new members itself", ("cluster", "add", "NAME")
-    elif change == "remove":
-        name = next((name for at, name, _ in _members(target, listener) if at == address), "NAME")
-        why, words = f"would take {address} in again within seconds", ("cluster", "remove", name)
-    else:
-        why = f"chooses the voters itself, and would change {address} back within seconds"
-        words = ("config", "set", "cluster.max_voters=N")
-    advice = f"Run: {product.command(*words)}\n  --force does it anyway."
-    raise Refused(f"not done: {product.title} {why}", advice=advice)
-
-
-def taken_back(roles: Iterable[tuple[str, int]], target: Target, listener: Listener) -> str:
-    """Which of these new roles, by address, LXD takes away again because of its role control-plane, in a sentence; ""
-    if none."""
-    new = [address for address, role in roles if role != SPARE]
-    product = manager(target.network.transport)
-    if not new or product is None:
-        return ""
-    members = _members(target, listener)
-    voting = [address for address, _, is_able in members if is_able]
-    losing = [address for address in new if address not in voting]
-    if len(voting) < _ENOUGH or not losing:
-        return ""
-    return (
-        f"{product.title} will take this back within seconds: {' and '.join(losing)} cannot vote without the role "
-        f"control-plane, which {', '.join(voting)} have"
-    )
-
-
-def _members(target: Target, listener: Listener) -> list[tuple[str, str, bool]]:
-    """Address, name, and whether it has the role control-plane, for each member in the product's own list. Empty if
-    that cannot be read."""
-    try:
-        with target.session("db.bin", listener, readonly=True, create=True) as session:
-            return [(str(address), str(name), bool(able)) for address, name, able in session.run(_MEMBERS).fetchall()]
-    except Interrupted:
-        raise
-    except Error:
-        return []

@@ -7,9 +7,10 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.cluster.target import Target
-from dqshell.commands import operator
-from dqshell.driver import SPARE, VOTER, Listener, Network, Session
+from dqshell.commands.operator import Operator
+from dqshell.driver import SPARE, VOTER, Network, Session
 from dqshell.errors import Refused
+from tests.memory import console, said
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -34,17 +35,19 @@ def lxd(cluster: Sandbox) -> Iterator[Target]:
 
 def test_the_command_of_the_product_is_named(lxd: Target) -> None:
     with pytest.raises(Refused) as caught:
-        operator.check_managed("remove", _ADDRESSES[1], lxd, Listener())
+        Operator(console(), lxd).check("remove", _ADDRESSES[1])
     assert "lxc cluster remove 'm 2'" in str(caught.value.advice)
     with pytest.raises(Refused, match="LXD"):
-        operator.check_managed("assign", _ADDRESSES[1], lxd, Listener())
+        Operator(console(), lxd).check("assign", _ADDRESSES[1])
     with pytest.raises(Refused, match="LXD"):
-        operator.check_managed("add", _ADDRESSES[1], lxd, Listener())
+        Operator(console(), lxd).check("add", _ADDRESSES[1])
 
 
 def test_three_members_of_the_control_plane_are_the_only_ones_that_vote(lxd: Target) -> None:
     def losing(*roles: tuple[str, int]) -> bool:
-        return bool(operator.taken_back(roles, lxd, Listener()))
+        operator = Operator(console(), lxd)
+        operator.warn_if_taken_back(roles)
+        return "control-plane" in said(operator.console.environment.stderr)
 
     with Session(lxd.addresses, "db.bin") as session:
         session.run("INSERT INTO nodes_roles VALUES (1, 3), (2, 3), (3, 2)")
@@ -55,7 +58,8 @@ def test_three_members_of_the_control_plane_are_the_only_ones_that_vote(lxd: Tar
 
 
 def test_other_clusters_are_not_concerned(cluster: Sandbox) -> None:
-    target = Target(cluster.addresses, Network())
+    operator = Operator(console(), Target(cluster.addresses, Network()))
     for change in "remove", "assign", "add":
-        operator.check_managed(change, _ADDRESSES[1], target, Listener())
-    assert operator.taken_back([(_ADDRESSES[4], VOTER)], target, Listener()) == ""
+        operator.check(change, _ADDRESSES[1])
+    operator.warn_if_taken_back([(_ADDRESSES[4], VOTER)])
+    assert said(operator.console.environment.stderr) == ""
