@@ -11,7 +11,7 @@ from ..shell_command import shell_command
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable
 
     from ..cluster.target import Target
     from ..config.file import ConfigFile
@@ -125,9 +125,8 @@ class Call:
         addresses = usable(servers)
         notices = servers.flaws
         tls = credentials(chosen, is_watched=self.environment.interactive)
-        if tls is None:  # so that most scripts do not import more
-            dial = None
-        else:
+        dial = None
+        if tls is not None:  # most scripts do not import more
             from .security import ask_passphrase, warnings
 
             dial = dialer(chosen, tls, addresses, None if quietly else ask_passphrase)
@@ -142,10 +141,6 @@ class Call:
         network = Network(chosen.seconds("timeout"), dial, chosen.text("transport") or "")
         network.remembered = Remembered(settings.remembered())
         return Target(addresses, network, chosen.seconds("wait"), servers.listed)
-
-    def elsewhere(self, given: Mapping[str, str]) -> Call:
-        """The same call for another cluster, which these options name."""
-        return Call(self.environment, {**self.values, **given}, changes=self.changes)
 
     @property
     def names_cluster(self) -> bool:

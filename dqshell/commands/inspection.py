@@ -46,7 +46,7 @@ def inspect(call: Call, *directories: str, format: str | None) -> ExitCode:
         for place in places:
             console.progress(f"reading {place.shown}")
             try:
-                inspections.append(read(place, _library_version, console.progress, cluster))
+                inspections.append(read(place, installed_version, console.progress, cluster))
             except OSError as error:
                 raise Error(f"cannot read {place.shown}: {reason_of(error)}", advice="Try sudo.") from None
     newest = compare(inspections)
@@ -68,7 +68,8 @@ def inspect(call: Call, *directories: str, format: str | None) -> ExitCode:
     return ExitCode.FAILED if any(one.damage for one in inspections) else ExitCode.OK
 
 
-def _library_version() -> str:
+def installed_version() -> str:
+    """The version that libdqlite on this machine reports; "" if there is none."""
     from ..sandbox.node import NodeError, library_version
 
     try:
@@ -180,8 +181,10 @@ def _fact(name: str, text: str) -> str:
 
 
 def _facts(name: str, rows: Sequence[Sequence[str]]) -> Iterator[str]:
-    for at, text in enumerate(_aligned(rows)):
-        yield _fact("" if at else name, text)
+    """A fact of several rows, whose cells are aligned."""
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    for at, row in enumerate(rows):
+        yield _fact("" if at else name, "  ".join(map(str.ljust, row, widths)).rstrip())
 
 
 def _damage(one: Diagnosis, more: int) -> Iterator[str]:
@@ -225,9 +228,3 @@ def readable_size(count: int) -> str:
         return f"{count} bytes"
     power = next((power for power in (1, 2) if count < 1000 ** (power + 1)), 3)
     return f"{count / 1000**power:.1f} {' KMG'[power]}B"
-
-
-def _aligned(rows: Sequence[Sequence[str]]) -> list[str]:
-    """Align the cells of each column."""
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]

@@ -31,12 +31,10 @@ _SHRUNK = "dqlite before 1.18.2 (except 1.17.3) never makes a snapshot of a data
 class _NeedsCluster(Command):
     """Stands for a command that would take the file for a healthy cluster, or for any other database."""
 
+    text = "Needs a running cluster."
+
     def __init__(self, command: Command) -> None:
         super().__init__(command.name, command.group, lambda *_: None, offline=True)
-
-    @property
-    def text(self) -> str:
-        return "Needs a running cluster."
 
     def run(self, shell: Shell, words: Sequence[str]) -> bool:
         raise InterfaceError(
@@ -51,7 +49,7 @@ OFFLINE_COMMANDS = {
 }
 
 
-class Offline:
+class Offline(ExitStack):
     """An open database, which `node` answers for. `path`: a data directory, or an SQLite file. `at`: an entry or a
     time.
 
@@ -59,10 +57,10 @@ class Offline:
     """
 
     def __init__(self, console: Console, path: str, database: str, at: str | None) -> None:
+        super().__init__()
         self._console = console
         self._path = path
         self._database = database
-        self._stack = ExitStack()
         self._log: Log | None = None
         try:
             if not is_sqlite_file(path):
@@ -70,30 +68,24 @@ class Offline:
             elif at is not None:
                 raise ConfigurationError(f"--at needs a node's data directory, and {path} is an SQLite file")
             else:
-                self.node = self._stack.enter_context(open_file(path, "file"))
+                self.node = self.enter_context(open_file(path, "file"))
                 self.readonly = f"{path} is an SQLite file: use sqlite3 for changes"
         except BaseException:
-            self._stack.close()
+            self.close()
             raise
-
-    def __enter__(self) -> Offline:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self._stack.close()
 
     def _open(self, at: str | None) -> None:
         if not self._database:
             raise ConfigurationError("no database given", advice="Put its name before the SQL.")
-        places = self._stack.enter_context(find_data([self._path]))
+        places = self.enter_context(find_data([self._path]))
         if at is not None:
             places = during(places, at, at)
         self._console.progress(f"reading {self._path}")
-        self._log = log = self._stack.enter_context(open_newest(places))
+        self._log = log = self.enter_context(open_newest(places))
         index = log.last if at is None else entry_of(log, at)
         name = os.path.basename(log.place.shown.rstrip("/"))
         address = name if at is None else f"entry-{index}"
-        self.node = self._stack.enter_context(open_moment(log, self._database, index, address))
+        self.node = self.enter_context(open_moment(log, self._database, index, address))
         self._console.progress("")
         if log.loss:
             self._console.notice(f"lost because of damage: {log.loss.described(self._database)}")

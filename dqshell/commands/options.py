@@ -60,8 +60,6 @@ class Option:
     fallback  the value if neither the option nor the configuration sets it
     """
 
-    __slots__ = ("alone", "default", "fallback", "flags", "help", "kind", "many", "metavar", "name")
-
     def __init__(
         self,
         usage: str,

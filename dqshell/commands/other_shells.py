@@ -6,6 +6,7 @@ import re
 
 from ..errors import InterfaceError
 from ..render.literals import identifier
+from ..render.values import text_literal
 from ..shell_command import shell_command
 from .words import quoted
 
@@ -57,7 +58,7 @@ def from_psql(shell: Shell, line: str) -> str:
     if name == "d" and rest:
         return _describe(shell, _relation(rest))
     if name == "dv":
-        pattern = _literal(_relation(rest or "*").replace("*", "%"))
+        pattern = text_literal(_relation(rest or "*").replace("*", "%"))
         return f"SELECT name FROM sqlite_schema WHERE type = 'view' AND name LIKE {pattern} ORDER BY 1;"
     if name in ("dt", "di", "l") and rest:
         rest = quoted(_relation(rest).replace("*", "%"))
@@ -177,8 +178,4 @@ def from_mysql(shell: Shell, sql: str) -> str:
 
 
 def _columns_of(table: str) -> str:
-    return _COLUMNS.format(table=_literal(table)) + ";"
-
-
-def _literal(text: str) -> str:
-    return "'" + text.replace("'", "''") + "'"
+    return _COLUMNS.format(table=text_literal(table)) + ";"

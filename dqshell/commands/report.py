@@ -22,15 +22,14 @@ from ..output.report import without_keys
 from ..past.history import cluster_history
 from ..past.log import open_log
 from ..render.values import markdown_cell, sanitize
-from ..sandbox.node import NodeError, library_version
 from .history import lines_of
-from .inspection import readable_size
+from .inspection import installed_version, readable_size
 from .metrics import STEP, open_database
 from .metrics import size as measured
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from ..cluster.node import View
     from .call import Call
@@ -128,10 +127,8 @@ class Report:
 
     def _versions(self) -> Lines:
         yield f"- dqshell {__version__}, Python {platform.python_version()}, {platform.system()} {platform.release()}"
-        try:
-            yield f"- libdqlite on this machine calls itself {library_version()}"
-        except NodeError:
-            yield "- no libdqlite on this machine"
+        version = installed_version()
+        yield f"- libdqlite on this machine calls itself {version}" if version else "- no libdqlite on this machine"
 
     def _health(self) -> Lines:
         health = Health(self._view, self._call.target.listed, None)
@@ -142,24 +139,25 @@ class Report:
         yield from [f"- warning: {_text(one)}" for one in health.warnings]
 
     def _nodes(self) -> Lines:
-        rows = []
-        for node in self._view.nodes:
+        nodes = self._view.nodes  # first, because it may fail
+        yield "| address | role | says | latency | dqlite | certificate expires in |"
+        yield "|---|---|---|---|---|---|"
+        for node in nodes:
             latency = None if node.latency is None else f"{node.latency:.1f} ms"
             certificate = None if node.certificate_days is None else f"{node.certificate_days:.0f} days"
             server = self._release(node.address) if node.is_online else None
             state = "leads" if node.is_leader else node.said
-            rows.append((node.address, node.role_name, state, latency, server, certificate))
-        yield from _table(("address", "role", "says", "latency", "dqlite", "certificate expires in"), rows)
+            cells = node.address, node.role_name, state, latency, server, certificate
+            yield f"| {' | '.join([_text(cell or '') for cell in cells])} |"
 
     def _release(self, address: str) -> str:
         try:
             with self._call.target.network.connect(address, STEP) as connection:
-                kind = identify(connection)
+                return str(identify(connection))
         except Interrupted:
             raise
         except Error as error:
             return error.message
-        return str(kind)
 
     def _members(self) -> Lines:
         lists: dict[str, list[str]] = {}
@@ -258,13 +256,6 @@ def _too_large(place: DataPlace) -> bool:
 def _text(text: str) -> str:
     """A text from elsewhere, on one line."""
     return markdown_cell(sanitize(text))
-
-
-def _table(columns: Sequence[str], rows: Iterable[Sequence[str | None]]) -> Lines:
-    yield f"| {' | '.join(columns)} |"
-    yield f"|{'---|' * len(columns)}"
-    for row in rows:
-        yield f"| {' | '.join([_text(cell or '') for cell in row])} |"
 
 
 _ADDRESSES = re.compile(

@@ -8,6 +8,7 @@ from ..driver.exactly_once.doubts import describe, settle_later
 from ..driver.exactly_once.token import TABLE, TABLE_EXISTS, Fate
 from ..errors import ConfigurationError, Error, ExitCode, InterfaceError, Interrupted
 from ..shell_command import shell_command
+from .call import Call
 from .doubts import journal, words_of
 
 TYPE_CHECKING = False
@@ -15,7 +16,6 @@ if TYPE_CHECKING:
     from ..cluster.target import Target
     from ..driver.exactly_once.journal import Doubt
     from ..output.console import Cell
-    from .call import Call
 
 _EXIT_CODES = {Fate.APPLIED: ExitCode.OK, Fate.NOT_APPLIED: ExitCode.NOT_APPLIED, Fate.UNTOLD: ExitCode.UNKNOWN}
 
@@ -133,7 +133,7 @@ def _original(call: Call, doubt: Doubt, found: dict[str, Target]) -> Target:
         given = {} if "cluster" in doubt.way else {"servers": ",".join(doubt.addresses)}
         given.update(doubt.way)
         left_out = given.pop("left_out", "").split()
-        again = call.elsewhere(given)
+        again = Call(call.environment, {**call.values, **given}, changes=call.changes)
         if not all(again.chosen[key] for key in left_out):
             command = shell_command("dqshell", *words_of(given, left_out), "settle")
             raise ConfigurationError(f"some settings for reaching the cluster are not stored; type: {command}")
