@@ -107,7 +107,7 @@ class Connection:
         self.session = session
         self.is_supervised = False  # run_transaction ends the transaction, and nobody else
         self._autocommit = autocommit
-        self._arriving: _Rows | None = None
+        self._arriving: _Unfetched | None = None
         self._is_closed = False
         self._lock = RLock()
 
@@ -216,17 +216,17 @@ class Connection:
         finally:
             self._lock.release()
 
-    def run(self, statement: Statement, values: Any = ()) -> tuple[Result, _Rows | None]:
+    def run(self, statement: Statement, values: Any = ()) -> tuple[Result, _Unfetched | None]:
         """Run a statement for a cursor. Returns the result, and its rows if it has any."""
         with self.prepared(statement):
             result = self.session.run(statement, values)
         if result.columns is None:
             return result, None
-        self._arriving = rows = _Rows(chain.from_iterable(result.pages))
+        self._arriving = rows = _Unfetched(chain.from_iterable(result.pages))
         return result, rows
 
 
-class _Rows:
+class _Unfetched:
     """The rows of a result that are `left`. If nobody wants them any more, they are not kept."""
 
     __slots__ = ("is_wanted", "left")
@@ -259,7 +259,7 @@ class Cursor:
         self.connection = connection
         self.arraysize = 1
         self.lastrowid: int | None = None
-        self._rows: _Rows | None = None
+        self._rows: _Unfetched | None = None
         self._is_closed = False
         self._begin()
 

@@ -17,7 +17,7 @@ from dqshell.commands.call import Call
 from dqshell.commands.doubts import way as way_to
 from dqshell.driver import Session
 from dqshell.driver.exactly_once.journal import Doubt, Journal
-from dqshell.driver.exactly_once.token import TABLE, Token
+from dqshell.driver.exactly_once.token import TABLE, CommitToken
 from dqshell.environment import Environment
 from tests.conftest import UNHURRIED_MS, running_sandbox
 from tests.driver.nodes import leader_of, leads, mend, wait_until
@@ -227,7 +227,7 @@ def test_what_settle_has_found_out_is_told_when_it_is_interrupted(tmp_path: Path
     with socket.create_server(("127.0.0.1", 0)) as silent:
         journal = Journal(str(tmp_path / "dqshell" / "doubts"))
         for number, port in enumerate([1, silent.getsockname()[1]]):
-            journal.add(Doubt(Token("ab", number), "COMMIT", "db", [f"127.0.0.1:{port}"], [], at=float(number)))
+            journal.add(Doubt(CommitToken("ab", number), "COMMIT", "db", [f"127.0.0.1:{port}"], [], at=float(number)))
         with Running("settle", "--timeout", "30", **state) as running:
             silent.settimeout(LIMIT)
             with silent.accept()[0]:
@@ -245,10 +245,10 @@ def test_a_file_that_cannot_be_read_hides_no_other_transaction_in_doubt(cluster:
         session.run("CREATE TABLE t (n)")
         for number in (8, 9):
             members = [(member.id, member.address) for member in session.members]
-            journal.add(Doubt(Token(f"{number}" * 32, number), "COMMIT", database, cluster.addresses, members))
+            journal.add(Doubt(CommitToken(f"{number}" * 32, number), "COMMIT", database, cluster.addresses, members))
         garbled = tmp_path / "dqshell" / "doubts" / "00-1.json"
         garbled.write_text("{")
-        journal.add(Doubt(Token("00", 2), "COMMIT", database, [], [], at=1e99))
+        journal.add(Doubt(CommitToken("00", 2), "COMMIT", database, [], [], at=1e99))
         (garbled.parent / "00-3.json").mkdir()
 
         run = dqshell("settle", "-f", "json", **state)
@@ -272,7 +272,7 @@ def test_what_is_not_kept_of_the_way_to_a_cluster_has_to_be_typed(tmp_path: Path
     assert way == {"cert": str(tmp_path), "left_out": "key insecure"}
     state = {"XDG_STATE_HOME": str(tmp_path)}
     journal = Journal(str(tmp_path / "dqshell" / "doubts"), way)
-    journal.add(Doubt(Token("ab", 1), "COMMIT", "db", ["127.0.0.1:1", "127.0.0.1:2"], []))
+    journal.add(Doubt(CommitToken("ab", 1), "COMMIT", "db", ["127.0.0.1:1", "127.0.0.1:2"], []))
     run = dqshell("settle", "-f", "json", **state)
     (row,) = json.loads(run.stdout)
     typed = f"dqshell -s 127.0.0.1:1,127.0.0.1:2 --cert {tmp_path} --key FILE --insecure settle"

@@ -15,7 +15,7 @@ from dqshell.driver import Limits, Network, Session
 from dqshell.driver.connection import Connection
 from dqshell.driver.exactly_once.doubts import Doubts, settle_later
 from dqshell.driver.exactly_once.journal import Doubt, Journal
-from dqshell.driver.exactly_once.token import CREATE, TABLE, Fate, Token, begin_session
+from dqshell.driver.exactly_once.token import CREATE, TABLE, CommitToken, Fate, begin_session
 from dqshell.driver.link import Link
 from dqshell.errors import (
     EndangersServer,
@@ -185,7 +185,9 @@ def test_what_is_in_doubt_now_is_not_taken_for_what_an_earlier_session_has_left(
     connection = link.get()
     doubts = Doubts(database, link, Journal(str(tmp_path)))
     members = [(member.id, member.address) for member in link.members]
-    now, earlier = (Doubt(Token("ab", number), "COMMIT", database, cluster.addresses, members) for number in (1, 2))
+    now, earlier = (
+        Doubt(CommitToken("ab", number), "COMMIT", database, cluster.addresses, members) for number in (1, 2)
+    )
     Journal(str(tmp_path)).add(earlier)
     doubts.keep(now)
     doubts.look_back(connection, now)
@@ -201,7 +203,7 @@ def test_what_was_left_in_doubt_is_settled_though_the_server_is_just_ending_it(c
     with closing(link.get()) as connection, Session(cluster.addresses, database) as other:
         doubts = Doubts(database, link)
         members = [(member.id, member.address) for member in link.members]
-        doubts.keep(Doubt(Token("ab", 1), "COMMIT", database, cluster.addresses, members))
+        doubts.keep(Doubt(CommitToken("ab", 1), "COMMIT", database, cluster.addresses, members))
         other.run("BEGIN IMMEDIATE")
         ending = threading.Timer(0.1, other.run, ["ROLLBACK"])
         ending.start()
@@ -271,23 +273,23 @@ def test_a_cluster_is_recognised_after_most_members_were_replaced(same: int, clu
         members = [(node.id, node.address) for node in session.members[:same]]
     members += [(number, f"127.0.0.1:{number}") for number in range(1, 4 - same)]
 
-    def settle(token: Token, database: str) -> Fate:
+    def settle(token: CommitToken, database: str) -> Fate:
         doubt = Doubt(token, "COMMIT", database, cluster.addresses, members)
         return settle_later(doubt, [], Limits(), Network(), Notices())
 
     if same == 0:
         with pytest.raises(Refused, match=f"ANOTHER cluster.*: dqshell sessions {database}"):
-            settle(Token("abc", 1), database)
+            settle(CommitToken("abc", 1), database)
         with pytest.raises(Refused):
-            settle(Token("abc", 1), f"{database}_elsewhere")
+            settle(CommitToken("abc", 1), f"{database}_elsewhere")
         assert not has_database(f"{database}_elsewhere", cluster.addresses, cluster.network)
         return
-    assert settle(Token("abc", 1), database) is Fate.NOT_APPLIED
+    assert settle(CommitToken("abc", 1), database) is Fate.NOT_APPLIED
     if same == 1:
         with pytest.raises(Refused, match="ANOTHER cluster"):
-            settle(Token("def", 1), database)
+            settle(CommitToken("def", 1), database)
         with pytest.raises(Refused, match="ANOTHER cluster"):
-            settle(Token("def", 1), f"{database}_elsewhere")
+            settle(CommitToken("def", 1), f"{database}_elsewhere")
 
 
 def test_where_it_cannot_be_kept_nobody_is_sent_to_settle_it_later(tmp_path: Path) -> None:
@@ -297,7 +299,7 @@ def test_where_it_cannot_be_kept_nobody_is_sent_to_settle_it_later(tmp_path: Pat
     link = Link(["127.0.0.1:1"], "db", Limits(), Network(), notices)
     doubts = Doubts("db", link, journal)
     assert "dqshell settle" in doubts.advice
-    doubts.keep(Doubt(Token("ab", 1), "COMMIT", "db", [], []))
+    doubts.keep(Doubt(CommitToken("ab", 1), "COMMIT", "db", [], []))
     assert "not kept for later: cannot write" in notices.heard[0]
     assert "dqshell settle" not in doubts.advice
 
@@ -507,7 +509,7 @@ def test_a_row_that_was_removed_or_changed_is_replaced(session: Session) -> None
 
 def test_without_the_table_it_is_final_that_nothing_can_tell(session: Session) -> None:
     session.run("INSERT INTO t VALUES (1)")
-    token = Token("ab" * 16, 3)
+    token = CommitToken("ab" * 16, 3)
     other = Session([session.node or ""], session.database)
     other.run(f"DROP TABLE {TABLE}")
     other.close()

@@ -9,7 +9,7 @@ import pytest
 from dqshell.driver import Limits, Network, Session
 from dqshell.driver.exactly_once.doubts import settle_later
 from dqshell.driver.exactly_once.journal import Doubt
-from dqshell.driver.exactly_once.token import Token
+from dqshell.driver.exactly_once.token import CommitToken
 from dqshell.errors import Refused
 from tests.cli.program import within
 from tests.conftest import UNHURRIED_MS
@@ -88,6 +88,8 @@ def test_nothing_is_written_to_a_node_that_was_recovered_alone_while_the_others_
 
     for node in left:
         cluster.pause(node)
-    doubt = Doubt(Token("ab", 1), "COMMIT", database, cluster.addresses, [(n.id, n.address) for n in cluster.nodes])
+    doubt = Doubt(
+        CommitToken("ab", 1), "COMMIT", database, cluster.addresses, [(n.id, n.address) for n in cluster.nodes]
+    )
     with pytest.raises(Refused, match="belong to two clusters"):
         settle_later(doubt, [], Limits(), Network(), Thaws())

@@ -8,7 +8,7 @@ import pytest
 
 from dqshell.driver import Session
 from dqshell.driver.exactly_once.journal import Doubt, Journal
-from dqshell.driver.exactly_once.token import Token
+from dqshell.driver.exactly_once.token import CommitToken
 from dqshell.errors import ExitCode, Refused
 
 if TYPE_CHECKING:
@@ -53,7 +53,7 @@ def test_what_an_earlier_session_has_left_in_doubt_is_not_settled_by_a_write(
     session.connect()
     members = [(member.id, member.address) for member in session.members]
     journal = Journal(str(tmp_path))
-    journal.add(Doubt(Token("ab", 1), "COMMIT", database, cluster.addresses, members))
+    journal.add(Doubt(CommitToken("ab", 1), "COMMIT", database, cluster.addresses, members))
     options = {"readonly": True, "exactly_once": True, "journal": lambda: journal}
     with Session(cluster.addresses, database, **options) as reader:  # type: ignore[arg-type]
         assert reader.run("SELECT name FROM sqlite_schema").fetchall() == [("t",)]

@@ -11,7 +11,7 @@ from ...wire.messages import VOTER, ServerInfo
 from ..link import Link
 from ..reply import ReplyTimeout
 from ..same_cluster import another_cluster, shared
-from .token import Fate, Token
+from .token import CommitToken, Fate
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -177,7 +177,7 @@ def settle_later(doubt: Doubt, addresses: Sequence[str], limits: Limits, network
         link.drop("settled", quietly=True)
 
 
-def _has_row(connection: Connection, token: Token) -> bool:
+def _has_row(connection: Connection, token: CommitToken) -> bool:
     try:
         return bool(connection.query(token.row).fetchall())
     except ProgrammingError:  # there is no table

@@ -8,7 +8,7 @@ from time import localtime, time
 
 from ... import small_files
 from ...errors import ConfigurationError, reason_of
-from .token import Token
+from .token import CommitToken
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ class Doubt:
 
     def __init__(
         self,
-        token: Token,
+        token: CommitToken,
         statement: str,
         database: str,
         addresses: Sequence[str],
@@ -128,7 +128,7 @@ def _read(path: str) -> list[Doubt]:
         localtime(at)  # checks it, because it will be shown
         return [
             Doubt(
-                Token(session, int(entry["number"])),
+                CommitToken(session, int(entry["number"])),
                 str(entry["statement"]),
                 str(entry["database"]),
                 [str(address) for address in entry["addresses"]],

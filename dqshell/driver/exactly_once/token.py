@@ -58,7 +58,7 @@ def end_session(session: str) -> str:
     return f"DELETE FROM main.{TABLE} WHERE id = '{session}' OR used < {_NOW} - {KEPT_DAYS * 86400}"
 
 
-class Token:
+class CommitToken:
     """Identifies a transaction: its `number` in the session with this hexadecimal id."""
 
     def __init__(self, session: str, number: int) -> None:
@@ -66,7 +66,7 @@ class Token:
         self.number = number
 
     def __repr__(self) -> str:
-        return f"Token({self.session!r}, {self.number})"
+        return f"CommitToken({self.session!r}, {self.number})"
 
     @property
     def advance(self) -> str:

@@ -12,7 +12,7 @@ from ..reply import ReplyTimeout, Result
 from ..statement import BEGIN, COMMIT, ROLLBACK, SAVEPOINT, WRITING_PRAGMAS, Statement, has_open_comment
 from .doubts import Doubts
 from .journal import Doubt, Journal
-from .token import ADVANCE_FAILED, CREATE, TABLE, TABLE_EXISTS, Fate, Token, begin_session, end_session
+from .token import ADVANCE_FAILED, CREATE, TABLE, TABLE_EXISTS, CommitToken, Fate, begin_session, end_session
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -122,7 +122,7 @@ class ExactlyOnce:
         try:
             return self._commit(statement, partial(send, f"{self._next().advance}; "), Result(connection.address))
         except Busy:
-            if not self._has_rows(connection, Token(self._session, self._number).is_free):
+            if not self._has_rows(connection, CommitToken(self._session, self._number).is_free):
                 raise
             # A transaction that wrote something would not meet another writer, so this one leaves nothing in doubt.
             return send()
@@ -135,7 +135,7 @@ class ExactlyOnce:
     def _commit(self, statement: Statement, send: Callable[[], Result], result: Result | None = None) -> Result:
         """Send a COMMIT. `result`: the statement's result, if it is already known."""
         members = [(member.id, member.address) for member in self._link.members]
-        token = Token(self._session, self._number)
+        token = CommitToken(self._session, self._number)
         self.in_doubt = Doubt(token, statement.sql, self._database, self._link.addresses, members)
         self._result = result
         self._counts = result is None and statement.changes_rows
@@ -162,9 +162,9 @@ class ExactlyOnce:
         self._session = session
         self._number = 0
 
-    def _next(self) -> Token:
+    def _next(self) -> CommitToken:
         self._number += 1
-        return Token(self._session, self._number)
+        return CommitToken(self._session, self._number)
 
     def _has_no_row(self, error: Error, connection: Connection) -> bool:
         """Whether a token failed because the table or the session's row was removed or changed."""
@@ -172,7 +172,7 @@ class ExactlyOnce:
             return False
         # If the token itself succeeded, its number is taken. So only after a failed one, check whether the number is
         # free.
-        is_there = Token(self._session, self._number).is_free if error.code == ADVANCE_FAILED else TABLE_EXISTS
+        is_there = CommitToken(self._session, self._number).is_free if error.code == ADVANCE_FAILED else TABLE_EXISTS
         return not self._has_rows(connection, is_there)
 
     def _without_row(self, connection: Connection) -> NotApplied:
