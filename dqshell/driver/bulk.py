@@ -8,7 +8,7 @@ the batch is sent again to the next leader.
 from __future__ import annotations
 
 from collections import deque
-from itertools import groupby
+from itertools import chain, groupby
 
 from ..errors import (
     Abandoned,
@@ -24,7 +24,8 @@ from ..errors import (
     TransactionLost,
 )
 from ..interrupts import sleep
-from .pack import Pack, PackByPack, size_of
+from .pack import Pack, size_of
+from .run import BulkWork
 from .statement import COMMIT, Statement
 
 TYPE_CHECKING = False
@@ -33,6 +34,8 @@ if TYPE_CHECKING:
     from typing import Any, Protocol
 
     from ..wire.values import Value
+    from .connection import Connection
+    from .exchange import Patience
     from .session import Session
 
     Row = Sequence[Value]
@@ -177,7 +180,8 @@ class Bulk:
 
     def _pack(self) -> None:
         if self._rows:
-            self._packs.append(Pack.of_rows(self._rows, self._insert.width, self._origins.__getitem__))
+            values = list(chain.from_iterable(self._rows))
+            self._packs.append(Pack(values, self._insert.width, self._origins.__getitem__))
             self._rows, self._origins = [], []
 
     def _flush_if_full(self) -> None:
@@ -308,19 +312,16 @@ class _BadRow(Exception):
         self.error = error
 
 
-class _Insert:
+class _Insert(BulkWork):
     """The INSERT statement for any number of rows, up to `most`."""
 
     def __init__(
-        self,
-        session: Session,
-        around: tuple[str, str],
-        width: int,
-        meanwhile: Callable[[], bool] | None,
+        self, session: Session, around: tuple[str, str], width: int, meanwhile: Callable[[], bool] | None
     ) -> None:
         self.session = session
         self._meanwhile = meanwhile
         self._coming: deque[Pack] = deque()  # to be encoded
+        self._left: deque[Pack] = deque()  # to be sent with the running statement; all have the same size
         self.width = width
         self.most = most_rows(width)
         self._usual = {rows for half in range(8) for rows in (self.most >> half, -(-self.most >> half))}
@@ -339,12 +340,19 @@ class _Insert:
         self._coming = deque(pack for pack in packs if not pack.is_encoded)
         self.changed = 0
         for count, some in groupby(packs, lambda pack: pack.count):
-            # The last few rows of a batch can be any number, so preparing a statement for them does not pay.
-            each = PackByPack(list(some), count in self._usual, self._work_while_waiting)
             if count not in self._statements:
                 self._statements[count] = Statement(self.sql(count))
-            self.session.run(self._statements[count], each)
-            self.changed += each.changed
+            self._left = deque(some)
+            self.session.run(self._statements[count], self)
+
+    def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:
+        """Run the statement for each pack. After Busy, the next call goes on with the pack that was refused."""
+        # The last few rows of a batch can be any number, so preparing a statement for them does not pay.
+        execute = connection.exec_again if self._left[0].count in self._usual else connection.exec
+        while self._left:
+            answer = execute(statement.sql, self._left[0].encode(), self._work_while_waiting, reply_timeout())
+            self.changed += answer.rows_affected
+            self._left.popleft()
 
     def _work_while_waiting(self) -> bool:
         while self._coming:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import cached_property
 from itertools import chain
 
 from ..errors import DatabaseError, ProgrammingError
@@ -26,25 +27,16 @@ class Pack:
     """
 
     def __init__(self, values: Sequence[Value], width: int, origin: Origin) -> None:
-        self._values: Sequence[Value] | None = values
+        self.values = values
         self.width = width
         self.count = len(values) // width
         self.origin = origin
         self._encoded: Encoded | None = None
 
-    @classmethod
-    def of_rows(cls, rows: Sequence[Sequence[Value]], width: int, origin: Origin) -> Pack:
-        return cls(list(chain.from_iterable(rows)), width, origin)
-
     @property
     def size(self) -> int:
         """The approximate size in bytes."""
         return size_of(self.values) if self._encoded is None else len(self._encoded.data)
-
-    @property
-    def values(self) -> Sequence[Value]:
-        assert self._values is not None
-        return self._values
 
     def row(self, place: int) -> Sequence[Value]:
         return self.values[place * self.width : (place + 1) * self.width]
@@ -83,7 +75,6 @@ class JoinedPack(Pack):
         self.separator = separator
         self.has_nulls = has_nulls
         self.reals: dict[int, Sequence[float]] = {}
-        self._values = None
         self.width = width
         self.count = count
         self.origin = origin
@@ -93,16 +84,14 @@ class JoinedPack(Pack):
     def size(self) -> int:
         return len(self.data)
 
-    @property
-    def values(self) -> Sequence[Value]:
-        if self._values is None:
-            values: list[Value] = list(self.data.decode("utf-8", "surrogateescape").split(self.separator.decode()))
-            if self.has_nulls:
-                values = [value or None for value in values]
-            for place, column in self.reals.items():
-                values[place :: self.width] = column
-            self._values = values
-        return self._values
+    @cached_property
+    def values(self) -> Sequence[Value]:  # type: ignore[override]
+        values: list[Value] = list(self.data.decode("utf-8", "surrogateescape").split(self.separator.decode()))
+        if self.has_nulls:
+            values = [value or None for value in values]
+        for place, column in self.reals.items():
+            values[place :: self.width] = column
+        return values
 
     def _encode(self) -> Encoded:
         data, codes = self.data, bytearray((TEXT,)) * (self.width * self.count)
@@ -124,29 +113,6 @@ class JoinedPack(Pack):
 
 
 _TOGETHER = "dqshell_together"  # a savepoint
-
-
-class PackByPack(BulkWork):
-    """Runs a statement once for each of these packs, which have equal sizes. `done` counts the packs that were run,
-    `changed` the rows that they changed. For the other arguments, see Session.run."""
-
-    def __init__(
-        self, packs: Sequence[Pack], is_repeated: bool = False, meanwhile: Callable[[], bool] | None = None
-    ) -> None:
-        self._packs = packs
-        self._is_repeated = is_repeated
-        self._meanwhile = meanwhile
-        self.done = self.changed = 0
-
-    def __len__(self) -> int:
-        return self._packs[0].width * self._packs[0].count
-
-    def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:
-        execute = connection.exec_again if self._is_repeated else connection.exec
-        for pack in self._packs[self.done :]:
-            answer = execute(statement.sql, pack.encode(), self._meanwhile, reply_timeout())
-            self.changed += answer.rows_affected
-            self.done += 1
 
 
 class OneRequest(BulkWork):

@@ -79,10 +79,6 @@ class BulkWork:
     It does not report what it changes, or what remains after a failure. The caller must roll that back.
     """
 
-    def __len__(self) -> int:
-        """How many parameters each statement has."""
-        return 0
-
     def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:
         """Do the work, with a new timeout for each answer. Raises as Connection.exec does."""
         raise NotImplementedError

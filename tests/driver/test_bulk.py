@@ -10,7 +10,7 @@ import pytest
 from dqshell import interrupts
 from dqshell.driver import Connection, Session
 from dqshell.driver.bulk import CAREFUL_ROWS, Bulk, Rejected, most_rows
-from dqshell.driver.pack import Pack, PackByPack
+from dqshell.driver.pack import Pack
 from dqshell.errors import (
     Abandoned,
     Busy,
@@ -90,12 +90,14 @@ def test_a_statement_that_is_busy_goes_on_with_the_pack_that_was_refused(
 
     session.run("BEGIN")
     monkeypatch.setattr(Connection, "exec", refused)
-    each = PackByPack([pack([number, "x", number + 1, "y"], 2) for number in range(0, 8, 2)])
-    session.run("INSERT INTO t VALUES (?, ?), (?, ?)", each)
-    assert each.done == 4
+    bulk = Bulk(session, "t", width=2, careless=True)
+    for first in range(0, 20, 5):  # a statement for five rows is not prepared
+        bulk.extend(pack([value for number in range(first, first + 5) for value in (number, "xy"[number % 2])], 2))
+    bulk.flush()
+    assert (bulk.applied, len(calls)) == (20, 7)
     monkeypatch.undo()
     session.run("COMMIT")
-    assert content(session) == [(number, "xy"[number % 2]) for number in range(8)]
+    assert content(session) == [(number, "xy"[number % 2]) for number in range(20)]
 
 
 def test_a_batch_is_committed_when_it_has_its_rows_or_its_bytes(session: Session, cluster: Sandbox) -> None:
