@@ -40,52 +40,22 @@ class _Bell:
             os.close(self.descriptor)
 
 
-class Event:
-    """An event that resets itself once somebody has waited for it.
+class Inbox:
+    """Receives what other threads find out, such as the answers of nodes that are asked at the same time. `most`: keep
+    only this many items.
 
-    A wait uses a file descriptor, so that interrupts end it. The event keeps none: errors hold hundreds of events until
-    the garbage collector runs.
+    A wait uses a file descriptor, so that interrupts end it. The inbox keeps none: errors hold hundreds of inboxes
+    until the garbage collector runs.
     """
 
-    def __init__(self) -> None:
-        self._token: deque[bool] = deque(maxlen=1)  # only one thread can take it
+    def __init__(self, most: int | None = None) -> None:
+        self._items: deque[Any] = deque(maxlen=most)
         self._bells: list[_Bell] = []
-
-    def set(self) -> None:
-        self._token.append(True)
-        for bell in self._bells[:]:
-            os.eventfd_write(bell.descriptor, 1)
-
-    def wait(self, timeout: float) -> bool:
-        """Wait at most `timeout` seconds, or not at all if it is negative. Returns whether the event was set. Raises
-        Cancelled."""
-        end = monotonic() + timeout
-        bell = _Bell()
-        self._bells.append(bell)  # before the first look, so that no `set` is missed
-        try:
-            look()
-            while True:
-                try:
-                    return self._token.pop()
-                except IndexError:
-                    pass
-                if not wait(bell.descriptor, POLLIN, max(end - monotonic(), 0.0)):
-                    return False
-                os.eventfd_read(bell.descriptor)
-        finally:
-            self._bells.remove(bell)
-
-
-class Inbox:
-    """Receives what other threads find out, such as the answers of nodes that are asked at the same time."""
-
-    def __init__(self) -> None:
-        self._items: deque[Any] = deque()
-        self._arrived = Event()
 
     def put(self, item: object) -> None:
         self._items.append(item)
-        self._arrived.set()
+        for bell in self._bells[:]:
+            os.eventfd_write(bell.descriptor, 1)
 
     def ask(self, question: Callable[..., object], *arguments: object) -> None:
         """Run the function in a thread of its own, and put its result, which is not None. Raises OperationalError."""
@@ -99,8 +69,31 @@ class Inbox:
                 return self._items.popleft()
             except IndexError:
                 left = end - monotonic()
-                if left <= 0 or not (self._arrived.wait(left) or self._items):
-                    return None
+            if left <= 0:
+                return None
+            bell = _Bell()
+            self._bells.append(bell)  # before looking at the items again, so that no `put` is missed
+            try:
+                if not self._items:
+                    wait(bell.descriptor, POLLIN, left)
+            finally:
+                self._bells.remove(bell)
+
+
+class Event:
+    """An event that resets itself once somebody has waited for it. It wakes only one of the threads that wait."""
+
+    def __init__(self) -> None:
+        self._inbox = Inbox(most=1)
+
+    def set(self) -> None:
+        self._inbox.put(True)
+
+    def wait(self, timeout: float) -> bool:
+        """Wait at most `timeout` seconds, or not at all if it is negative. Returns whether the event was set. Raises
+        Cancelled."""
+        look()
+        return self._inbox.take(timeout) is not None
 
 
 def ask_all(question: Callable[[str], object], addresses: Collection[str], seconds: float) -> Iterator[Any]:
