@@ -12,9 +12,9 @@ from time import monotonic
 
 from ..errors import DatabaseError, Error
 from ..interrupts import sleep
-from ..wire.messages import VOTER, Cluster, ExecSql, Failure, QuerySql, Server, ServerInfo
+from ..wire.messages import VOTER, ExecSql, Failure, QuerySql, Server, ServerInfo
 from .event import Inbox
-from .servers import KEEPS_TRANSACTIONS, QUESTIONS, identify
+from .servers import KEEPS_TRANSACTIONS
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from .connection import Connection
     from .leader import Search
     from .network import Network
+    from .servers import Releases
 
 VOTER_TIMEOUT = 2.0  # seconds to wait for the voters
 BEFORE_READING = 0.5  # seconds to wait for them while a query waits, too, and the time that connecting takes
@@ -33,18 +34,12 @@ _BUSY = 5
 
 
 class Voters:
-    """The voters among these members, who may follow `leader`. Keeps the connections to them until it is closed, or
-    shares those of `others`, who close them."""
+    """The voters among these members, who may follow `leader`. Keeps the connections to them until it is closed."""
 
-    def __init__(
-        self, leader: Server, members: Sequence[ServerInfo], network: Network, others: Voters | None = None
-    ) -> None:
+    def __init__(self, leader: Server, members: Sequence[ServerInfo], network: Network) -> None:
         self.leader = leader
-        voters = [member for member in members if member.role == VOTER]
-        self.count = len(voters)
-        self.others = [voter.address for voter in voters if voter.id != leader.id]
+        self._members = members
         self._network = network
-        self._kept: Voters = others or self
         self._idle: dict[str, Connection] = {}
         self._is_closed = False
 
@@ -53,12 +48,10 @@ class Voters:
 
         `search`: the one that found the leader. It has asked some of the voters.
         """
-        return Vote(self, seconds, search)
+        return Vote(self, self._members, seconds, search)
 
     def named_by(self, address: str, seconds: float) -> tuple[str, Server | None]:
         """The address, and the leader that this voter names; None if it does not answer."""
-        if self._kept is not self:
-            return self._kept.named_by(address, seconds)
         connection = self._idle.pop(address, None)
         try:
             if connection is None or not connection.is_valid():
@@ -81,32 +74,36 @@ class Voters:
 
 
 class Vote:
-    """One question to all voters, asked at the time `begun`: do they follow the leader?
+    """One question to all voters among `members`, asked at the time `begun`: do they follow the leader?
 
     Only as many as are needed are asked at first.
     """
 
-    def __init__(self, voters: Voters, seconds: float, search: Search | None = None) -> None:
+    def __init__(
+        self, voters: Voters, members: Sequence[ServerInfo], seconds: float, search: Search | None = None
+    ) -> None:
         self._started = monotonic()
         self.begun = search.begun if search else self._started
         self._voters = voters
+        self._all = [member for member in members if member.role == VOTER]
+        self._others = [voter.address for voter in self._all if voter.id != voters.leader.id]
         self._seconds = seconds
         self._following: set[str] = set()
         self._refusals = 0
         asked = search.asked if search else set()
         self._answers = search.named if search else Inbox()
-        self._waiting = [address for address in voters.others if address not in asked]  # not asked yet
-        self._ask(self._missing - (len(voters.others) - len(self._waiting)))
+        self._waiting = [address for address in self._others if address not in asked]  # not asked yet
+        self._ask(self._missing - (len(self._others) - len(self._waiting)))
 
     @property
     def _count(self) -> int:
         """How many voters name the leader. It counts itself if it is a voter."""
-        return self._voters.count - len(self._voters.others) + len(self._following)
+        return len(self._all) - len(self._others) + len(self._following)
 
     @property
     def _missing(self) -> int:
         """How many more voters must name the leader."""
-        return self._voters.count // 2 + 1 - self._count
+        return len(self._all) // 2 + 1 - self._count
 
     def _ask(self, more: int) -> None:
         for _ in range(min(more, len(self._waiting))):
@@ -118,7 +115,7 @@ class Vote:
         `patience`: how many seconds the vote may take, if not those for the answers.
         """
         seconds = self._seconds if patience is None else patience
-        leader, others = self._voters.leader, self._voters.others
+        leader, others = self._voters.leader, self._others
         while self._missing > 0 and self._refusals < len(others):
             all_are_asked = not self._waiting
             answer = self._answers.take(self._started + (seconds if all_are_asked else _HEAD_START) - monotonic())
@@ -136,7 +133,7 @@ class Vote:
         if self._missing <= 0:
             return ""
         verb = "says" if self._count == 1 else "say"
-        return f"{self._count} of {self._voters.count} voters {verb} that {leader.address} leads"
+        return f"{self._count} of {len(self._all)} voters {verb} that {leader.address} leads"
 
 
 class Look:
@@ -146,37 +143,30 @@ class Look:
     another thread. Raises DatabaseError if the connection fails.
 
     A server that keeps transactions (see servers) cannot tell that it has led the whole time. There, a vote must
-    come before each query, and this checks only that no transaction hides anything. `voters`: those who were asked.
+    come before each query, and this checks only that no transaction hides anything.
     """
 
-    def __init__(self, connection: Connection, network: Network, voters: Voters | None = None) -> None:
+    def __init__(self, connection: Connection, kind: Releases, voters: Voters) -> None:
         self._connection = connection
-        self._has_voted = voters is not None
+        self._keeps_transactions = kind.may(KEEPS_TRANSACTIONS)
+        self._voters = voters
         self._doubt = "the voters were not asked"
         usual, connection.timeout = connection.timeout, min(connection.timeout, VOTER_TIMEOUT)
         try:
-            connection.foresee((Cluster(), 0), *QUESTIONS)
-            members = connection.cluster()
-            self._keeps_transactions = identify(connection).may(KEEPS_TRANSACTIONS)
-            self._voters = Voters(connection.server or connection.leader(), members, network, voters)
+            self._members = connection.cluster()  # they may have changed since the connection was made
         finally:
             connection.timeout = usual
 
     def ask(self, seconds: float) -> None:
         """Ask the voters until a majority confirms the leader, all have answered, or time runs out. Raises
         Cancelled."""
-        try:
-            self._doubt = self._voters.ask(seconds).doubt()
-        finally:
-            self._voters.close()
+        self._doubt = Vote(self._voters, self._members, seconds).doubt()
 
     def doubt(self) -> str:
         """Why the rows may be out of date; "" if they were current."""
         if self._doubt:
             return self._doubt
         connection, leader = self._connection, self._voters.leader.address
-        if self._keeps_transactions and not self._has_voted:
-            return f"{leader} runs dqlite 1.18.2, which cannot tell whether it has led the whole time"
         usual, connection.timeout = connection.timeout, min(connection.timeout, VOTER_TIMEOUT)
         try:
             if self._keeps_transactions and hides_rows(connection):

@@ -189,13 +189,14 @@ class Session:
 
         Raises DatabaseError.
         """
-        connection = self._state.link.connection
-        if connection is None or self._state.link.is_bare or not self.reads.unconfirmed:
+        link = self._state.link
+        connection, voters = link.connection, link.voters
+        if connection is None or voters is None or link.is_bare or not self.reads.unconfirmed:
             return None
-        if self.transaction.is_open and self._state.link.kind.may(KEEPS_TRANSACTIONS):
+        if self.transaction.is_open and link.kind.may(KEEPS_TRANSACTIONS):
             return None  # it would conflict with the check; what it has read is checked after its end
         self.reads.unconfirmed = False
-        return Look(connection, self.network, self._state.link.voters)
+        return Look(connection, link.kind, voters)
 
     def doubt(self, seconds: float = VOTER_TIMEOUT) -> str:
         """Why rows that were read may be out of date; "" if all were current. Call it once, after reading.

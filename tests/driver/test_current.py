@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import threading
 import time
-from contextlib import suppress
+from contextlib import closing, suppress
 from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.driver import Connection, Limits, Session
-from dqshell.driver.current import Look, Voters
+from dqshell.driver.current import Look, Vote, Voters
+from dqshell.driver.servers import identify
 from dqshell.errors import DatabaseError, Error, NotApplied, Outdated
 from tests.conftest import LATENCY_MS, UNHURRIED_MS, running_sandbox
 from tests.driver.islands import can_be_had, running
@@ -56,7 +57,7 @@ def test_a_majority_confirms_what_was_read(session: Session) -> None:
 
 
 def test_nobody_is_asked_where_nothing_was_read(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Voters, "ask", lambda *_: pytest.fail("asked"))
+    monkeypatch.setattr(Vote, "__init__", lambda *_: pytest.fail("asked"))
     session.run("INSERT INTO t VALUES (1)")
     assert session.doubt() == ""
 
@@ -202,8 +203,9 @@ def stale_reads(cluster: Islands, tries: int) -> int:
                         another.run("UPDATE counter SET n = n + 1")
                     while reader.query("SELECT n FROM counter").fetchall() == [(count - 1,)]:
                         old += 1
-                        look = Look(reader, writer.network)
-                        look.ask(1.0)
+                        with closing(Voters(reader.server, reader.cluster(), writer.network)) as voters:
+                            look = Look(reader, identify(reader), voters)
+                            look.ask(1.0)
                         assert look.doubt(), "an old value, without a word"
                 except NotApplied:
                     pass  # it has noticed
