@@ -7,8 +7,7 @@ from time import monotonic
 
 from ..driver import VOTER, Connection, Listener, Network
 from ..driver.event import Inbox, start_thread
-from ..driver.leader import believed
-from ..driver.same_cluster import is_same
+from ..driver.leader import believed, is_same
 from ..driver.transport.dial import split_address
 from ..errors import Error, InterfaceError, NodeUnreachable, NoLeader
 from ..interrupts import sleep

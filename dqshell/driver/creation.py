@@ -14,7 +14,7 @@ connection is "bare", and statements are handled like this:
 
 from __future__ import annotations
 
-from ..errors import DatabaseError, ProgrammingError, Refused
+from ..errors import ProgrammingError, Refused
 from .reply import Result
 from .servers import MIXES_DATABASES, SEVERAL_DATABASES
 from .statement import BEGIN, SAVEPOINT, Statement, tokens
@@ -27,7 +27,6 @@ if TYPE_CHECKING:
 
     from ..wire.messages import ServerInfo
     from .connection import Connection
-    from .network import Network
     from .remembered import Databases
     from .state import State
 
@@ -64,7 +63,7 @@ class Creation:
         self._other = ""  # the database that this server would open instead
         self.behind: Sequence[Input] = ()  # the next statements of the script, if known
 
-    def may_open(self, leader: str, members: Sequence[ServerInfo], network: Network) -> bool:
+    def may_open(self, leader: str, members: Sequence[ServerInfo]) -> bool:
         """Whether the database can be opened without creating it. Raises DatabaseError."""
         if not self._is_chosen:
             return False
@@ -74,7 +73,7 @@ class Creation:
         if not self._known.has(self._database, members):
             from .databases import find
 
-            found = find(self._database, leader, members, network)
+            found = find(self._database, leader, members, self._link.network)
             if found:
                 self._known.add(found, members)
             if found != self._database:
@@ -89,9 +88,9 @@ class Creation:
         Raises ProgrammingError (no such database), Refused, and DatabaseError if the connection fails.
         """
         if self._link.is_bare:
-            if not self._link.look_again():
+            if not self.may_open(connection.address, self._link.members):
                 return self._run_without(connection, statement)
-            self._begin(connection)  # somebody else has created it in the meantime
+            self._open(connection)  # somebody else has created it in the meantime
         if self.is_settled or (self._allowed is None and not creates(statement)):
             return None
         if is_new(connection):
@@ -140,14 +139,14 @@ class Creation:
                 advice="Choose another name. Servers since 1.15.0 compare whole names.",
             )
         self._announce()
-        self._link.open()
-        self._begin(connection)
+        self._open(connection)
         self.is_settled = True
         if self._known is not None:
             self._known.add(self._database, self._link.members)
 
-    def _begin(self, connection: Connection) -> None:
-        """Send the statements that began the transaction."""
+    def _open(self, connection: Connection) -> None:
+        """Open the database, and send the statements that began the transaction."""
+        self._link.open()
         while self._kept:
             connection.exec(self._kept.pop(0))
 
@@ -163,14 +162,6 @@ class Creation:
         close = get_close_matches(self._database, names, 1)
         shown = ", ".join(names[:_SHOWN]) + (f" and {len(names) - _SHOWN:,} more" if names[_SHOWN:] else "")
         return (f"Did you mean {close[0]!r}? " if close else "") + f"Databases known here: {shown}."
-
-    def is_new(self) -> bool:
-        """Whether the database is empty and always was; False if no server can be asked immediately."""
-        link = self._link
-        try:
-            return link.is_bare or (link.connection is not None and is_new(link.connection))
-        except DatabaseError:
-            return False
 
 
 def is_new(connection: Connection) -> bool:

@@ -12,7 +12,6 @@ from ..errors import DatabaseError, Error, NoLeader, Unavailable
 from ..wire.messages import VOTER, Cluster, Leader, Request, Server, ServerInfo
 from .event import Inbox, start_thread
 from .network import Network
-from .same_cluster import is_same
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -101,6 +100,24 @@ def nobody_elected(voters: Sequence[str], lists: Mapping[str, Sequence[ServerInf
     if 2 * len(unaware) < len(voters):
         return f"{cause} Start {' and '.join(address for address in voters if address not in up)}."
     return f"{cause} No restart ends this. Stop the nodes, and run dqshell recover on their directories."
+
+
+def shared(before: Sequence[ServerInfo], now: Sequence[ServerInfo]) -> set[tuple[int, str]]:
+    """The members that are in both lists, with the same id and address."""
+    return {(member.id, member.address) for member in before} & {(member.id, member.address) for member in now}
+
+
+def is_same(servers: Sequence[str], before: Sequence[ServerInfo], now: Sequence[ServerInfo]) -> bool:
+    """Whether half of the members are still there, among them the named servers."""
+    kept = shared(before, now)
+    named = {(member.id, member.address) for member in before if member.address in servers}
+    return 2 * len(kept) >= len(before) and named <= kept
+
+
+def another_cluster(before: Sequence[ServerInfo], now: Sequence[ServerInfo]) -> str:
+    """A message that the leader's members show another cluster."""
+    then, since = (", ".join(f"{member.id:x} at {member.address}" for member in members) for members in (before, now))
+    return f"the leader that answers now belongs to ANOTHER cluster: the members were {then}, and are {since}"
 
 
 class Search:

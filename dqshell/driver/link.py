@@ -8,6 +8,7 @@ from ..errors import (
     ConnectionLost,
     DatabaseError,
     EndangersServer,
+    Error,
     NoAnswer,
     NodeUnreachable,
     NoLeader,
@@ -18,10 +19,11 @@ from ..errors import (
     RowsExpected,
 )
 from ..interrupts import sleep
+from ..shell_command import shell_command
 from ..wire.messages import ExecSql, Open, QuerySql
 from .current import Vote, Voters
-from .leader import Search, search_with_others
-from .same_cluster import another_cluster, check_strangers, shared
+from .event import ask_all
+from .leader import Search, another_cluster, search_with_others, shared
 from .servers import KINDS, QUESTIONS, RUNS_ALONE, check_statement, identify
 
 TYPE_CHECKING = False
@@ -33,16 +35,17 @@ if TYPE_CHECKING:
     from .network import Limits, Listener, Network
     from .statement import Statement
 
-    MayOpen = Callable[[str, Sequence[ServerInfo], Network], bool]
+    MayOpen = Callable[[str, Sequence[ServerInfo]], bool]
 
 _FARTHEST = 0.5  # seconds; what takes longer is not caused by the distance
-_LOOK = 1.0  # seconds to find out who leads while a statement is running
+_LOOK = 1.0  # seconds to find out whom other nodes follow, before a statement or while it is running
 _KEEP_IN_CACHE = "PRAGMA cache_spill=OFF"
 
 
 class Link:
     """A connection to the leader, on which `database` is open unless it is None.
 
+        address     the address of the connected node, or None
         members     the cluster as the last leader knew it
         strangers   servers that were named, are not among them, and were not asked yet whether they belong to them
         lost        why the last connection ended
@@ -71,12 +74,13 @@ class Link:
         self.members: list[ServerInfo] = []
         self.strangers: list[str] = []
         self.connection: Connection | None = None
+        self.address: str | None = None
         self.settings: dict[str, Statement] = {}
         self._servers = list(servers)
         self._asked: set[str] = set()  # strangers that belong to this cluster, or to none
         self._database = database
         self.limits = limits
-        self._network = network
+        self.network = network
         self.listener = listener
         self.same_cluster_only = same_cluster_only
         self.lost = self.before = ""
@@ -97,11 +101,6 @@ class Link:
         return list(dict.fromkeys([member.address for member in self.members] + self._servers))
 
     @property
-    def address(self) -> str | None:
-        """The address of the connected node, or None."""
-        return self.connection.address if self.connection else None
-
-    @property
     def is_open(self) -> bool:
         """Whether there is an open connection."""
         return self.connection is not None and not self.connection.closed
@@ -114,7 +113,7 @@ class Link:
             return
         self.connection.close()
         self.before, was_cut = self.connection.address, self.connection.was_cut
-        self.connection = None
+        self.connection = self.address = None
         self.lost = reason
         self.is_told = False
         self._quiet = quietly
@@ -138,7 +137,7 @@ class Link:
         if self.connection is None:
             begun = monotonic()
             self.connection = self._find(begun, is_for_reading)
-            address = self.connection.address
+            self.address = address = self.connection.address
             if self.lost and not (self._quiet and address == self.before):
                 who = "it leads again" if address == self.before else f"{address} leads now"
                 why = "" if self.is_told else f"{self.lost}; "
@@ -146,18 +145,40 @@ class Link:
         return self.connection
 
     def check_strangers(self) -> None:
-        """Raise Refused if the given servers belong to several clusters."""
-        if self.strangers and self.connection is not None:
-            check_strangers(self.strangers, self.connection.address, self.members, self._network)
-            self._asked.update(self.strangers)
-            self.strangers = []
+        """Raise Refused if one of the `strangers` belongs to another cluster than the connected node.
+
+        With servers of two clusters, writes would go to whichever leader answers first.
+        """
+        leader = self.address
+        if leader is None:
+            return
+        for address, named, listed in ask_all(self._ask_stranger, self.strangers, _LOOK):
+            # After a recovery, `leader` may be alone while the others still list it.
+            is_left = named != leader and any(member.address == address for member in listed)
+            if listed and (is_left or not shared(self.members, listed)):
+                raise Refused(
+                    f"{leader} and {address} belong to two clusters, and both are named",
+                    advice="Name servers of one cluster only: "
+                    f"{shell_command('-s', leader)} or {shell_command('-s', address)}.",
+                )
+        self._asked.update(self.strangers)
+        self.strangers = []
+
+    def _ask_stranger(self, address: str) -> tuple[str, str, list[ServerInfo]]:
+        """The address, the leader that this node names, and its members if it names one."""
+        try:
+            with self.network.connect(address, _LOOK) as connection:
+                named = connection.leader().address
+                return address, named, connection.cluster() if named else []
+        except Error:
+            return address, "", []
 
     # While a statement is running.
 
     def other_leader(self) -> str | None:
         """The address of another node that says it leads, if there is one. Takes at most a second."""
         current = self.address or ""
-        search = Search(self._last(current), self._network, members=self.members)
+        search = Search(self._last(current), self.network, members=self.members)
         try:
             with search.run(_LOOK) as found:
                 return None if found.address == current else found.address
@@ -169,7 +190,7 @@ class Link:
         seconds."""
         assert self.connection is not None
         try:
-            with self._network.connect(self.connection.address, _LOOK) as another:
+            with self.network.connect(self.connection.address, _LOOK) as another:
                 named = another.leader()
         except DatabaseError:
             return False
@@ -182,7 +203,7 @@ class Link:
         """
         assert self.connection is not None
         try:
-            with self._network.connect(self.connection.address, _LOOK) as another:
+            with self.network.connect(self.connection.address, _LOOK) as another:
                 return identify(another).may(RUNS_ALONE)
         except DatabaseError:
             return False
@@ -198,11 +219,11 @@ class Link:
                 members = connection.cluster()
                 stranger = self._compare(members)
                 assert connection.server is not None
-                self.voters = Voters(connection.server, members, self._network)
+                self.voters = Voters(connection.server, members, self.network)
                 self.vote = self.voters.ask(search=self._latest) if is_for_reading else None
                 self.kind = identify(connection)
                 is_known = True
-                self.is_bare = not self.may_open(connection.address, members, self._network)
+                self.is_bare = not self.may_open(connection.address, members)
                 if self._database is not None and not self.is_bare:
                     opened = monotonic()
                     _open(connection, self._database, self.questions)
@@ -232,8 +253,8 @@ class Link:
         self.members = members
         known = {address, *(member.address for member in members)} | self._asked
         self.strangers = [server for server in self._servers if server not in known] if self._servers[1:] else []
-        if self._network.remembered is not None:
-            self._network.remembered.note(self._servers, members)
+        if self.network.remembered is not None:
+            self.network.remembered.note(self._servers, members)
         self.listener.joined(members)
 
     def _compare(self, members: Sequence[ServerInfo]) -> str:
@@ -254,12 +275,12 @@ class Link:
 
         def search(addresses: Sequence[str]) -> Search:
             progress = self._search_goes_on
-            new = Search(addresses, self._network, members=self.members, progress=progress, questions=QUESTIONS)
+            new = Search(addresses, self.network, members=self.members, progress=progress, questions=QUESTIONS)
             searches.append(new)
             self._latest = new
             return new
 
-        remembered = self._network.remembered
+        remembered = self.network.remembered
         others = remembered.others(self._servers) if remembered is not None and not self.members else []
         try:
             if others:
@@ -283,13 +304,6 @@ class Link:
             self.listener.waiting(f"no leader for {seconds:.1f} s of at most {self.limits.wait:g} s: {said}")
 
     # The database.
-
-    def look_again(self) -> bool:
-        """Open the database if somebody has created it in the meantime. Returns whether it is open."""
-        assert self.connection is not None
-        if self.may_open(self.connection.address, self.members, self._network):
-            self.open()
-        return not self.is_bare
 
     def open(self) -> None:
         """Open the database on a bare connection. This creates it."""

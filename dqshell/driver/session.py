@@ -7,7 +7,7 @@ from time import monotonic
 
 from ..errors import DatabaseError, Error, Outdated, Refused, interrupted
 from ..interrupts import sleep
-from .creation import Creation
+from .creation import Creation, is_new
 from .current import VOTER_TIMEOUT, Look
 from .link import Link
 from .network import Limits, Listener, Network
@@ -163,7 +163,11 @@ class Session:
 
     def is_new(self) -> bool:
         """Whether the database is empty and always was; False if no server can be asked immediately."""
-        return self.creation.is_new()
+        link = self._state.link
+        try:
+            return link.is_bare or (link.connection is not None and is_new(link.connection))
+        except DatabaseError:
+            return False
 
     def close(self) -> None:
         """Close the connection. The server rolls back an open transaction."""

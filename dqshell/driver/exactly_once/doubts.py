@@ -8,9 +8,9 @@ from ...errors import Busy, ConfigurationError, DatabaseError, OperationalError,
 from ...interrupts import sleep
 from ...shell_command import shell_command
 from ...wire.messages import VOTER, ServerInfo
+from ..leader import another_cluster, shared
 from ..link import Link
 from ..reply import ReplyTimeout
-from ..same_cluster import another_cluster, shared
 from .token import CommitToken, Fate
 
 TYPE_CHECKING = False
@@ -160,7 +160,7 @@ def settle_later(doubt: Doubt, addresses: Sequence[str], limits: Limits, network
             f"transaction of this session: {shell_command('dqshell', 'sessions', '--', doubt.database)}"
         )
 
-    def may_open(_address: str, members: Sequence[ServerInfo], _network: Network) -> bool:
+    def may_open(_address: str, members: Sequence[ServerInfo]) -> bool:
         if not shared(before, members):
             raise refusal(members)  # before a database of this name is created there
         return True
