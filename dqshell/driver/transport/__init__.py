@@ -8,8 +8,7 @@
 from __future__ import annotations
 
 from ...errors import ConfigurationError
-from .credentials import Tls
-from .dial import dial
+from .dial import Tls, dial
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -26,6 +26,45 @@ if TYPE_CHECKING:
     Dial = Callable[[str, float], Stream]
 
 
+class Tls:
+    """The client's certificate (`cert` and `key`), and which servers to trust (`ca` or `pin`). All are optional.
+
+    `cert`, `key` and `ca` are paths of PEM files, or PEM text, which is never written anywhere. Without `ca` and `pin`,
+    `cert` is trusted, as in go-dqlite, where nodes and clients share one pair.
+
+    `pin` is a certificate's SHA-256 fingerprint, or a file with the certificate. The node must present exactly this
+    one; its names and dates are ignored.
+
+    `server_name` is the name that the node's certificate must have. By default, that is the first name in `cert` if
+    only `cert` is given. With `ca`, it is the first name in `ca`, or else the host that is dialled, unless the node
+    presents `cert` itself. `insecure` trusts every server.
+
+    This is plain data, so that filling it in does not import `ssl`.
+    """
+
+    __slots__ = ("ca", "cert", "insecure", "key", "pin", "server_name")
+
+    def __init__(
+        self,
+        cert: str | None = None,
+        key: str | None = None,
+        ca: str | None = None,
+        pin: str | None = None,
+        server_name: str | None = None,
+        insecure: bool = False,
+    ) -> None:
+        self.cert = cert
+        self.key = key
+        self.ca = ca
+        self.pin = pin
+        self.server_name = server_name
+        self.insecure = insecure
+
+    def __bool__(self) -> bool:
+        """Whether any setting needs TLS."""
+        return any((self.cert, self.key, self.ca, self.pin, self.server_name, self.insecure))
+
+
 def split_address(address: str) -> tuple[str, int]:
     """Host and port of `host:port` or `[ipv6]:port`. Raises ConfigurationError."""
     if "://" in address:
@@ -60,11 +99,6 @@ def check_address(address: str) -> None:
 def dial(address: str, deadline: float) -> Stream:
     """Connect to `address` before `deadline` (a value of `time.monotonic`). Raises as `connect` does."""
     return Stream(connect(address, deadline))
-
-
-def host_of(address: str) -> str:
-    """The host of an address, without port and brackets; the path of a unix socket."""
-    return address[5:] if address.startswith("unix:") else split_address(address)[0]
 
 
 def connect(address: str, deadline: float) -> socket.socket:

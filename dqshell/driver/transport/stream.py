@@ -40,6 +40,9 @@ class Stream:
     answered anything.
     """
 
+    # Whether the answer to the last request cannot have arrived yet, so that waiting before reading is faster.
+    _answers_later = True
+
     def __init__(self, sock: socket.socket) -> None:
         self.if_ended = _PERHAPS_TLS
         self.if_silent = ""
@@ -72,7 +75,7 @@ class Stream:
         """
         if self._asked:
             self._asked = False
-            if self._answers_later() and not wait(self._socket.fileno(), POLLIN, timeout, moment):
+            if self._answers_later and not wait(self._socket.fileno(), POLLIN, timeout, moment):
                 raise TimeoutError
         else:
             if self._quickack:
@@ -95,10 +98,6 @@ class Stream:
             end = end or monotonic() + timeout
             if not wait(self._socket.fileno(), events, end - monotonic(), moment):
                 raise TimeoutError
-
-    def _answers_later(self) -> bool:
-        """Whether the answer to the last request cannot have arrived yet, so that waiting before reading is faster."""
-        return True
 
     def _awaited(self, error: OSError, events: int) -> int:
         """The socket events to wait for after this error; 0 if it is a real error."""

@@ -19,14 +19,14 @@ from ...errors import ConfigurationError, NodeUnreachable, reason_of
 from ...interrupts import wait
 from . import certificate
 from .certificate import Certificate, is_pem, sha256, text_of, where_from
-from .dial import connect, host_of
+from .dial import connect, split_address
 from .stream import Stream
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from .credentials import Tls
+    from .dial import Tls
 
 _NO_TLS = "It does not seem to speak TLS. If the node does not use TLS, use --transport tcp."
 _NO_CERT = "It may require a certificate: name yours with --cert and --key."
@@ -48,6 +48,8 @@ _VERSIONS = frozenset("PROTOCOL_VERSION UNSUPPORTED_PROTOCOL NO_PROTOCOLS_AVAILA
 
 class TlsStream(Stream):
     """Bytes to and from one peer through TLS. TLS errors are raised as OSError, as in a plain stream."""
+
+    _answers_later = False  # judging by the socket; TLS may have read the data already
 
     def __init__(self, sock: ssl.SSLSocket, address: str, client: Client) -> None:
         super().__init__(sock)
@@ -89,9 +91,6 @@ class TlsStream(Stream):
         except OSError:
             pass
         return False
-
-    def _answers_later(self) -> bool:
-        return False  # judging by the socket; TLS may have read the data already
 
     def _awaited(self, error: OSError, events: int) -> int:
         return _awaited(error)
@@ -215,17 +214,19 @@ class Client:
         except OSError as error:
             raise self._failure(error, address, deadline - begun) from None
         stream = TlsStream(sock, address, self)
-        try:
-            self._check_pin(stream, address)
-        except BaseException:
+        if self._pin is not None and stream.fingerprint != self._pin:
             stream.close()
-            raise
+            raise NodeUnreachable(
+                "TLS: the node's certificate is not the pinned one",
+                node=address,
+                advice=_lines(f"The node's is {stream.peer or stream.fingerprint}.", f"Pinned is SHA-256 {self._pin}."),
+            )
         return stream
 
     def _connect(self, address: str, deadline: float) -> ssl.SSLSocket:
         """Connect to a node whose certificate has one of the names. Raises NodeUnreachable, ConfigurationError,
         OSError."""
-        host = None if address.startswith("unix:") else host_of(address)
+        host = None if address.startswith("unix:") else split_address(address)[0]
         names = [name or host for name in self._names if name or host]
         if not names and self._context.check_hostname and not self._shared:
             raise ConfigurationError(
@@ -266,16 +267,6 @@ class Client:
             node=address,
             advice=_lines(f"Ours is {self.ours}.", *theirs, "The nodes of a cluster accept the pair that they share."),
         )
-
-    def _check_pin(self, stream: TlsStream, address: str) -> None:
-        if self._pin is None:
-            return
-        if stream.fingerprint != self._pin:
-            raise NodeUnreachable(
-                "TLS: the node's certificate is not the pinned one",
-                node=address,
-                advice=_lines(f"The node's is {stream.peer or stream.fingerprint}.", f"Pinned is SHA-256 {self._pin}."),
-            )
 
     def _failure(self, error: OSError, address: str, seconds: float) -> NodeUnreachable:
         advice: str | None = _NO_TLS

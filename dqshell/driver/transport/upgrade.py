@@ -95,7 +95,7 @@ def _upgrade(stream: Stream, path: str, host: str, address: str, deadline: float
         request = memoryview(_REQUEST.format(path=path, host=host).encode())
         while request:
             request = request[stream.send(request, _left(deadline)) :]
-        head = _read_until(stream, b"\r\n\r\n", _LONGEST_HEADER, deadline)
+        head = _read_head(stream, address, deadline)
         status = re.match(rb"HTTP/1\.[01] (\d{3}) ?([^\r\n]*)", head)
         if status is None:
             raise NodeUnreachable(f"HTTP: not an answer of HTTP's: {head[:40].decode('latin-1')!a}", node=address)
@@ -112,21 +112,18 @@ def _upgrade(stream: Stream, path: str, host: str, address: str, deadline: float
         raise NodeUnreachable(
             f"HTTP: the connection was lost: {problem}", node=address, advice=_why_ended(stream)
         ) from None
-    except NodeUnreachable as error:
-        error.node = address
-        raise
 
 
-def _read_until(stream: Stream, end: bytes, limit: int, deadline: float) -> bytes:
+def _read_head(stream: Stream, address: str, deadline: float) -> bytes:
     """Read byte by byte, because HTTP ends here."""
     data = bytearray()
     byte = memoryview(bytearray(1))
-    while not data.endswith(end) and len(data) < limit:
+    while not data.endswith(b"\r\n\r\n") and len(data) < _LONGEST_HEADER:
         if not stream.receive_into(byte, _left(deadline)):
             break
         data += byte
     if not data:
-        raise NodeUnreachable("HTTP: the server closed the connection", advice=_why_ended(stream))
+        raise NodeUnreachable("HTTP: the server closed the connection", node=address, advice=_why_ended(stream))
     return bytes(data)
 
 
