@@ -28,21 +28,17 @@ if TYPE_CHECKING:
     from .statement import Statement
 
 
-def judge(
-    error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool | None = None
-) -> DatabaseError:
+def judge(error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> DatabaseError:
     """The error to report for `statement`. Its `outcome` says what became of the statement.
 
     `transaction`: its state when the statement was sent. `commits`: whether the statement would have made changes
-    permanent; by default, the transaction decides.
+    permanent.
     """
     if isinstance(error, RowsYielded) and statement.reads:
         why = "; this server only explains what reads" if statement.verb == "EXPLAIN" else ""
         return ProgrammingError(error.message + why, code=error.code, node=error.node)
     if error.survives and not isinstance(error, TimedOut):
         return error
-    if commits is None:
-        commits = transaction.would_commit(statement)
     unknown = isinstance(error, (OutcomeUnknown, TimedOut))
     if transaction.is_open and not commits:
         advice = RUN_AGAIN if transaction.would_commit(statement) else None
@@ -58,9 +54,7 @@ def judge(
     return error
 
 
-def may_run_again(
-    error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool | None = None
-) -> bool:
+def may_run_again(error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> bool:
     """Whether the statement can be run on the next leader without repeating an effect or crashing another node.
 
     A read whose node died is not retried, because it may have killed the node.
@@ -69,8 +63,6 @@ def may_run_again(
         return False
     if isinstance(error, NotApplied):
         return True
-    if commits is None:
-        commits = transaction.would_commit(statement)
     if not isinstance(error, OutcomeUnknown) or commits:
         return False
     if isinstance(error, ConnectionLost):

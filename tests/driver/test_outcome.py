@@ -6,7 +6,7 @@ from itertools import product
 
 import pytest
 
-from dqshell.driver.outcome import judge, may_run_again
+from dqshell.driver import outcome
 from dqshell.driver.state import Transaction
 from dqshell.driver.statement import Statement
 from dqshell.errors import (
@@ -51,6 +51,14 @@ def after(*script: str) -> Transaction:
     for sql in script:
         transaction.succeeded(Statement(sql))
     return transaction
+
+
+def judge(error: DatabaseError, statement: Statement, transaction: Transaction) -> DatabaseError:
+    return outcome.judge(error, statement, transaction, transaction.would_commit(statement))
+
+
+def may_run_again(error: DatabaseError, statement: Statement, transaction: Transaction) -> bool:
+    return outcome.may_run_again(error, statement, transaction, transaction.would_commit(statement))
 
 
 def met(kind: str) -> DatabaseError:

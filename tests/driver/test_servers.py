@@ -11,7 +11,6 @@ from dqshell.driver.servers import (
     KEEPS_TRANSACTIONS,
     KINDS,
     MIXES_DATABASES,
-    PRODUCTS,
     RUNS_ALONE,
     Releases,
     identify,
@@ -21,6 +20,17 @@ from tests.conftest import ROOT, server_version
 if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
 
+# The release that each product runs (December 2026).
+PRODUCTS = {
+    "Debian 12": "1.11.1",
+    "Debian 13": "1.18.1",
+    "Debian testing": "1.18.7",
+    "MicroK8s, Canonical Kubernetes": "1.18.2",
+    "LXD 5.21": "1.17.3",
+    "LXD 6.8": "1.18.6",
+    "MicroCloud, MicroOVN": "1.18.7",
+    "Incus 6 and 7": "1.15.0",  # cowsql 1.15.9, a fork of this release
+}
 OLD, MIDDLE, OF_1_18_2, NEW = KINDS
 DIFFERENCES = {name: value for name, value in vars(servers).items() if isinstance(value, Releases)}
 

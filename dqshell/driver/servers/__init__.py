@@ -1,8 +1,8 @@
 """Know what releases of dqlite do differently, find out which of them answers, and refuse what would crash it.
 
 Work-arounds refer to this table, so a release that mends something ends its work-around here. docs/servers.md shows
-users the part that they notice. The tests show each crash: a failed assertion or a segmentation fault ends the whole
-node, and the same statement then ends the next leader, too.
+users the part that they notice, and the release that each product runs. The tests show each crash: a failed assertion
+or a segmentation fault ends the whole node, and the same statement then ends the next leader, too.
 
 The protocol has no version. But `identify` asks harmless questions whose answers have changed over time, and so narrows
 the release down to one of KINDS:
@@ -24,19 +24,6 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from ..connection import Connection
     from ..statement import Statement
-
-PRODUCTS = {
-    "Debian 12": "1.11.1",
-    "Debian 13": "1.18.1",
-    "Debian testing": "1.18.7",
-    "MicroK8s, Canonical Kubernetes": "1.18.2",
-    "LXD 5.21": "1.17.3",
-    "LXD 6.8": "1.18.6",
-    "MicroCloud, MicroOVN": "1.18.7",
-    "Incus 6 and 7": "1.15.0",  # cowsql 1.15.9, a fork of this release
-}
-"""The release that each product runs (December 2026)."""
-
 
 OURS = "dqshell_declared_"
 """The prefix of the temporary triggers that the driver creates itself (see value_triggers.py)."""
