@@ -7,6 +7,7 @@ from time import monotonic
 
 from ..errors import ConnectionLost, Error, InterfaceError, NoAnswer, NotSent, RemoteProtocolError, reason_of
 from ..wire.framing import HANDSHAKE, ROWS, FilesStart, Frame, FrameReader
+from ..wire.rows import DONE
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -18,7 +19,6 @@ if TYPE_CHECKING:
     Patience = Callable[[float], float]
 
 _BUFFER_SIZE = 1 << 18
-_LAST = b"\xff" * 8  # the end of a result's last frame
 
 
 class Exchange:
@@ -189,7 +189,7 @@ class Exchange:
             self._ahead.popleft()
             self._awaiting = True
             try:
-                while (frame := self._frame(None)).type == ROWS and not frame.body.endswith(_LAST):
+                while (frame := self._frame(None)).type == ROWS and not frame.body.endswith(DONE):
                     if monotonic() > until:
                         raise NoAnswer("the result has no end")
                 if isinstance(frame, FilesStart):

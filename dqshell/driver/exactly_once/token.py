@@ -93,23 +93,16 @@ class CommitToken:
         The result is final. Call it again after any error. Raises Busy while a transaction is open, even if it is the
         one in doubt, and otherwise as `Connection.exec` does.
         """
-        # Recreates a dropped table; the result is still final.
-        connection.exec(f"{CREATE}; {self._claim}", reply_timeout=reply_timeout)
-        rows = connection.query(self._look, reply_timeout=reply_timeout).fetchall()
-        if len(rows) != 1 or rows[0][0] != self.number or rows[0][1] is None:
-            return Fate.UNTOLD
-        return Fate.APPLIED if rows[0][1] else Fate.NOT_APPLIED
-
-    @property
-    def _claim(self) -> str:
-        return (
+        claim = (
             f"INSERT INTO main.{TABLE} VALUES ('{self.session}', {self.number}, NULL, 1, '', {_NOW}, {_NOW}) "
             f"ON CONFLICT(id) DO UPDATE SET applied = CASE WHEN sequence < {self.number} THEN 0 ELSE applied END, "
             f"sequence = {self.number}, claims = claims + 1, used = {_NOW} WHERE sequence <= {self.number}"
         )
-
-    @property
-    def _look(self) -> str:
-        """A query for the result of the claim. The node that answered the claim can run it even if it no longer
-        leads."""
-        return f"SELECT sequence, applied FROM main.{TABLE} WHERE id = '{self.session}'"
+        # Recreates a dropped table; the result is still final.
+        connection.exec(f"{CREATE}; {claim}", reply_timeout=reply_timeout)
+        # The node that answered the claim can run this query even if it no longer leads.
+        result = f"SELECT sequence, applied FROM main.{TABLE} WHERE id = '{self.session}'"
+        rows = connection.query(result, reply_timeout=reply_timeout).fetchall()
+        if len(rows) != 1 or rows[0][0] != self.number or rows[0][1] is None:
+            return Fate.UNTOLD
+        return Fate.APPLIED if rows[0][1] else Fate.NOT_APPLIED
