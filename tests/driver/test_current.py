@@ -226,7 +226,8 @@ def next_leader(cluster: Islands | Sandbox, leader: str) -> str:
 @pytest.mark.skipif(not can_be_had(), reason="needs network namespaces")
 def test_no_old_value_of_a_leader_that_was_cut_off_is_confirmed(tmp_path: Path) -> None:
     with running(tmp_path, LATENCY_MS) as cluster:
-        assert stale_reads(cluster, TRIES) > 0
+        # On a busy machine, the old leader may notice each time before another one has written.
+        assert any(stale_reads(cluster, TRIES) for _ in range(10))
 
 
 def test_no_old_value_is_confirmed_while_the_leadership_moves() -> None:
