@@ -26,6 +26,7 @@ the pages of a result turn it into the same errors; other functions let it pass.
 
 from __future__ import annotations
 
+import _signal as signal  # see start.py
 import errno
 import os
 import select
@@ -68,8 +69,6 @@ def listen(end: Callable[[], int] | None = None) -> None:
     `end` is called if the program must end immediately. It reports the outcome of the running statement, and returns
     the exit code.
     """
-    import signal
-
     if _ear.woken < 0:
         _ear.woken, _ear.waker = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
     signal.set_wakeup_fd(_ear.waker, warn_on_full_buffer=False)

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import _signal as signal  # the module around it only adds enums, which take 2 % of a short run
 import gc
 import os
-import signal
 
 
 def main() -> None:

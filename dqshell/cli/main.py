@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import _signal as signal  # see start.py
 import gc
 import os
-import signal
 import sys
 
 from .. import interrupts
@@ -181,11 +181,11 @@ class Ending:
         self._say = say
         self._number = 0
         interrupts.listen(self._give_up)
-        if signal.getsignal(signal.SIGINT) is not signal.SIG_IGN:  # shells let background jobs ignore SIGINT
+        if signal.getsignal(signal.SIGINT) != signal.SIG_IGN:  # shells let background jobs ignore SIGINT
             signal.signal(signal.SIGINT, interrupts.on_signal)
         both = (signal.SIGTERM, signal.SIGHUP)
         # Nohup ignores SIGHUP.
-        self._numbers = [number for number in both if signal.getsignal(number) is signal.SIG_DFL]
+        self._numbers = [number for number in both if signal.getsignal(number) == signal.SIG_DFL]
         for number in self._numbers:
             signal.signal(number, self._interrupt)
 
