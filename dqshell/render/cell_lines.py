@@ -19,24 +19,15 @@ _FOLLOWING = bytes(range(0x80, 0xC0))
 _SPACES = b"\t\n\v\f\r "
 
 
-def first_line(text: str, width: int, word_wrap: bool) -> str:
-    """The first line of a cell."""
-    return _line(_encoded(text), 0, width or _UNLIMITED, word_wrap)[0]
-
-
 def lines(text: str, width: int, word_wrap: bool) -> list[str]:
     """All lines of a cell: at least one. A width of 0 sets no limit."""
-    data = _encoded(text)
+    data = text.partition("\0")[0].encode("utf-8", "surrogateescape")
     found = []
     start = 0
     while start >= 0:
         line, start = _line(data, start, width or _UNLIMITED, word_wrap)
         found.append(line)
     return found
-
-
-def _encoded(text: str) -> bytes:
-    return text.partition("\0")[0].encode("utf-8", "surrogateescape")
 
 
 def _line(data: bytes, start: int, width: int, word_wrap: bool) -> tuple[str, int]:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from .renderer import CellRenderer
-from .values import ROUNDED
+from .renderer import Renderer
+from .values import ROUNDED, escaped
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from .settings import Settings
 
 
-class List(CellRenderer):
+class List(Renderer):
     """list, ascii: nothing is quoted.
 
     Programs guess the format of a `lossless` file by its first row, or by all rows if there is only one column. So
@@ -182,10 +182,7 @@ class Tsv(List):
     def _texts(self, column: Sequence[str]) -> Sequence[str]:
         if self._settings.formulas_as_text:
             column = _no_formulas(column)
-        together = "".join(column)
-        for char, escape in _TSV_ESCAPES:
-            if char in together:
-                column = [cell.replace(char, escape) for cell in column]
+        column = escaped(column, _TSV_ESCAPES)
         if self._is_first:
             column = [f"\\{text}" if text.startswith(_MISLEADING_TSV) else text for text in column]
         if self._is_ambiguous and (text := next((text for text in column if not _OTHERS.isdisjoint(text)), "")):
@@ -208,7 +205,7 @@ _TSV_ESCAPES = (("\\", "\\\\"), ("\t", "\\t"), ("\n", "\\n"), ("\r", "\\r"))
 _ENTITIES = (("&", "&amp;"), ("<", "&lt;"), (">", "&gt;"), ('"', "&quot;"), ("'", "&#39;"))
 
 
-class Html(CellRenderer):
+class Html(Renderer):
     """html: only <TR> and <TD>, without the surrounding table."""
 
     _shortens_blobs = False
@@ -224,11 +221,7 @@ class Html(CellRenderer):
         return "".join(map(row.__mod__, zip(*self._cells(page), strict=True)))
 
     def _texts(self, column: Sequence[str]) -> Sequence[str]:
-        together = "".join(column)
-        for char, entity in _ENTITIES:
-            if char in together:
-                column = [cell.replace(char, entity) for cell in column]
-        return column
+        return escaped(column, _ENTITIES)
 
     def _nulls(self, column: Sequence[None]) -> Sequence[str]:
         return self._texts(super()._nulls(column))

@@ -3,7 +3,7 @@ UTF-8."""
 
 from __future__ import annotations
 
-from .renderer import CellRenderer
+from .renderer import Renderer
 from .settings import Settings
 from .values import sanitize
 
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 _EXACT = 2**53
 
 
-class Json(CellRenderer):
+class Json(Renderer):
     """json: an array with an object for each row.
 
     Bytes of a text that are not UTF-8 become U+FFFD. Cells may be nested objects and lists, which only our own tables
@@ -42,8 +42,6 @@ class Json(CellRenderer):
 
     def __init__(self, settings: Settings, write: Write) -> None:
         super().__init__(settings, write)
-        self._keys: list[str] = []
-        self._row = ""
         self._convert[dict] = self._convert[tuple] = lambda column: list(map(self.nested, column))
 
     def _prepare(self) -> None:

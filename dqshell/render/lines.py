@@ -3,7 +3,7 @@ only if a table would be too wide."""
 
 from __future__ import annotations
 
-from .renderer import CellRenderer
+from .renderer import Renderer
 from .table import Table
 
 TYPE_CHECKING = False
@@ -14,19 +14,14 @@ if TYPE_CHECKING:
     from .settings import Settings
 
 
-class Line(CellRenderer):
+class Line(Renderer):
     """line: `name = value`, with right-aligned names and an empty line between rows."""
 
-    def __init__(self, settings: Settings, write: Write) -> None:
-        super().__init__(settings, write)
-        self._between = settings.row_separator
-        self._row = ""
-
     def _prepare(self) -> None:
+        self._between = self._settings.row_separator
         # sqlite3 pads names by their number of bytes.
         sizes = [len(name.encode("utf-8", "surrogateescape")) for name in self._names]
-        width = max(sizes, default=5)
-        width = max(width, 5)
+        width = max([5, *sizes])
         end = self._settings.row_separator.replace("%", "%%")
         self._row = "".join(
             " " * (width - size) + name.replace("%", "%%") + " = %s" + end
@@ -37,18 +32,13 @@ class Line(CellRenderer):
         return self._between.join(map(self._row.__mod__, zip(*self._cells(page), strict=True)))
 
 
-class Vertical(CellRenderer):
+class Vertical(Renderer):
     """vertical: a numbered block for each row, with `name: value`. Further lines of a value are indented."""
 
     _nul = ""
 
-    def __init__(self, settings: Settings, write: Write) -> None:
-        super().__init__(settings, write)
-        self._count = 0
-        self._indent = ""
-        self._row = ""
-
     def _prepare(self) -> None:
+        self._count = 0
         sizes = [self._settings.cell_width(name) for name in self._names]
         width = max(sizes, default=0)
         self._indent = "\n" + " " * (width + 2)
@@ -73,24 +63,23 @@ class Vertical(CellRenderer):
 class Auto(Table):
     """auto: a table if its first rows fit into the terminal, and otherwise vertical."""
 
-    _vertical: Vertical | None = None
-
     def __init__(self, settings: Settings, write: Write) -> None:
         super().__init__(settings, write)
+        self._vertical: Vertical | None = None
         self._pages: list[Page] = []  # until the widths are chosen
 
     def rows(self, page: Page) -> None:
         if self._vertical is not None:
             self._vertical.rows(page)
             return
-        if self._sample is not None:
+        if self._sample is not None and not self._settings.exact_widths:  # with those, it is always a table
             self._pages.append(page)
         super().rows(page)
 
-    def _release(self, sample: list[Sequence[str]]) -> None:
+    def _release(self, rows: Sequence[Sequence[str]], ends: list[bool]) -> None:
         most = self._settings.max_width
-        if most is None or not sample or self._natural_width(sample) <= most:
-            super()._release(sample)
+        if most is None or not rows or sum(map(abs, self._widths)) + self._borders <= most:
+            super()._release(rows, ends)
         else:
             self._vertical = Vertical(self._settings, self._write)
             self._vertical.columns(self._names)

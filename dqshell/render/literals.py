@@ -8,7 +8,7 @@ from itertools import chain, count
 from math import isfinite, ulp
 
 from .delimited import List
-from .renderer import CellRenderer
+from .renderer import Renderer
 from .values import blob_literal, real_text, text_literal
 
 TYPE_CHECKING = False
@@ -32,7 +32,8 @@ class Quote(List):
     _null = "NULL"
     keeps_nul = True
     _shortens_blobs = False
-    _integers = CellRenderer._integers  # whatever the settings for spreadsheets, as SQL reads any integer
+    _keeps_line_breaks = True  # otherwise a text that has some becomes an expression on one line
+    _integers = Renderer._integers  # whatever the settings for spreadsheets, as SQL reads any integer
 
     def form(self) -> Form | None:
         return None
@@ -41,13 +42,12 @@ class Quote(List):
         return list(map(_real_literal, column))
 
     def _texts(self, column: Sequence[str]) -> Sequence[str]:
-        return self._literals(column, text_literal)
-
-    def _literals(self, column: Sequence[str], literal: Callable[[str], str]) -> Sequence[str]:
         together = "".join(column)
+        is_literal = self._keeps_line_breaks or ("\n" not in together and "\r" not in together)
+        literal = text_literal if is_literal else _text_on_one_line
         if self._settings.lossless and ("\0" in together or _SURROGATES.search(together)):
             return [_exactly(cell, literal) for cell in column]
-        if literal is text_literal and "'" not in together:
+        if is_literal and "'" not in together:
             return [f"'{cell}'" for cell in column]
         return list(map(literal, column))
 
@@ -59,6 +59,7 @@ class Insert(Quote):
     """insert: an INSERT statement for each row. With headers, it names the columns."""
 
     _start, _end = "", ");\n"
+    _keeps_line_breaks = False
 
     def _prepare(self) -> None:
         columns = f"({','.join(map(identifier, self._names))})" if self._settings.headers else ""
@@ -81,11 +82,6 @@ class Insert(Quote):
         rows = (self._end + self._start).join(map(",".join, zip(*self._cells(page), strict=True)))
         return self._start + rows + self._end
 
-    def _texts(self, column: Sequence[str]) -> Sequence[str]:
-        together = "".join(column)
-        has_lines = "\n" in together or "\r" in together
-        return self._literals(column, _text_on_one_line if has_lines else text_literal)
-
 
 class Statements(Insert):
     """Like insert, for a dump. `into`: the table as SQL, perhaps with columns. `raw`: keep line breaks in texts."""
@@ -93,13 +89,10 @@ class Statements(Insert):
     def __init__(self, settings: Settings, write: Write, into: str, raw: bool) -> None:
         super().__init__(settings, write)
         self._start = f"INSERT INTO {into} VALUES("
-        self._raw = raw
+        self._keeps_line_breaks = raw
 
     def _prepare(self) -> None:
         pass
-
-    def _texts(self, column: Sequence[str]) -> Sequence[str]:
-        return Quote._texts(self, column) if self._raw else super()._texts(column)
 
 
 def expression(value: Value) -> str:

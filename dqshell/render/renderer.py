@@ -27,7 +27,9 @@ class Renderer:
     surrogates for invalid UTF-8 (PEP 383), which are passed on.
 
     A format overrides the hooks `_prepare`, `_head`, `_page` and `_tail`. `_page` gets all rows of a page, so that it
-    can work column by column: a decision for the whole page costs nothing per cell.
+    can work column by column: a decision for the whole page costs nothing per cell. `_cells` converts them to
+    texts with a hook for each type, such as `_integers`. If all values of a column have the same type, which is common,
+    one call converts them.
     """
 
     # Replaces a NUL in a text. sqlite3 prints C strings, which end there. "" means never.
@@ -50,6 +52,13 @@ class Renderer:
         self._write = write
         self._names: tuple[str, ...] = ()
         self._started = False
+        self._convert: dict[type, Texts] = {
+            int: self._integers,
+            float: self._reals,
+            str: self._texts,
+            bytes: self._blobs,
+            type(None): self._nulls,
+        }
 
     def columns(self, names: Sequence[str]) -> None:
         """Set the names of the columns, before the first rows."""
@@ -108,22 +117,7 @@ class Renderer:
     def _tail(self) -> str:
         return self._last
 
-
-class CellRenderer(Renderer):
-    """A format that converts each value to text by its type, and joins these texts.
-
-    If all values of a column have the same type, which is common, one call converts them.
-    """
-
-    def __init__(self, settings: Settings, write: Write) -> None:
-        super().__init__(settings, write)
-        self._convert: dict[type, Texts] = {
-            int: self._integers,
-            float: self._reals,
-            str: self._texts,
-            bytes: self._blobs,
-            type(None): self._nulls,
-        }
+    # Values as texts.
 
     def _cells(self, page: Page) -> list[Sequence[str]]:
         if len(page) == 1:

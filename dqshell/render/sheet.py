@@ -9,8 +9,8 @@ from __future__ import annotations
 import re
 
 from ..errors import InterfaceError
-from .renderer import CellRenderer
-from .values import ROUNDED
+from .renderer import Renderer
+from .values import ROUNDED, escaped
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -29,7 +29,7 @@ _SURROGATES = re.compile("[\ud800-\udfff]")
 _ENTITIES = (("&", "&amp;"), ("<", "&lt;"), (">", "&gt;"), ("\r", "&#13;"))
 
 
-class Sheet(CellRenderer):
+class Sheet(Renderer):
     """Raises InterfaceError for what does not fit into a spreadsheet."""
 
     _null = "<c/>"
@@ -73,7 +73,4 @@ class Sheet(CellRenderer):
             )
         if _ESCAPED.search(together):
             column = [_ESCAPED.sub(lambda found: f"_x{ord(found[0]):04X}_", text) for text in column]
-        for char, entity in _ENTITIES:
-            if char in together:
-                column = [text.replace(char, entity) for text in column]
-        return [_TEXT % text for text in column]
+        return [_TEXT % text for text in escaped(column, _ENTITIES)]

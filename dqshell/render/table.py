@@ -11,8 +11,8 @@ import marshal
 import re
 from time import monotonic
 
-from .cell_lines import first_line, lines
-from .renderer import CellRenderer
+from .cell_lines import lines
+from .renderer import Renderer
 from .values import is_narrow, markdown_cell, text_literal
 
 TYPE_CHECKING = False
@@ -35,7 +35,7 @@ _NUMBERS = {int, float}
 _CONTROLS = re.compile("[\x00-\x1f]")
 
 
-class Column(CellRenderer):
+class Column(Renderer):
     """column: blanks between columns, dashes under the names; also the base of the other three formats.
 
     `rows` without rows only checks the clock, so that a caller who waits for more rows can have the sample written.
@@ -47,13 +47,10 @@ class Column(CellRenderer):
     def __init__(self, settings: Settings, write: Write, clock: Callable[[], float] = monotonic) -> None:
         super().__init__(settings, write)
         self._clock = clock
+        self._width = settings.cell_width
         self._since = 0.0  # time of the sample's first row
         self._sample: list[Row] | None = []  # None after the widths were chosen
-        self._heading: list[str] = []
         self._kinds: list[set[type]] = []  # of the values in each column, if numbers are aligned to the right
-        self._widths: list[int] = []
-        self._wraps: list[int] = []
-        self._template = ""
         self._ruled = False  # whether rules separate the rows, because some have several lines
         self._rule_due = False
         self._spool: IO[bytes] | None = None  # stores all rows if exact widths are wanted
@@ -74,14 +71,10 @@ class Column(CellRenderer):
             room = SAMPLE_ROWS - len(sample)
             sample.extend(rows[:room])
             if len(sample) == SAMPLE_ROWS or (sample and self._clock() - self._since >= SAMPLE_SECONDS):
-                self._release(sample)
+                self._release(*self._measured(sample))
             rows = rows[room:]
         if rows and self._sample is None:
             self._write(self._lines(*self._broken(rows)))
-
-    def _natural_width(self, rows: Sequence[Row]) -> int:
-        """The screen width of the widest of these rows, or of the names, without any cut."""
-        return sum(map(abs, self._widened([self._heading, *self._broken(rows)[0]]))) + self._borders
 
     @property
     def _borders(self) -> int:
@@ -91,7 +84,7 @@ class Column(CellRenderer):
         if self._spool is not None:
             self._release_all(self._spool)
         elif self._sample or (self._sample is not None and self._settings.lossless):
-            self._release(self._sample)
+            self._release(*self._measured(self._sample))
         if self._sample is None and (tail := self._tail()):
             self._write(tail)
 
@@ -101,16 +94,19 @@ class Column(CellRenderer):
         self._widths = widths
         self._wraps = [abs(width) or self._settings.wrap for width in widths]
         self._heading = [
-            first_line(name, wrap, self._settings.word_wrap)
-            for name, wrap in zip(self._names, self._wraps, strict=True)
+            lines(name, wrap, self._settings.word_wrap)[0] for name, wrap in zip(self._names, self._wraps, strict=True)
         ]
 
-    def _release(self, sample: list[Row]) -> None:
-        """Choose the widths, and write the waiting rows."""
-        rows, ends = self._broken(sample)
-        self._ruled = not all(ends)
-        self._lay_out([self._heading, *rows])
-        self._sample = None
+    def _measured(self, rows: Sequence[Row]) -> tuple[Sequence[Row], list[bool]]:
+        """The same as `_broken`, for rows that determine the widths."""
+        rows, ends = self._broken(rows)
+        self._ruled = self._ruled or not all(ends)
+        self._widths = self._widened([self._heading, *rows])
+        return rows, ends
+
+    def _release(self, rows: Sequence[Row], ends: list[bool]) -> None:
+        """Choose the widths, and write the sample, which was measured."""
+        self._lay_out()
         self._write(self._head() + self._lines(rows, ends))
 
     def _put_away(self, rows: Sequence[Row]) -> None:
@@ -121,22 +117,16 @@ class Column(CellRenderer):
             from tempfile import TemporaryFile
 
             self._spool = TemporaryFile()  # noqa: SIM115  # it disappears with this object
-            self._widths = self._widened([self._heading])
-        rows, ends = self._broken(rows)
-        self._ruled = self._ruled or not all(ends)
-        self._widths = self._widened(rows)
-        marshal.dump((list(rows), ends), self._spool)
+        marshal.dump(self._measured(rows), self._spool)
 
     def _release_all(self, spool: IO[bytes]) -> None:
-        self._lay_out([self._heading])
-        self._sample = None
+        self._lay_out()
         self._write(self._head())
         size = spool.tell()
         spool.seek(0)
         with spool:
             while spool.tell() < size:
-                rows, ends = marshal.load(spool)
-                self._write(self._lines(rows, ends))
+                self._write(self._lines(*marshal.load(spool)))
 
     def _widened(self, rows: Sequence[Row]) -> list[int]:
         """The column widths needed for all rows so far, including these; negative for right-aligned columns."""
@@ -145,10 +135,21 @@ class Column(CellRenderer):
             for width, column in zip(self._widths, zip(*rows, strict=True), strict=True)
         ]
 
-    def _lay_out(self, rows: Sequence[Row]) -> None:
-        self._widths = self._widened(rows)
-        if self._settings.max_width is not None:
-            self._widths = _fitted(self._widths, self._settings.max_width - self._borders)
+    def _fitted(self, widths: list[int]) -> list[int]:
+        """Reduce the largest widths until all fit the screen, or until none can be reduced any further."""
+        if self._settings.max_width is None:
+            return widths
+        available = self._settings.max_width - self._borders
+        limit = max(map(abs, widths))
+        if sum(map(abs, widths)) > available:
+            limit = min(limit, max(available, _LEAST_WIDTH))
+        while limit > _LEAST_WIDTH and sum([min(abs(width), limit) for width in widths]) > available:
+            limit -= 1
+        return [max(min(width, limit), -limit) for width in widths]
+
+    def _lay_out(self) -> None:
+        self._sample = None
+        self._widths = self._fitted(self._widths)
         for place, kinds in enumerate(self._kinds):
             if kinds & _NUMBERS and kinds <= {*_NUMBERS, type(None)}:
                 self._widths[place] = -abs(self._widths[place])
@@ -201,9 +202,7 @@ class Column(CellRenderer):
 
     def _line(self, row: Row) -> str:
         """One line. Wider cells get more than their column, as far as the screen has room."""
-        widths = self._widened([row])
-        if self._settings.max_width is not None:
-            widths = _fitted(widths, self._settings.max_width - self._borders)
+        widths = self._fitted(self._widened([row]))
         return self._start + self._separator.join(map(self._padded, row, widths)) + self._end
 
     def _padded(self, cell: str, width: int) -> str:
@@ -212,9 +211,6 @@ class Column(CellRenderer):
             cell = self._cut(cell, abs(width))
             missing = abs(width) - self._width(cell)
         return cell + " " * missing if width >= 0 else " " * missing + cell
-
-    def _width(self, text: str) -> int:
-        return self._settings.cell_width(text)
 
     def _cut(self, text: str, width: int) -> str:
         """The beginning of a text that is too wide, followed by an ellipsis."""
@@ -305,13 +301,3 @@ class Markdown(Table):
 
     def _nulls(self, column: Sequence[None]) -> Sequence[str]:
         return list(map(markdown_cell, super()._nulls(column)))
-
-
-def _fitted(widths: list[int], available: int) -> list[int]:
-    """Reduce the largest widths until all fit, or until none can be reduced any further."""
-    limit = max(map(abs, widths))
-    if sum(map(abs, widths)) > available:
-        limit = min(limit, max(available, _LEAST_WIDTH))
-    while limit > _LEAST_WIDTH and sum([min(abs(width), limit) for width in widths]) > available:
-        limit -= 1
-    return [max(min(width, limit), -limit) for width in widths]

@@ -6,7 +6,7 @@ tabulate takes the whole result at once, and much memory for it, so larger resul
 from __future__ import annotations
 
 from ..errors import InterfaceError
-from .renderer import CellRenderer
+from .renderer import Renderer
 from .values import markdown_cell, without_nul
 
 TYPE_CHECKING = False
@@ -22,7 +22,7 @@ MOST_ROWS = 10_000
 MOST_CHARACTERS = 4_000_000
 
 
-class Tabulated(CellRenderer):
+class Tabulated(Renderer):
     """Collects the whole result. Columns of numbers are right-aligned; texts are never treated as numbers."""
 
     def __init__(self, settings: Settings, write: Write) -> None:

@@ -11,7 +11,6 @@ if TYPE_CHECKING:
     Value: TypeAlias = "int | float | str | bytes | None"
 
 ROUNDED = 10**15  # integers from here on have more digits than a spreadsheet keeps
-BLOB = "\\x"  # begins a blob in text; hex digits follow, as in PostgreSQL
 
 
 def real_text(x: float) -> str:
@@ -58,12 +57,21 @@ def blob_text(blob: bytes, form: str = "") -> str:
             return blob.decode()
         except UnicodeDecodeError:
             pass
-    return BLOB + blob.hex()
+    return "\\x" + blob.hex()  # as in PostgreSQL
 
 
 def without_nul(page: Iterable[Sequence[Value]]) -> list[tuple[Value, ...]]:
     """The rows with every text cut at its first NUL, as programs that print C strings do."""
     return [tuple([cell.partition("\0")[0] if isinstance(cell, str) else cell for cell in row]) for row in page]
+
+
+def escaped(column: Sequence[str], escapes: Iterable[tuple[str, str]]) -> Sequence[str]:
+    """Replace characters by their escapes, in this order."""
+    together = "".join(column)
+    for char, escape in escapes:
+        if char in together:
+            column = [cell.replace(char, escape) for cell in column]
+    return column
 
 
 def markdown_cell(text: str) -> str:
