@@ -8,6 +8,7 @@ from time import monotonic
 from ..driver import Listener, ServerInfo
 from ..errors import ConfigurationError, Error, Refused, reason_of
 from ..render.renderer import Renderer, open_renderer
+from ..render.values import sanitize
 from .report import Place, between_words, explain, explain_as_json, fitted, without_keys
 
 TYPE_CHECKING = False
@@ -326,10 +327,6 @@ class Console(Listener):
 
 def safe(text: str) -> str:
     """Make a text safe for a terminal, whatever it quotes."""
-    if text.isprintable():
-        return text
-    from ..render.values import sanitize
-
     return sanitize(text, keep="\n\t")
 
 

@@ -13,7 +13,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from subprocess import Popen
-    from typing import IO, TextIO
+    from typing import IO
 
     from ..render.settings import Settings
 
@@ -47,19 +47,18 @@ class OutputFile:
         self._process: Popen[bytes] | None = None
         self._target: BufferedWriter | None = None  # what a compressed file is written into
         self._failure: OSError | None = None
-        self._file = self._open("a" if adds else "w")
-
-    def _open(self, mode: str) -> TextIO:
-        if self.path.startswith("|"):
-            self._process, writer = start_command(self.path[1:])
-            return TextIOWrapper(BufferedWriter(writer, 1 << 16), "utf-8", "surrogateescape", "")
-        if kind_of(self.path)[1] == "xlsx" and self.settings is None:
-            raise InterfaceError(f"{self.path} would be no spreadsheet", advice=f".excel {self.path} writes one.")
-        try:
-            self._target = BufferedWriter(Writer(self.path, mode), 1 << 16)
-            return TextIOWrapper(packer(self.path, self._target), "utf-8", "surrogateescape", "")
-        except OSError as error:
-            raise InterfaceError(f"cannot write {self.path}: {reason_of(error)}") from None
+        if path.startswith("|"):
+            self._process, writer = start_command(path[1:])
+            file: IO[bytes] = BufferedWriter(writer, 1 << 16)
+        elif kind_of(path)[1] == "xlsx" and settings is None:
+            raise InterfaceError(f"{path} would be no spreadsheet", advice=f".excel {path} writes one.")
+        else:
+            try:
+                self._target = BufferedWriter(Writer(path, "a" if adds else "w"), 1 << 16)
+                file = packer(path, self._target)
+            except OSError as error:
+                raise InterfaceError(f"cannot write {path}: {reason_of(error)}") from None
+        self._file = TextIOWrapper(file, "utf-8", "surrogateescape", "")
 
     @property
     def is_terminal(self) -> bool:
@@ -126,7 +125,7 @@ def kind_of(path: str) -> tuple[str, str]:
 
 def packer(path: str, file: IO[bytes]) -> IO[bytes]:
     """A file whose content is packed into `file` as the name says, or `file` itself. Closing it leaves `file` open."""
-    ending, packed = kind_of(path)
+    _, packed = kind_of(path)
     if packed == "gz":
         from gzip import GzipFile
 
@@ -140,7 +139,7 @@ def packer(path: str, file: IO[bytes]) -> IO[bytes]:
 
         return LZMAFile(file, "wb")
     if packed == "zip":
-        return _archived(file, os.path.basename(path)[:-4] or f"data.{ending or 'csv'}")
+        return _archived(file, os.path.basename(path)[:-4])
     return _archived(file, _SHEET, _PARTS) if packed == "xlsx" else file
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+from stat import S_ISREG
 from time import monotonic
 
 TYPE_CHECKING = False
@@ -48,9 +50,6 @@ class Progress:
 
 def size_of(file: object) -> int:
     """The size of an open regular file in bytes; 0 for anything else."""
-    import os
-    from stat import S_ISREG
-
     try:
         status = os.fstat(file.fileno())  # type: ignore[attr-defined]
     except (AttributeError, OSError, ValueError):
