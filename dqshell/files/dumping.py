@@ -10,7 +10,7 @@ from ..driver.exactly_once.token import TABLE
 from ..driver.statement import quoted
 from ..errors import Error, InterfaceError, ProgrammingError
 from ..output.console import Console, safe
-from ..render.literals import Statements, identifier
+from ..render.literals import Insert
 from ..render.settings import Settings
 from ..render.values import text_literal
 from ..sql.schema import closed
@@ -37,8 +37,6 @@ class SqlDump:
         self._patterns = patterns
         self._options = options
         self._data_only = "data_only" in options
-        self._settings = Settings("insert")
-        self._settings.lossless = True
         self._writable_schema = False
 
     def run(self) -> None:
@@ -127,19 +125,21 @@ class SqlDump:
 
     def _rows(self, name: str) -> None:
         columns = [column for (column,) in self._fetch("SELECT name FROM pragma_table_info(?, 'main')", name)]
-        into = identifier(name)
         # Every page repeats the names, so make them short.
-        selected = ",".join(f"{quoted(column)} AS _" for column in columns)
-        rowid = self._rowid(name, columns) if "preserve_rowids" in self._options else ""
-        if rowid:
-            into += f"({','.join([rowid, *map(identifier, columns)])})"
-            selected = f"{rowid},{selected}"
-        renderer = Statements(self._settings, self._write, into, "newlines" in self._options)
-        sql = f"SELECT {selected} FROM main.{quoted(name)}"
-        whole = WholeTexts(self._session, sql, ["_"] * (len(columns) + bool(rowid)))
+        selected = [f"{quoted(column)} AS _" for column in columns]
+        settings = Settings("insert")
+        settings.table = name
+        settings.lossless = True
+        if "preserve_rowids" in self._options and (rowid := self._rowid(name, columns)):
+            settings.headers = True
+            columns.insert(0, rowid)
+            selected.insert(0, rowid)
+        renderer = Insert(settings, self._write)
+        renderer.keeps_line_breaks = "newlines" in self._options
+        whole = WholeTexts(self._session, f"SELECT {','.join(selected)} FROM main.{quoted(name)}", ["_"] * len(columns))
         result = whole.run()
         try:
-            renderer.columns(result.columns or [])
+            renderer.columns(columns)
             for page in whole.pages(result, renderer.form):
                 renderer.text(page) if isinstance(page, str) else renderer.rows(page)
         finally:

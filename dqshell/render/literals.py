@@ -15,8 +15,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from .renderer import Form, Page, Write
-    from .settings import Settings
+    from .renderer import Form, Page
     from .values import Value
 
 
@@ -32,7 +31,7 @@ class Quote(List):
     _null = "NULL"
     keeps_nul = True
     _shortens_blobs = False
-    _keeps_line_breaks = True  # otherwise a text that has some becomes an expression on one line
+    keeps_line_breaks = True  # otherwise a text that has some becomes an expression on one line
     _integers = Renderer._integers  # whatever the settings for spreadsheets, as SQL reads any integer
 
     def form(self) -> Form | None:
@@ -43,7 +42,7 @@ class Quote(List):
 
     def _texts(self, column: Sequence[str]) -> Sequence[str]:
         together = "".join(column)
-        is_literal = self._keeps_line_breaks or ("\n" not in together and "\r" not in together)
+        is_literal = self.keeps_line_breaks or ("\n" not in together and "\r" not in together)
         literal = text_literal if is_literal else _text_on_one_line
         if self._settings.lossless and ("\0" in together or _SURROGATES.search(together)):
             return [_exactly(cell, literal) for cell in column]
@@ -59,7 +58,7 @@ class Insert(Quote):
     """insert: an INSERT statement for each row. With headers, it names the columns."""
 
     _start, _end = "", ");\n"
-    _keeps_line_breaks = False
+    keeps_line_breaks = False
 
     def _prepare(self) -> None:
         columns = f"({','.join(map(identifier, self._names))})" if self._settings.headers else ""
@@ -81,18 +80,6 @@ class Insert(Quote):
     def _page(self, page: Page) -> str:
         rows = (self._end + self._start).join(map(",".join, zip(*self._cells(page), strict=True)))
         return self._start + rows + self._end
-
-
-class Statements(Insert):
-    """Like insert, for a dump. `into`: the table as SQL, perhaps with columns. `raw`: keep line breaks in texts."""
-
-    def __init__(self, settings: Settings, write: Write, into: str, raw: bool) -> None:
-        super().__init__(settings, write)
-        self._start = f"INSERT INTO {into} VALUES("
-        self._keeps_line_breaks = raw
-
-    def _prepare(self) -> None:
-        pass
 
 
 def expression(value: Value) -> str:

@@ -117,7 +117,7 @@ class Column(Renderer):
             from tempfile import TemporaryFile
 
             self._spool = TemporaryFile()  # noqa: SIM115  # it disappears with this object
-        marshal.dump(self._measured(rows), self._spool)
+        marshal.dump(self._measured(rows), self._spool)  # type: ignore[arg-type]  # lists of tuples
 
     def _release_all(self, spool: IO[bytes]) -> None:
         self._lay_out()
