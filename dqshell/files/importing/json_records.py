@@ -4,7 +4,9 @@ also of one inside an object, as many web services answer."""
 from __future__ import annotations
 
 import re
+from codecs import getincrementaldecoder
 from functools import cache, reduce
+from itertools import chain
 from operator import getitem
 
 from ...driver.statement import fold
@@ -19,6 +21,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from ...driver import Value
+    from .records import Record, Tell
     from .text import Text
 
 _READ = 1 << 18
@@ -45,65 +48,58 @@ class JsonValues(Records):
     records are under a key of a single object; `key` chooses one. Raises InterfaceError.
     """
 
-    def __init__(self, text: Text, columns: set[str], tell: Callable[[str], object], key: str = "") -> None:
-        from codecs import getincrementaldecoder
-
+    def __init__(self, text: Text, columns: set[str], tell: Tell, key: str = "") -> None:
         self._text = text
         self._decode = getincrementaldecoder("utf-8")("surrogateescape").decode
         self._value = _decoder().raw_decode
         self._buffer = ""
         self._at = 0
-        self._begin = 0  # of the last value
         self._line = 1
         self._ended = False
-        self._count = 0
-        self._first: tuple[int, object] | None = None  # a record that was already read
-        self._is_array = self._next_mark() == "["
-        self._is_inside = False  # whether the array is in an object
-        if self._next_mark() == "{":
-            self._enter(columns, tell, key)
-        if self._is_array:
-            self._at += 1
-
-    def __next__(self) -> tuple[int, object]:
-        if self._first is not None:
-            first, self._first = self._first, None
-            return first
         mark = self._next_mark()
-        if self._is_array and mark == "," and self._count:
-            self._at += 1
-            mark = self._next_mark()
-        elif self._is_array and mark and mark != "]" and self._count:
-            raise self._malformed(f"a comma or ] was expected, not {mark!r}")
-        if self._is_array and mark == "]":
-            self._at += 1
-            if self._is_inside:  # what follows describes the records
-                self._buffer, self._at, self._ended = "", 0, True
-            if after := self._next_mark():
-                raise self._malformed(f"there is something after the array: {after!r}")
-            self._is_array = False
-            raise StopIteration
-        if not mark:
-            if self._is_array:
-                raise self._malformed("the file ends inside the array")
-            raise StopIteration
-        line = self._line
-        value = self._read_value()
-        self._count += 1
-        return line, _with_digits(value, self._buffer, self._begin, self._at)
-
-    def _enter(self, columns: set[str], tell: Callable[[str], object], wanted: str) -> None:
-        """Read the first value. If it is the only one, and holds the records, go to their array."""
-        line = self._line
-        value = self._read_value()
-        text = self._buffer[self._begin : self._at]
-        if isinstance(value, dict) and not self._next_mark() and (path := _way(value, columns, tell, wanted)):
-            self._buffer, self._at, self._line = text, 0, line
-            for key in path:
-                self._go_to(key)
-            self._is_array = self._is_inside = True
+        if mark == "{":
+            self._records = self._enter(columns, tell, key)
         else:
-            self._first = line, _with_digits(value, text, 0, len(text))
+            self._records = self._items() if mark == "[" else self._values()
+
+    def __next__(self) -> Record:
+        return next(self._records)
+
+    def _values(self) -> Iterator[Record]:
+        """The values up to the end of the file."""
+        while self._next_mark():
+            yield self._read_record()
+
+    def _items(self, is_inside: bool = False) -> Iterator[Record]:
+        """The items of the array that begins here. `is_inside` an object: what follows it describes the records."""
+        self._at += 1
+        while (mark := self._next_mark()) != "]":
+            if not mark:
+                raise self._malformed("the file ends inside the array")
+            yield self._read_record()
+            if (mark := self._next_mark()) == ",":
+                self._at += 1
+            elif mark not in ("", "]"):
+                raise self._malformed(f"a comma or ] was expected, not {mark!r}")
+        self._at = len(self._buffer) if is_inside else self._at + 1
+        if after := self._next_mark():
+            raise self._malformed(f"there is something after the array: {after!r}")
+
+    def _read_record(self) -> Record:
+        line = self._line
+        value, text = self._read_value()
+        return line, _with_digits(value, text)
+
+    def _enter(self, columns: set[str], tell: Tell, wanted: str) -> Iterator[Record]:
+        """Read the first object. If it is the only value, and holds the records, go to their array."""
+        line = self._line
+        value, text = self._read_value()
+        if self._next_mark() or not (path := _way(value, columns, tell, wanted)):
+            return chain([(line, _with_digits(value, text))], self._values())
+        self._buffer, self._at, self._line = text, 0, line
+        for key in path:
+            self._go_to(key)
+        return self._items(is_inside=True)
 
     def _go_to(self, wanted: str) -> None:
         """Go to the value of a key in the object that begins here, and is in memory as a whole."""
@@ -138,7 +134,8 @@ class JsonValues(Records):
             if self._at == len(self._buffer) and not self._more():
                 return ""
 
-    def _read_value(self) -> object:
+    def _read_value(self) -> tuple[object, str]:
+        """The next object or array, and its text."""
         while True:
             try:
                 value, end = self._value(self._buffer, self._at)
@@ -153,9 +150,10 @@ class JsonValues(Records):
                 raise self._malformed("it is nested too deeply") from None
             if not isinstance(value, (dict, list)):
                 raise DataError(f"line {self._line}: neither an object nor an array")
-            self._line += self._buffer.count("\n", self._at, end)
-            self._begin, self._at = self._at, end
-            return value
+            text = self._buffer[self._at : end]
+            self._line += text.count("\n")
+            self._at = end
+            return value, text
 
     def _more(self) -> bool:
         """Read more. Returns whether there was any."""
@@ -181,7 +179,7 @@ class JsonValues(Records):
         return InterfaceError(f"line {self._line}: not JSON: {reason}")
 
 
-def _way(value: Any, columns: set[str], tell: Callable[[str], object], wanted: str) -> tuple[str, ...]:
+def _way(value: Any, columns: set[str], tell: Tell, wanted: str) -> tuple[str, ...]:
     """The keys that lead to the records in a single object; none if it is itself a record. Raises InterfaceError."""
     found = {".".join(path): path for path in _arrays(value, ())}
     if wanted:
@@ -255,7 +253,7 @@ def parse(text: str) -> Any:
     try:
         value = _decoder().decode(text)
         if isinstance(value, (dict, list)):
-            return _with_digits(value, text, 0, len(text))
+            return _with_digits(value, text)
     except (ValueError, RecursionError) as error:
         raise DataError(_reason_of(error)) from None
     raise DataError("neither an object nor an array")
@@ -270,11 +268,11 @@ class Digits:
         self.text = text
 
 
-def _with_digits(value: Any, text: str, begin: int, end: int) -> Any:
-    """The record that was parsed from a part of the text. If there are objects or arrays in it, which are stored as
-    text, all its numbers are Digits, because Python would round some."""
-    is_flat = text.find("{", begin + 1, end) < 0 and text.find("[", begin + 1, end) < 0
-    return value if is_flat or not _INEXACT.search(text, begin, end) else _decoder(Digits).decode(text[begin:end])
+def _with_digits(value: Any, text: str) -> Any:
+    """The record that was parsed from the text. If there are objects or arrays in it, which are stored as text, all its
+    numbers are Digits, because Python would round some."""
+    is_flat = text.find("{", 1) < 0 and text.find("[", 1) < 0
+    return value if is_flat or not _INEXACT.search(text) else _decoder(Digits).decode(text)
 
 
 @cache

@@ -9,13 +9,14 @@ from ...errors import InterfaceError
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Callable, Iterator, Sequence
     from typing import Any
 
     from ...driver.pack import Pack
     from .text import Readable
 
     Record = tuple[int, Any]  # its line, and its fields, its text, or a JSON value
+    Tell = Callable[[str], object]  # shows a notice
 
 _READ = 1 << 18
 _MARK = b"\xef\xbb\xbf"  # a byte order mark in UTF-8
