@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from typing import IO
 
     from ..driver import Session
-    from ..render.renderer import Page
+    from ..render.renderer import Page, Write
     from ..render.settings import Settings
 
 _BY_ENDING = {
@@ -61,7 +61,7 @@ def export(
     session: Session,
     sql: str,
     settings: Settings,
-    write: Callable[[str], object],
+    write: Write,
     tell: Callable[[str], object] = str,
     is_table: bool = False,
 ) -> None:
@@ -124,10 +124,7 @@ def _is_utf_8(page: str | Page) -> bool:
 
 
 def export_to_file(
-    export: Callable[[Callable[[str], object]], object],
-    settings: Settings,
-    path: str,
-    check: Callable[[], object],
+    export: Callable[[Write], object], settings: Settings, path: str, check: Callable[[], object]
 ) -> int | None:
     """Let `export` write into a file, which is replaced if it exists. Returns its size. Raises Error; then the file is
     unchanged.
@@ -155,7 +152,7 @@ def export_to_file(
     return size
 
 
-def _fill(target: IO[bytes], export: Callable[[Callable[[str], object]], object], path: str) -> None:
+def _fill(target: IO[bytes], export: Callable[[Write], object], path: str) -> None:
     """Export into an open file, packed as its name says. Raises Error, OSError."""
     packed = packer(path, target)
     file = TextIOWrapper(packed, "utf-8", "surrogateescape", newline="")

@@ -17,6 +17,7 @@ from dqshell.errors import Cancelled, Error, Interrupted, NoLeader
 from dqshell.files.importing.loading import Loading
 from dqshell.files.importing.run import Import, ImportPlan
 from dqshell.files.importing.source import ImportSource
+from dqshell.files.importing.table import TargetTable
 from dqshell.files.importing.tokens import Tokens
 from tests.cli.program import Finished, Running, within
 from tests.driver.nodes import leader_of, leads, mend, wait_until
@@ -291,7 +292,7 @@ def test_a_reject_that_fits_only_in_part_is_not_left_in_half(into: Into, tmp_pat
 
 
 def test_bad_records_are_counted_where_it_goes_on_after_a_loss() -> None:
-    loading = Loading(0, print)
+    loading = Loading(TargetTable(None, "t"), 0, print)
     loading._bad = [2, 3, 7, 20]  # of 1 2 3 4 5 6 7 8 ...: the rows are 1 4 5 6 8 9 ...
     assert [loading.done(settled) for settled in (0, 1, 2, 3, 4, 5, 6)] == [0, 3, 4, 5, 7, 8, 9]
 

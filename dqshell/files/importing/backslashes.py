@@ -11,11 +11,10 @@ from .escaped import EscapedRecords
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from .delimited import Separators
     from .dialect import Form
-    from .text import Readable, Text
+    from .records import Readable, Tell
+    from .text import Text
 
 # What may be in a file. < is the beginning of a field, > its end, and ~ the separator.
 _QUOTE = rb'<"'
@@ -43,7 +42,7 @@ def is_like_csv(head: bytes, form: Form) -> bool:
 
 
 def open_delimited(
-    text: Text, separators: Separators, form: Form, name: str, tell: Callable[[str], object]
+    text: Text, separators: Separators, form: Form, name: str, tell: Tell
 ) -> DelimitedRecords | EscapedRecords:
     """The records of a file that is not tsv. Raises InterfaceError if it can be read in two ways."""
     file: Readable = text
@@ -81,7 +80,7 @@ def _uncertain() -> InterfaceError:
 
 
 def _has(pattern: bytes, head: bytes, column: bytes) -> bool:
-    return re.search(_compiled(pattern, column), head) is not None
+    return _compiled(pattern, column).search(head) is not None
 
 
 def _compiled(pattern: bytes, column: bytes) -> re.Pattern[bytes]:

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from typing import Any
 
-    from .text import Readable
+    from .records import Readable
 
     Field = str | None
     Record = tuple[int, list[Field]]  # the line in which it begins, and its fields

@@ -15,9 +15,10 @@ from .delimited import Separators
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Sequence
 
-    Tell = Callable[[str], object]
+    from .records import Tell
+
     Numbered = tuple[int, Sequence[object]]  # the line of a record, and its fields
 
 _DELIMITERS = ",;\t|"
@@ -105,7 +106,7 @@ def find(text: bytes, form: Form, delimiter: str | None, width: int, names_colum
 def is_table(head: bytes) -> bool:
     """Whether a file without tabs has several columns."""
     lines = head.decode("utf-8", "replace").splitlines()[:_LINES]
-    return any(_Shape([len(record) for _, record in _records(lines, Separators(one))]).is_table for one in ",;|")
+    return any(_Shape(_records(lines, Separators(one))).is_table for one in ",;|")
 
 
 def _records(lines: Sequence[str], separators: Separators, above: int = 0) -> list[Numbered]:
@@ -125,9 +126,7 @@ def _records(lines: Sequence[str], separators: Separators, above: int = 0) -> li
 
 def _delimiter(lines: Sequence[str], quote: str, width: int, tell: Tell) -> str:
     """The character that separates the fields; a comma unless there is evidence for another one."""
-    found = {
-        one: _Shape([len(record) for _, record in _records(lines, Separators(one, quote=quote))]) for one in _DELIMITERS
-    }
+    found = {one: _Shape(_records(lines, Separators(one, quote=quote))) for one in _DELIMITERS}
     likely = [one for one in _DELIMITERS if found[one].is_table]
     likely = [one for one in likely if found[one].width == width] or likely
     least = min((found[one].others for one in likely), default=0)
@@ -147,14 +146,15 @@ def _delimiter(lines: Sequence[str], quote: str, width: int, tell: Tell) -> str:
 
 
 class _Shape:
-    """What records with these numbers of fields look like: lines of text, or a table with perhaps a title above.
+    """What records look like, by their numbers of fields: lines of text, or a table with perhaps a title above.
 
     width     of the table: what most of its records have
     others    records of another width
     is_table  whether there is a table of several columns
     """
 
-    def __init__(self, widths: Sequence[int]) -> None:
+    def __init__(self, records: Sequence[Numbered]) -> None:
+        widths = [len(record) for _, record in records]
         [(self.width, count)] = Counter(width for width in widths if width > 1).most_common(1) or [(1, 0)]
         self.others = len(widths) - count
         title = widths.index(self.width) if count else 0
@@ -181,9 +181,8 @@ def check_header(records: Sequence[Numbered], tell: Tell) -> None:
     few = records[:20]
     if len(few) < 2:
         return
-    widths = [len(record) for _, record in few]
-    shape = _Shape(widths)
-    width = shape.width if shape.is_table else Counter(widths[1:]).most_common(1)[0][0]
+    shape = _Shape(few)
+    width = shape.width if shape.is_table else Counter(len(record) for _, record in few[1:]).most_common(1)[0][0]
     if _names_most(few[0][1], width):
         if not _names_most(few[1][1], width) or not _names_numbers(few[1:]):
             return

@@ -15,7 +15,7 @@ from .records import RecordsInLines, text_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from .text import Readable
+    from .records import Readable
 
     Record = tuple[int, str]  # the line in which it begins, and its text
 

@@ -27,8 +27,7 @@ if TYPE_CHECKING:
     from ...output.console import Console
     from ...render.settings import Settings
     from .delimited import Field
-    from .records import Record, Records
-    from .text import Readable
+    from .records import Readable, Record, Records
 
 
 def _of_the_mode(settings: Settings) -> Separators:
@@ -51,15 +50,14 @@ class DotImport:
         self._session = session
         self._console = console
         self._path = path
-        self._table = table
+        self._table = TargetTable(session, table, options.get("schema", ""))
         self._verbose = options.get("v", 0)
         self._skip = options.get("skip", 0)
-        self._schema = options.get("schema", "")
         named = [{"csv": CSV, "ascii": ASCII}[option] for option in options if option in ("csv", "ascii")]
         self._is_by_mode = not named
         self._separators = named[-1] if named else _of_the_mode(console.settings)
         self._failed = 0
-        self._loading = Loading(self._skip, self._reject)
+        self._loading = Loading(self._table, self._skip, self._reject)
         self._file = ""  # its name in messages
         self._is_part_of_more = session.transaction.is_open
 
@@ -83,17 +81,15 @@ class DotImport:
         found.keeps_empty = True
         for _ in range(self._skip):
             next(found, None)
-        table = TargetTable(self._session, self._table, self._schema)
-        columns = None if self._session.is_missing() else table.columns()
+        columns = None if self._session.is_missing() else self._table.columns()
         check_number(len(columns or ()))
         if columns is None:
-            columns = self._create(table, next(found, (0, None))[1])
+            columns = self._create(next(found, (0, None))[1])
         if columns:
-            kinds = dict(table.ordinary_columns() or ())
-            rows = _Rows(found, [(name, kinds.get(name, "")) for name in columns], self._warn)
-            self._load(table, rows, source)
+            kinds = dict(self._table.ordinary_columns() or ())
+            self._load(_TextRowMaker(found, [(name, kinds.get(name, "")) for name in columns], self._warn), source)
 
-    def _create(self, table: TargetTable, fields: list[Field] | None) -> list[str]:
+    def _create(self, fields: list[Field] | None) -> list[str]:
         if fields is None:
             raise InterfaceError(f"{self._file}: empty file")
         names, changed = column_names([field and field.partition("\0")[0] for field in fields])
@@ -101,17 +97,18 @@ class DotImport:
             renames = ",\n".join(f"{quoted(before)} to {quoted(after)}" for before, after in changed)
             self._tell(f"Columns renamed during .import {self._file} due to duplicates:\n{renames}")
         check_number(len(names))
-        statement = create_table(table.sql, names)
+        statement = create_table(self._table.sql, names)
         if self._verbose:
             self._console.line(statement.replace(f"{quoted('main')}.", "", 1) + "\n")
-        self._loading.create_table(self._session, statement, table.name)
+        self._loading.create_table(statement)
         return names
 
-    def _load(self, table: TargetTable, rows: _Rows, source: ImportSource) -> None:
+    def _load(self, rows: RowMaker, source: ImportSource) -> None:
         if self._verbose >= 2:
-            self._console.line(f"Insert using: INSERT INTO {quoted(table.name)} VALUES({','.join('?' * rows.width)})")
+            values = ",".join("?" * rows.width)
+            self._console.line(f"Insert using: INSERT INTO {quoted(self._table.name)} VALUES({values})")
         loading = self._loading
-        loading.run(self._session, table.sql, rows, source, self._console, width=rows.width)
+        loading.run(rows, source, self._console, width=rows.width)
         loading.settle()
         if self._verbose:
             done = loading.read - loading.skipped - self._failed
@@ -141,11 +138,11 @@ class DotImport:
         if self._is_part_of_more or (loading.bulk is None and loading.skipped == self._skip):
             return
         if not loading.is_complete:
-            loading.tell(error, self._table)
+            loading.tell(error)
 
     def _reject(self, rejected: Rejected) -> None:
         self._failed += 1
-        self._tell(f"{self._file}:{rejected.line}: INSERT failed: {rejected.error}")
+        self._warn(rejected.line, f"INSERT failed: {rejected.error}")
 
     def _warn(self, line: int, what: str) -> None:
         self._tell(f"{self._file}:{line}: {what}")
@@ -176,7 +173,7 @@ class _OtherRows(DelimitedRecords):
         """Always read records one by one."""
 
 
-class _Rows(RowMaker):
+class _TextRowMaker(RowMaker):
     """Rows as in sqlite3: with one value for each column, and without NULs."""
 
     def __init__(

@@ -15,14 +15,14 @@ from .stray_records import StrayRecords
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Callable, Iterable, Iterator
     from typing import Any
 
-    from ...driver import Session
     from ...output.console import Console
     from .records import Record
     from .rows import Chunk, RowMaker
     from .source import ImportSource
+    from .table import TargetTable
 
     # Takes a number of records, and returns them as a chunk. None: there are no more, or we would have to wait, unless
     # it `may_wait`.
@@ -38,7 +38,8 @@ class Loading:
     last_line  line of the last one
     """
 
-    def __init__(self, skipped: int, reject: Callable[[Rejected], object] | None) -> None:
+    def __init__(self, table: TargetTable, skipped: int, reject: Callable[[Rejected], object] | None) -> None:
+        self._table = table
         self.skipped = skipped
         self.read = 0
         self.last_line = 0
@@ -47,18 +48,18 @@ class Loading:
         self._reject = reject
         self._bad: list[int] = []  # numbers of records that were not rows
         # Rejected records, each with the number of rows that must be settled before it is reported.
-        self._waiting: deque[tuple[int, Record, Error]] = deque()
+        self._waiting: deque[tuple[int, Rejected]] = deque()
         self._has_read_all = False
 
-    def create_table(self, session: Session, statement: str, table: str) -> None:
+    def create_table(self, statement: str) -> None:
         """Create a table whose columns are named by the first record. Raises Error with advice for resuming.
 
         The next run must also skip that record if the table exists, because it no longer names columns.
         """
         try:
-            session.run(statement)
+            self._table.session.run(statement)
         except Error as error:
-            skip = self.skipped + 1
+            table, skip = self._table.name, self.skipped + 1
             if error.outcome is Outcome.APPLIED:
                 error.stays = True
                 error.message = f"interrupted; the table {table} was created"
@@ -72,22 +73,14 @@ class Loading:
             raise
         self.skipped += 1
 
-    def run(
-        self,
-        session: Session,
-        table: str,
-        rows: RowMaker,
-        source: ImportSource,
-        console: Console,
-        batch: int = ROWS,
-        **more: Any,
-    ) -> None:
-        """Load everything into a table, whose name is SQL. `more`: arguments of Bulk.
+    def run(self, rows: RowMaker, source: ImportSource, console: Console, batch: int = ROWS, **more: Any) -> None:
+        """Load everything. `more`: arguments of Bulk.
 
         Raises Error; `bulk` says how far the load came, and `done` where to resume.
         """
+        table = self._table
         chunks = Ahead(rows.take, most_rows(rows.width), batch, source)
-        bulk = Bulk(session, table, rows=batch, reject=self._reject, meanwhile=chunks.read_on, **more)
+        bulk = Bulk(table.session, table.sql, rows=batch, reject=self._reject, meanwhile=chunks.read_on, **more)
         bulk.check()
         self.bulk = bulk
         progress = Progress(console, source.name.rpartition("/")[2], "rows", source.total)
@@ -96,10 +89,10 @@ class Loading:
             for chunk in chunks:
                 self.stray_records.see(chunk)
                 if chunk.pack is None:
-                    self._add_one_by_one(bulk, chunk.records, rows)
+                    self._add_one_by_one(bulk, map(chunk.record, range(chunk.count)), rows)
                 else:
                     self.read += chunk.count
-                    self.last_line = chunk.pack.origin(chunk.count - 1)[0]  # type: ignore[index]
+                    self.last_line = chunk.record(chunk.count - 1)[0]
                     bulk.extend(chunk.pack)
                 self.settle()
                 progress.update(chunk.size, self.read - self.skipped)
@@ -108,7 +101,7 @@ class Loading:
         finally:
             progress.finish()
 
-    def _add_one_by_one(self, bulk: Bulk, records: Sequence[Record], rows: RowMaker) -> None:
+    def _add_one_by_one(self, bulk: Bulk, records: Iterable[Record], rows: RowMaker) -> None:
         """Add records of which some are bad."""
         for record in records:
             self.read += 1
@@ -122,7 +115,7 @@ class Loading:
                     raise
                 rows_before = self.read - 1 - self.skipped - len(self._bad)
                 # Before the next step, because reporting it twice is better than never.
-                self._waiting.append((rows_before, record, error))
+                self._waiting.append((rows_before, Rejected(record, (), error)))
                 self._bad.append(self.read)
                 if len(self._waiting) >= ROWS:
                     bulk.flush()
@@ -133,10 +126,8 @@ class Loading:
     def settle(self) -> None:
         """Report bad records that the next run may skip."""
         assert self.bulk is not None
-        while self._waiting and self._waiting[0][0] <= self.bulk.settled + self.bulk.doubtful:
-            _, record, error = self._waiting[0]
-            if self._reject is not None:
-                self._reject(Rejected(record, (), error))
+        while self._reject and self._waiting and self._waiting[0][0] <= self.bulk.settled + self.bulk.doubtful:
+            self._reject(self._waiting[0][1])
             self._waiting.popleft()  # only now, for the same reason
 
     @property
@@ -155,13 +146,13 @@ class Loading:
             place = bad
         return place + settled
 
-    def tell(self, error: Error, table: str) -> None:
+    def tell(self, error: Error) -> None:
         """Add to the error how far this came, and how to resume it."""
         bulk = self.bulk
         applied, settled, doubtful = (bulk.applied, bulk.settled, bulk.doubtful) if bulk else (0, 0, 0)
         done = self.done(settled)
         error.stays = done + doubtful > 0  # at least a table was created, even if it has no rows
-        error.message += f"; {applied:,} rows were certainly imported into {table}"
+        error.message += f"; {applied:,} rows were certainly imported into {self._table.name}"
         if error.outcome is Outcome.UNKNOWN:
             error.advice = (
                 f"It is unknown whether the next {doubtful:,} were. {error.advice} Then run the import with --skip "

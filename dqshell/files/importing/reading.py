@@ -17,14 +17,11 @@ from .text import Text
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
+    from collections.abc import Collection
     from typing import Any
 
-    from .records import Records
+    from .records import Records, Tell
     from .source import ImportSource
-
-    Tell = Callable[[str], object]
-
 
 FORMATS = ("csv", "tsv", "jsonl", "json", "xlsx")
 _PACKED = (".gz", ".bz2", ".xz", ".zip")

@@ -10,13 +10,18 @@ from ...errors import InterfaceError
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
-    from typing import Any
+    from typing import Any, Protocol
 
     from ...driver.pack import Pack
-    from .text import Readable
 
     Record = tuple[int, Any]  # its line, and its fields, its text, or a JSON value
     Tell = Callable[[str], object]  # shows a notice
+
+    class Readable(Protocol):
+        """A file that can be read once."""
+
+        def read(self, size: int) -> bytes: ...
+
 
 _READ = 1 << 18
 _MARK = b"\xef\xbb\xbf"  # a byte order mark in UTF-8

@@ -27,12 +27,12 @@ _QUOTES = "; if some fields are quoted, use --quote '\"'"
 
 
 class Chunk:
-    """Some records, converted to a pack of rows if none is bad."""
+    """`count` records, converted to a `pack` of rows if none is bad. `record` returns one, by its position."""
 
-    def __init__(self, pack: Pack | None, records: Sequence[Record] = ()) -> None:
+    def __init__(self, pack: Pack | None, count: int, record: Callable[[int], Any]) -> None:
         self.pack = pack
-        self.records = records
-        self.count = len(records) if pack is None else pack.count
+        self.count = count
+        self.record = record
         self.size = 0  # size of everything read so far, in bytes
 
 
@@ -93,22 +93,23 @@ class RowMaker:
         if not may_wait and (self._objects is not None or self.records.at_hand() < number):
             return None
         taken = self.records.take(number, self.width) if self._objects is None and self._is_begun else None
-        records: list[Any] = []
+        records: list[Record] = []
         if taken is None:
             if may_wait:
                 self._is_begun = True
                 records = list(islice(self._remaining, number))
             if not records:
                 return None
+        count, record = (len(records), records.__getitem__) if taken is None else (taken.count, taken.origin)
         before = self.odd, self.rounded
         try:
             if taken is not None:
-                return Chunk(self._pack(taken))
+                return Chunk(self._pack(taken), count, record)
             fields = list(chain.from_iterable(map(self._fields, records)))
-            return Chunk(Pack(self._values(fields), self.width, records.__getitem__))
+            return Chunk(Pack(self._values(fields), self.width, record), count, record)
         except DataError:  # some are bad, and all are converted again, one by one
             self.odd, self.rounded = before
-            return Chunk(None, records or list(map(taken.origin, range(taken.count))))  # type: ignore[union-attr]
+            return Chunk(None, count, record)
 
     def _pack(self, taken: Pack) -> Pack:
         """The same rows, with values of the right types. Raises DataError."""

@@ -9,7 +9,7 @@ from copy import copy
 from itertools import islice
 
 from ...driver.bulk import ROWS, Rejected
-from ...driver.statement import COMMIT, ROLLBACK, fold, quoted
+from ...driver.statement import ROLLBACK, fold, quoted
 from ...errors import (
     Cancelled,
     DataError,
@@ -29,7 +29,7 @@ from .loading import Loading
 from .reading import form_of, open_records
 from .rows import RowMaker
 from .source import ImportSource
-from .table import TargetTable, check_number, column_names, column_types, create_table
+from .table import TargetTable, check_number, column_names, column_types, create_table, drop_if_empty
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -111,7 +111,7 @@ class Import:
         self._console = console
         self._plan = plan
         self._table = TargetTable(session, plan.table)
-        self._loading = Loading(plan.skip, None if plan.stops else self._reject)
+        self._loading = Loading(self._table, plan.skip, None if plan.stops else self._reject)
         self._rows: RowMaker | None = None
         self._has_found_names = False
         self._is_ours = False  # whether this import has created the table
@@ -140,15 +140,13 @@ class Import:
         return ExitCode.FAILED if self._rejected else ExitCode.OK
 
     def _conclude(self, seconds: float) -> None:
-        bulk = self._loading.bulk
-        if bulk is None:
+        bulk, made = self._loading.bulk, self._rows
+        if bulk is None or made is None:
             self._console.notice(f"{self._plan.file} has no records: nothing was imported")
             return
         self._loading.settle()
         rows = bulk.applied
         speed = f"in {seconds:.1f} s ({rows / max(seconds, 0.001):,.0f} a second)"
-        made = self._rows
-        assert made is not None
         for line in self._loading.stray_records.found(made.records):
             self._console.notice(f"line {line} is unlike its neighbours: does it belong to the table?")
         rejected = f", {self._rejected:,} rejected" if self._rejected else ""
@@ -179,16 +177,8 @@ class Import:
         rows = self._rows = RowMaker(records, columns, plan.form.format, plan.null, required, again)
         to_skip = max(plan.skip - self._has_found_names, 0)
         self._loading.skipped += rows.skip(to_skip) - plan.skip + self._has_found_names  # there may be fewer records
-        self._loading.run(
-            self._session,
-            self._table.sql,
-            rows,
-            source,
-            self._console,
-            plan.batch,
-            columns=[quoted(name) for name, _ in columns],
-            is_view=self._table.is_view,
-        )
+        selected = [quoted(name) for name, _ in columns]
+        self._loading.run(rows, source, self._console, plan.batch, columns=selected, is_view=self._table.is_view)
 
     # The table. Each of the first two returns the names and types of the columns for the records, and records that were
     # already read but are rows. The columns are None if there is nothing to import.
@@ -209,7 +199,6 @@ class Import:
             names.pop()
         if self._plan.header:
             return self._chosen(known, names, source), []
-        check_number(len(names))
         return self._create(names, source, by_record=True), []
 
     def _unnamed(self, records: Records, known: Columns | None, source: ImportSource) -> Chosen:
@@ -227,9 +216,9 @@ class Import:
         return self._chosen(known, names, source), []
 
     def _chosen(self, known: Columns | None, names: Sequence[str], source: ImportSource) -> Columns:
-        check_number(len(names or known or ()))
         if known is None:
             return self._create(names, source)
+        check_number(len(names or known))
         if not names:
             return known
         by_name = {fold(name): (name, kind) for name, kind in known}
@@ -246,11 +235,12 @@ class Import:
 
     def _create(self, names: Sequence[str], source: ImportSource, by_record: bool = False) -> Columns:
         """Create the table. `by_record`: the names come from a record, which the next run must skip."""
+        check_number(len(names))
         names, _ = column_names(names)
         types = self._types(len(names), source, by_record or self._plan.header)
         statement = create_table(self._table.sql, names, types)
         if by_record:
-            self._loading.create_table(self._session, statement, self._plan.table)
+            self._loading.create_table(statement)
         else:
             self._session.run(statement)
         self._is_ours = True
@@ -290,7 +280,6 @@ class Import:
                 raise InterfaceError(f"there is no table {self._plan.table}, and arrays do not name columns")
         if not names:
             raise InterfaceError(f"there is no table {self._plan.table}, and the first object names no columns")
-        check_number(len(names))
         return self._create(list(names.values()), source)
 
     # Problems.
@@ -307,12 +296,7 @@ class Import:
         try:
             if self._session.transaction.is_open or self._session.transaction.is_lost:
                 self._session.run(ROLLBACK)
-            self._session.run("BEGIN IMMEDIATE")  # so that nobody else inserts rows before it is dropped
-            if self._session.run(f"SELECT 1 FROM {self._table.sql} LIMIT 1").fetchall():
-                self._session.run(ROLLBACK)
-            else:
-                self._session.run(f"DROP TABLE {self._table.sql}")
-                self._session.run(COMMIT)
+            if drop_if_empty(self._session, self._table.sql):
                 error.message += f"; nothing was imported, and the table {self._plan.table} was dropped again"
                 return error
         except Error as failure:
@@ -320,7 +304,7 @@ class Import:
                 error.message += f"; nothing was imported, and the table {self._plan.table} may still exist"
                 error.advice = "If it exists, drop it. Then run the import again from the beginning."
                 return error
-        self._loading.tell(error, self._plan.table)
+        self._loading.tell(error)
         return error
 
     def _with_progress(self, error: Error) -> Error:
@@ -342,7 +326,7 @@ class Import:
         if self._is_ours and (bulk is None or not bulk.applied) and error.outcome is not Outcome.UNKNOWN:
             return self._without_table(error)
         if bulk is not None:
-            self._loading.tell(error, self._plan.table)
+            self._loading.tell(error)
         if self._rejects.missing:
             error.message += (
                 f"; records rejected from line {self._rejects.missing} on are missing in {self._plan.reject}"
@@ -384,7 +368,7 @@ class _Rejects:
     `missing`: the line of the first record that could not be written. The ones after it are missing, too.
     """
 
-    def __init__(self, path: str, adds: bool = False) -> None:
+    def __init__(self, path: str, adds: bool) -> None:
         self.missing = 0
         self._path = path
         self._mode = "ab" if adds else "wb"

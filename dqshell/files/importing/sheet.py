@@ -14,14 +14,13 @@ from .records import Records
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Sequence
+    from collections.abc import Iterable, Iterator, Sequence
     from datetime import timedelta
     from typing import IO, Any
 
     from ...driver import Value
+    from .records import Record, Tell
     from .source import ImportSource
-
-    Row = tuple[int, Sequence[Value]]  # its number, and its values
 
 _MOST_TEXTS = 1 << 28  # bytes of unpacked texts, which are loaded together
 _MOST = 1 << 30  # bytes of an unpacked sheet
@@ -62,26 +61,24 @@ class SheetRecords(Records):
     it is between others. Raises InterfaceError.
     """
 
-    def __init__(
-        self, source: ImportSource, name: str, skip_lines: int, names_columns: bool, tell: Callable[[str], object]
-    ) -> None:
+    def __init__(self, source: ImportSource, name: str, skip_lines: int, names_columns: bool, tell: Tell) -> None:
         records = _undamaged(_read(source, name, skip_lines, tell), source.name)
         first = list(islice(records, _LOOK))
         if names_columns:
             check_header(first, tell)
         self._records = chain(first, records)
 
-    def __next__(self) -> Row:
+    def __next__(self) -> Record:
         return next(self._records)
 
-    def fields(self, record: Row) -> Sequence[Value]:
-        return record[1]
+    def fields(self, record: Record) -> Sequence[Value]:
+        return record[1]  # type: ignore[no-any-return]
 
     def at_hand(self) -> int:
         return 1 << 20  # it never has to be waited for
 
 
-def _undamaged(records: Iterator[Row], name: str) -> Iterator[Row]:
+def _undamaged(records: Iterator[Record], name: str) -> Iterator[Record]:
     """The same records. Raises InterfaceError for the many kinds of errors that damaged files cause."""
     try:
         yield from records
@@ -92,7 +89,7 @@ def _undamaged(records: Iterator[Row], name: str) -> Iterator[Row]:
         raise InterfaceError(f"{name} cannot be read as a spreadsheet: {reason}") from None
 
 
-def _read(source: ImportSource, name: str, skip_lines: int, tell: Callable[[str], object]) -> Iterator[Row]:
+def _read(source: ImportSource, name: str, skip_lines: int, tell: Tell) -> Iterator[Record]:
     if not source.path:
         raise InterfaceError("a spreadsheet must be a file, not a stream")
     from zipfile import ZipFile
@@ -138,9 +135,7 @@ def _has_values(sheet: Any) -> bool:
     return any(value is not None for row in islice(sheet.iter_rows(values_only=True), _LOOK) for value in row)
 
 
-def _records(
-    rows: Iterable[tuple[int, Sequence[object]]], is_ours: bool, tell: Callable[[str], object]
-) -> Iterator[Row]:
+def _records(rows: Iterable[tuple[int, Sequence[object]]], is_ours: bool, tell: Tell) -> Iterator[Record]:
     last = skipped = 0
     for number, row in rows:
         values = list(map(_as_value, row))

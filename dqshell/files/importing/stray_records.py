@@ -11,7 +11,6 @@ from .dialect import is_number
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
-    from typing import Any
 
     from .records import Record, Records
     from .rows import Chunk
@@ -53,8 +52,7 @@ class StrayRecords:
 
 def _some(chunk: Chunk, begin: int, end: int) -> list[Record]:
     """The records at these positions, as far as there are any."""
-    record: Any = chunk.records.__getitem__ if chunk.pack is None else chunk.pack.origin
-    return [record(place) for place in range(max(begin, 0), min(end, chunk.count))]
+    return [chunk.record(place) for place in range(max(begin, 0), min(end, chunk.count))]
 
 
 def _is_odd(fields: Sequence[object], neighbour: Sequence[object]) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import islice
 
 from ...driver.bulk import MAX_PARAMS
-from ...driver.statement import fold, quoted
+from ...driver.statement import COMMIT, ROLLBACK, fold, quoted
 from ...errors import DataError, InterfaceError, ProgrammingError, ReadCutOff
 from ...interrupts import look
 from ...render.values import real_text, text_literal
@@ -37,6 +37,17 @@ def ask(session: Session, sql: str) -> list[tuple[Value, ...]]:
     return session.run(sql).fetchall()
 
 
+def drop_if_empty(session: Session, table: str) -> bool:
+    """Drop a table, whose name is SQL, unless it has rows. Returns whether it was dropped. Raises Error."""
+    session.run("BEGIN IMMEDIATE")  # so that nobody else inserts rows before it is dropped
+    if ask(session, f"SELECT 1 FROM {table} LIMIT 1"):
+        session.run(ROLLBACK)
+        return False
+    session.run(f"DROP TABLE {table}")
+    session.run(COMMIT)
+    return True
+
+
 class TargetTable:
     """A table of a session's database. `sql`: its name as SQL.
 
@@ -48,12 +59,12 @@ class TargetTable:
         self.sql = f"{quoted(schema)}.{quoted(name)}" if schema else quoted(name)
         self.is_view = False
         self.required: frozenset[str] = frozenset()
-        self._session = session
+        self.session = session
 
     def columns(self) -> list[str] | None:
         """The columns that `SELECT *` returns; None if the table does not exist."""
         try:
-            result = self._session.run(f"SELECT * FROM {self.sql} LIMIT 0")
+            result = self.session.run(f"SELECT * FROM {self.sql} LIMIT 0")
         except ProgrammingError as error:
             if error.message.startswith("no such table: "):
                 return None
@@ -66,7 +77,7 @@ class TargetTable:
         exist."""
         name = text_literal(self.name)
         view = f"EXISTS (SELECT 1 FROM sqlite_master WHERE type = 'view' AND name = {name} COLLATE NOCASE)"
-        rows = ask(self._session, f'SELECT name, upper(type), "notnull", {view} FROM pragma_table_info({name})')
+        rows = ask(self.session, f'SELECT name, upper(type), "notnull", {view} FROM pragma_table_info({name})')
         self.is_view = any(is_view for *_, is_view in rows)
         self.required = frozenset(str(name) for name, _, is_required, _ in rows if is_required)
         return [(str(name), str(kind)) for name, kind, *_ in rows] or None
@@ -82,15 +93,13 @@ def column_names(fields: Iterable[str | None]) -> tuple[list[str], list[tuple[st
     folded = [fold(name) for name in raw]
     repeated = {name for name in folded if folded.count(name) > 1} if len(set(folded)) < len(folded) else set()
     digits = len(str(len(raw)))
-    zeros = 0
-    while zeros < _MOST_ZEROS:
+    for zeros in range(_MOST_ZEROS + 1):
         tried = {
             f"{name}_{'0' * zeros}{place:0{digits}}" if name in repeated else name
             for place, name in enumerate(folded, 1)
         }
         if len(tried) == len(raw):
             break
-        zeros += 1
     names = [f"{name}_{'0' * zeros}{place}" if fold(name) in repeated else name for place, name in enumerate(raw, 1)]
     return names, [(before, after) for before, after in zip(raw, names, strict=True) if before != after]
 

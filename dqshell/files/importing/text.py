@@ -15,16 +15,10 @@ from ...sql.script_file import wide_encoding
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable
-    from typing import IO, Protocol
+    from io import BufferedIOBase
 
+    from .records import Readable, Tell
     from .source import ImportSource
-
-    class Readable(Protocol):
-        """A file that can be read once."""
-
-        def read(self, size: int) -> bytes: ...
-
 
 # The first bytes of files that are not text, their names, and advice.
 _KINDS = (
@@ -59,7 +53,7 @@ class Peeked:
             self.head += more
         self._rest = self.head
 
-    def read(self, size: int = _MOST) -> bytes:
+    def read(self, size: int) -> bytes:
         if self._rest:
             data, self._rest = self._rest[:size], self._rest[size:]
             return data
@@ -69,13 +63,13 @@ class Peeked:
 class _Unpacked:
     """The output of a decompression library. Turns its errors into InterfaceError."""
 
-    def __init__(self, name: str, file: IO[bytes]) -> None:
+    def __init__(self, name: str, file: BufferedIOBase) -> None:
         self._name = name
         self._file = file
 
     def read(self, size: int) -> bytes:
         try:
-            return self._file.read1(size) if hasattr(self._file, "read1") else self._file.read(size)
+            return self._file.read1(size)
         except InterfaceError:
             raise
         except Exception as reason:  # each library has its own errors
@@ -95,7 +89,7 @@ def unpacked(source: ImportSource) -> Peeked:
             raise InterfaceError(f"{name} is {what}, not a text", advice=advice)
     if head[:1000].lstrip(b"\xef\xbb\xbf \t\r\n").lower().startswith(_WEB_PAGES):
         raise InterfaceError(f"{name} is a web page or XML, not a table", advice="Export the table as csv.")
-    inside: IO[bytes] | None = None
+    inside: BufferedIOBase | None = None
     if head.startswith(b"\x1f\x8b"):
         from gzip import GzipFile
 
@@ -113,7 +107,7 @@ def unpacked(source: ImportSource) -> Peeked:
     return peeked if inside is None else Peeked(_Unpacked(name, inside))
 
 
-def _only_member(source: ImportSource) -> IO[bytes]:
+def _only_member(source: ImportSource) -> BufferedIOBase:
     from zipfile import BadZipFile, ZipFile
 
     name = source.name
@@ -131,7 +125,7 @@ def _only_member(source: ImportSource) -> IO[bytes]:
             advice="Unpack it, and import one of them. Save a spreadsheet as .xlsx or csv.",
         )
     try:
-        return archive.open(members[0])
+        return archive.open(members[0])  # type: ignore[return-value]
     except (RuntimeError, NotImplementedError, BadZipFile) as error:  # for example, it is encrypted
         raise InterfaceError(f"{name} cannot be unpacked: {error}") from None
 
@@ -144,7 +138,7 @@ class Text(Peeked):
     detected.
     """
 
-    def __init__(self, source: ImportSource, encoding: str, tell: Callable[[str], object]) -> None:
+    def __init__(self, source: ImportSource, encoding: str, tell: Tell) -> None:
         file = unpacked(source)
         encoding = _checked(encoding) or _found(file.head, source.name, tell)
         super().__init__(file if encoding == "utf-8" else _Converted(file, encoding), least=1)
@@ -153,7 +147,7 @@ class Text(Peeked):
         if self._has_only_returns:
             self.head = self.head.replace(b"\r", b"\n")
 
-    def read(self, size: int = _MOST) -> bytes:
+    def read(self, size: int) -> bytes:
         data = super().read(size)
         return data.replace(b"\r", b"\n") if self._has_only_returns else data
 
@@ -186,7 +180,7 @@ class _Converted:
                 return text.encode("utf-8", "surrogatepass")
 
 
-def _found(head: bytes, name: str, tell: Callable[[str], object]) -> str:
+def _found(head: bytes, name: str, tell: Tell) -> str:
     """The encoding of a file that begins like this. Raises InterfaceError if there are several."""
     if encoding := wide_encoding(head):
         return encoding

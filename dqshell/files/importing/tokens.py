@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from ...driver.exactly_once.token import TABLE, TABLE_EXISTS
 from ...errors import Cancelled, Error, Interrupted, NodeUnreachable, NoLeader, Outcome
-from .table import ask
+from .table import ask, drop_if_empty
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -38,14 +38,5 @@ class Tokens:
         with suppress(Error, Cancelled):  # the progress of the import must still be reported
             self._session.connect()
             self._session.exactly_once = False
-            if self._table_is_ours:
-                self._drop()
-
-    def _drop(self) -> None:
-        """Drop the table, unless another session uses it."""
-        if not ask(self._session, TABLE_EXISTS):
-            return
-        self._session.run("BEGIN IMMEDIATE")
-        if not ask(self._session, f"SELECT 1 FROM main.{TABLE} LIMIT 1"):
-            self._session.run(f"DROP TABLE main.{TABLE}")
-        self._session.run("COMMIT")
+            if self._table_is_ours and ask(self._session, TABLE_EXISTS):
+                drop_if_empty(self._session, f"main.{TABLE}")  # if it has rows, another session uses it

@@ -86,7 +86,7 @@ def test_of_such_a_source_what_was_read_is_used(monkeypatch: pytest.MonkeyPatch)
 
 
 def test_what_cannot_be_read_is_an_error_behind_what_could(opened: Callable[[str], ImportSource]) -> None:
-    fine = [Chunk(None, [(1, "fine")])]
+    fine = [Chunk(None, 1, [(1, "fine")].__getitem__)]
 
     def take(number: int, may_wait: bool) -> Chunk:
         if fine:
@@ -97,6 +97,6 @@ def test_what_cannot_be_read_is_an_error_behind_what_could(opened: Callable[[str
     while chunks.read_on():
         pass
     taken = iter(chunks)
-    assert next(taken).records == [(1, "fine")]
+    assert next(taken).record(0) == (1, "fine")
     with pytest.raises(Error, match="cannot read on"):
         list(taken)
