@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ..driver.statement import Statement, quoted, unquoted
 from ..driver.tokens import read_tokens
+from ..errors import counted
 from .schema import ask
 
 TYPE_CHECKING = False
@@ -36,7 +37,7 @@ def ask_about(statement: Statement, session: Session, console: Console) -> None:
         count = int(found[0][0] or 0) if found else 0
         if not count:
             return  # there is nothing to lose, or the statement will fail
-        rows = f", more than {_COUNTED:,} rows" if count > _COUNTED else f", {count:,} row{'s' if count > 1 else ''}"
+        rows = f", more than {_COUNTED:,} rows" if count > _COUNTED else f", {counted(count, 'row')}"
     effect = {"DELETE": "empties", "UPDATE": "changes every row of"}.get(statement.verb, f"drops the {kind}")
     console.confirm(f"this {effect} {name!r}{rows}")
 
