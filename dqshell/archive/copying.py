@@ -47,10 +47,10 @@ def copy_new(directory: DataPlace, store: Store, copied: Copied) -> None:
     try:
         with closing(HeldFolder(directory.path)) as files:
             try:
-                _Copy(directory.shown, files, store, copied).run()
+                _Copier(directory.shown, files, store, copied).run()
             except _Parted:
                 if _take_back(directory.shown, files, store, copied):
-                    _Copy(directory.shown, files, store, copied).run()
+                    _Copier(directory.shown, files, store, copied).run()
     except OSError as error:
         advice = "Try sudo." if isinstance(error, PermissionError) else None
         raise Error(f"cannot copy {directory.shown}: {reason_of(error)}", advice=advice) from None
@@ -58,7 +58,7 @@ def copy_new(directory: DataPlace, store: Store, copied: Copied) -> None:
         raise Error(f"{store.path} is damaged: {error.what}", advice="Run archive with --verify.") from None
 
 
-class _Copy:
+class _Copier:
     def __init__(self, shown: str, files: Files, store: Store, copied: Copied) -> None:
         self.shown = shown
         self.files = files

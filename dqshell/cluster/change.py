@@ -27,7 +27,7 @@ from ..errors import (
 from ..shell_command import shell_command
 from . import transfer
 from .health import for_a_majority, leaders, several_clusters
-from .plan import Add, Assign, Plan, Transfer, after_steps, best_leader
+from .plan import AddStep, AssignStep, Plan, TransferStep, after_steps, best_leader
 from .probe import Poller, look
 from .quorum import Standing
 
@@ -69,7 +69,7 @@ def carry_out(plan: Plan, target: Target, listener: Listener, *, force: bool = F
         begun = monotonic()
         done = str(step)
         try:
-            if isinstance(step, Transfer):
+            if isinstance(step, TransferStep):
                 leader = _move(step, everyone, listener)
                 if leader != step.address:
                     done = f"{leader} leads"
@@ -137,7 +137,9 @@ def wait_until_followed(address: str, target: Target, listener: Listener) -> Non
 class _Change:
     """One step in progress. `planned`: the expected state of the cluster after it; None if that does not matter."""
 
-    def __init__(self, step: Assign | Add, target: Target, listener: Listener, planned: Standing | None) -> None:
+    def __init__(
+        self, step: AssignStep | AddStep, target: Target, listener: Listener, planned: Standing | None
+    ) -> None:
         self._step = step
         self._target = target
         self._listener = listener
@@ -229,7 +231,7 @@ class _Change:
             raise
         except DatabaseError as error:
             self._cause = error
-            is_unknown_node = isinstance(self._step, Assign) and self._step.id not in _roles(view.leader.members)
+            is_unknown_node = isinstance(self._step, AssignStep) and self._step.id not in _roles(view.leader.members)
             if not isinstance(error, AdministrationFailed) or not (is_unknown_node or error.message in _REFUSALS):
                 if isinstance(error, OutcomeUnknown):
                     self._doubt = error
@@ -248,7 +250,7 @@ class _Change:
     def _timed_out(self) -> Error:
         message = f"not done after {self._clock.elapsed:.0f} s: {self._step}; {self._progress()}"
         advice = "Check the nodes before you try again; --wait allows more time."
-        if isinstance(self._step, Assign) and self._step.role == VOTER:
+        if isinstance(self._step, AssignStep) and self._step.role == VOTER:
             advice += f" {self._about_the_data()} {_TRANSFER}"
         elif isinstance(self._cause, MembershipChanging):
             advice += f" {_TRANSFER}"
@@ -286,22 +288,22 @@ class _Change:
         return f"it was not done: {self._cause.message}" if self._cause else "it was not sent"
 
 
-def _hand_over(step: Assign | Add, target: Target, listener: Listener) -> None:
+def _hand_over(step: AssignStep | AddStep, target: Target, listener: Listener) -> None:
     """Move the leadership away from a node that is about to lose its vote.
 
     The plan contains a step for that, unless the node became the leader after the plan was made.
     """
-    if isinstance(step, Assign) and step.role != VOTER:
+    if isinstance(step, AssignStep) and step.role != VOTER:
         view = Poller(target, listener).look_with_leader()
         heir = best_leader(view.members(), {step.id})
         if view.leader is not None and view.leader.id == step.id and heir is not None:
-            first = Transfer(heir.id, heir.address, step.id)
+            first = TransferStep(heir.id, heir.address, step.id)
             what_then = transfer.consequence(step.address, target.network)
             listener.notice(f"{step.address} leads now, so first: {first}; {what_then}")
             _move(first, target, listener)
 
 
-def _move(step: Transfer, target: Target, listener: Listener) -> str:
+def _move(step: TransferStep, target: Target, listener: Listener) -> str:
     """Move the leadership, if the node still has it. Returns the address of the leader afterwards."""
     view = Poller(target, listener).look_with_leader()
     assert view.leader is not None
@@ -313,8 +315,8 @@ def _move(step: Transfer, target: Target, listener: Listener) -> str:
     return leader
 
 
-def _send(connection: Connection, step: Assign | Add, timeout: float) -> None:
-    if isinstance(step, Add):
+def _send(connection: Connection, step: AssignStep | AddStep, timeout: float) -> None:
+    if isinstance(step, AddStep):
         connection.add(step.id, step.address)
     elif step.role is None:
         connection.remove(step.id)

@@ -24,7 +24,7 @@ NOTHING_CHANGED = (ExitCode.USAGE, ExitCode.NOT_APPLIED, ExitCode.REFUSED)
 _NEAR = 5.0  # milliseconds that make no difference
 
 
-class Assign:
+class AssignStep:
     """Give the member `id` another role, or remove it (None)."""
 
     def __init__(self, id: int, address: str, role: int | None) -> None:
@@ -71,7 +71,7 @@ class Assign:
         return found
 
 
-class Add:
+class AddStep:
     """Add a node as a spare, which takes part in nothing."""
 
     def __init__(self, id: int, address: str, online: bool = True) -> None:
@@ -92,7 +92,7 @@ class Add:
         return [] if self.online else [f"{self.address} does not answer"]
 
 
-class Transfer:
+class TransferStep:
     """Move the leadership from the member `source` to another voter."""
 
     def __init__(self, id: int, address: str, source: int) -> None:
@@ -112,7 +112,7 @@ class Transfer:
 
 
 if TYPE_CHECKING:
-    Step = Assign | Add | Transfer
+    Step = AssignStep | AddStep | TransferStep
 
 
 class Plan:
@@ -163,8 +163,10 @@ class Plan:
     @property
     def new_roles(self) -> list[tuple[str, int]]:
         """The members that get another role or the leadership, by address, with their roles."""
-        roles = [(step.address, step.role) for step in self.steps if isinstance(step, Assign) and step.role is not None]
-        return [*roles, *((step.address, VOTER) for step in self.steps if isinstance(step, Transfer))]
+        roles = [
+            (step.address, step.role) for step in self.steps if isinstance(step, AssignStep) and step.role is not None
+        ]
+        return [*roles, *((step.address, VOTER) for step in self.steps if isinstance(step, TransferStep))]
 
     def lines(self) -> list[str]:
         """The plan as text: each step, and the numbers before and after."""
@@ -180,21 +182,21 @@ def assign(members: Members, node: Member, role: int) -> Plan:
     if node.role == role:
         return Plan(members, [])
     first = [] if role == VOTER else _hand_over(members, node)
-    steps = [*first, Assign(node.id, node.address, role)]
+    steps = [*first, AssignStep(node.id, node.address, role)]
     return Plan(members, steps, again=lambda now: assign(now, _still_present(now, node), role))
 
 
 def add(members: Members, id: int, address: str, role: int, online: bool) -> Plan:
     """Add a node, then give it its role."""
-    steps: list[Step] = [Add(id, address, online)]
+    steps: list[Step] = [AddStep(id, address, online)]
     if role != SPARE:
-        steps.append(Assign(id, address, role))
+        steps.append(AssignStep(id, address, role))
     return Plan(members, steps)
 
 
 def remove(members: Members, node: Member) -> Plan:
     """Remove `node`. If it leads, move the leadership first."""
-    steps = [*_hand_over(members, node), Assign(node.id, node.address, None)]
+    steps = [*_hand_over(members, node), AssignStep(node.id, node.address, None)]
     return Plan(members, steps, again=lambda now: remove(now, _still_present(now, node)))
 
 
@@ -216,15 +218,15 @@ def drain(members: Members, node: Member) -> Plan:
     kept = plan(*leading)
     if node.role != VOTER:
         return kept
-    retire = Assign(node.id, node.address, SPARE)
+    retire = AssignStep(node.id, node.address, SPARE)
     given_up = plan(*leading, retire)
     successor = substitute(members, node)
     needed = not node.online or Standing(given_up.meanwhile).tolerates < Standing(members).tolerates
     if successor is not None and needed:
-        promote = Assign(successor.id, successor.address, VOTER)
+        promote = AssignStep(successor.id, successor.address, VOTER)
         if not node.online:
             return plan(retire, promote)
-        leading = leading or ([Transfer(successor.id, successor.address, node.id)] if node.leads else [])
+        leading = leading or ([TransferStep(successor.id, successor.address, node.id)] if node.leads else [])
         return plan(promote, *leading, retire)
     better = Standing(given_up.meanwhile).tolerates > Standing(kept.meanwhile).tolerates
     return given_up if better and not given_up.dangers else kept
@@ -302,11 +304,11 @@ _REMEDIES: Sequence[tuple[str, Callable[[Member], bool], Callable[[Members], Mem
 
 def remedy(plan: Plan) -> str:
     """The fewest steps after which the plan would be safe, found by trying them, as a sentence; "" if none helps."""
-    absent = [step.address for step in plan.steps if isinstance(step, Add) and not step.online]
+    absent = [step.address for step in plan.steps if isinstance(step, AddStep) and not step.online]
     if absent:
         return f"Start {' and '.join(absent)} first."
     voting = {member.id for member in plan.before if member.role == VOTER}
-    voting |= {step.id for step in plan.steps if isinstance(step, Assign) and step.role == VOTER}
+    voting |= {step.id for step in plan.steps if isinstance(step, AssignStep) and step.role == VOTER}
     steps = []
     for text, is_concerned, change in _REMEDIES:
         concerned = [one for one in plan.before if one.id in voting and one.id != plan.leaves and is_concerned(one)]
@@ -331,7 +333,7 @@ def _still_present(members: Members, node: Member) -> Member:
 def _hand_over(members: Members, node: Member) -> list[Step]:
     """The steps before `node` can stop leading; none if it does not lead, or if nobody can take over."""
     heir = best_leader(members, {node.id}) if node.leads else None
-    return [] if heir is None else [Transfer(heir.id, heir.address, node.id)]
+    return [] if heir is None else [TransferStep(heir.id, heir.address, node.id)]
 
 
 def _without_drained(members: Members) -> list[Member]:

@@ -8,7 +8,7 @@ from time import time
 from ..cluster import drains
 from ..cluster import plan as plans
 from ..cluster.change import wait_until_followed
-from ..cluster.plan import NOTHING_CHANGED, Assign, Plan
+from ..cluster.plan import NOTHING_CHANGED, AssignStep, Plan
 from ..cluster.proofs import TABLE, has_database, wait_until_caught_up
 from ..cluster.quorum import DRAINED_WEIGHT, Member, Standing
 from ..driver import ROLE_NAMES, SPARE, VOTER
@@ -193,7 +193,7 @@ def _way_to_see(operator: Operator, back: Return, database: str | None) -> str:
 
 def _report_lost_safety(operator: Operator, plan: Plan, node: Member) -> None:
     before, meanwhile = Standing(plan.before).tolerates, Standing(plan.meanwhile)
-    given = any(isinstance(step, Assign) and step.role == VOTER for step in plan.steps)
+    given = any(isinstance(step, AssignStep) and step.role == VOTER for step in plan.steps)
     if node.role != VOTER or meanwhile.tolerates >= before or given:
         return
     others = [one.address for one in plan.before if one.role != VOTER and one.online and one.drained]
@@ -269,7 +269,7 @@ def _record(plan: Plan, node: Member) -> DrainRecord:
     record = drains.find(node, plan.before) or drains.new(node, plan.before)
     record.note(node.id, node.role, node.role)  # even if its role stays, because others may change it before `undrain`
     for step in plan.steps:
-        if isinstance(step, Assign) and step.role is not None:
+        if isinstance(step, AssignStep) and step.role is not None:
             record.note(step.id, before[step.id], step.role)
     record.save()
     return record

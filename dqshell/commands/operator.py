@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from ..cluster import drains
 from ..cluster.change import carry_out, survey
 from ..cluster.node import View, manager
-from ..cluster.plan import Plan, Transfer, after_steps, remedy
+from ..cluster.plan import Plan, TransferStep, after_steps, remedy
 from ..cluster.quorum import Member, Standing
 from ..cluster.transfer import consequence
 from ..driver import SPARE
@@ -60,7 +60,7 @@ class Operator:
         """Show the plan. Raises Refused if it is dangerous."""
         for line in plan.lines():
             self.tell(line)
-        if any(isinstance(step, Transfer) for step in plan.steps):
+        if any(isinstance(step, TransferStep) for step in plan.steps):
             leader = next(member.address for member in plan.before if member.leads)
             self.tell(consequence(leader, self.target.network))
         for member in plan.before:

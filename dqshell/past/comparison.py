@@ -68,7 +68,7 @@ class Compared:
     problem: str = ""
 
 
-class _Copy:
+class _NodeCopy:
     """A node's copy of a database, in a temporary file.
 
     `hashes`: of each page, from page 1 on. It has none before the first `take`, and if there is no such database.
@@ -153,7 +153,7 @@ class Comparison:
             if address == self._leader.address:
                 result.node = self._first
             try:
-                with closing(_Copy()) as node, closing(_Copy()) as leader:
+                with closing(_NodeCopy()) as node, closing(_NodeCopy()) as leader:
                     self._compare(result, node, leader, end)
                 return result
             except _NotCopied as error:
@@ -166,7 +166,7 @@ class Comparison:
                     raise
             sleep(_PAUSE)
 
-    def _compare(self, result: Compared, node: _Copy, leader: _Copy, end: float) -> None:
+    def _compare(self, result: Compared, node: _NodeCopy, leader: _NodeCopy, end: float) -> None:
         follows = self._copy_node(result.node, node, leader)
         first = leader.hashes
         pages = enumerate(zip_longest(node.hashes, first), 1)
@@ -198,7 +198,7 @@ class Comparison:
                 return
             pause = _PAUSE if is_current else min(2 * pause, max(left / _COPIES, _PAUSE))
 
-    def _copy_node(self, address: str, node: _Copy, leader: _Copy | None = None) -> bool:
+    def _copy_node(self, address: str, node: _NodeCopy, leader: _NodeCopy | None = None) -> bool:
         """Copy the database from a node, and from the leader at almost the same moment. Returns whether the node knows
         a leader. Raises _NotCopied."""
         with _errors_of_node():
@@ -238,13 +238,13 @@ def _at(hashes: Sequence[int], number: int) -> int | None:
     return hashes[number - 1] if number <= len(hashes) else None
 
 
-def _without_free(odd: dict[int, int | None], leader: _Copy) -> dict[int, int | None]:
+def _without_free(odd: dict[int, int | None], leader: _NodeCopy) -> dict[int, int | None]:
     """The same pages without those that nothing reads."""
     free = set(free_pages(leader.page)) if odd else ()
     return {number: page for number, page in odd.items() if number not in free}
 
 
-def _describe(result: Compared, node: _Copy, leader: _Copy, numbers: Sequence[int]) -> None:
+def _describe(result: Compared, node: _NodeCopy, leader: _NodeCopy, numbers: Sequence[int]) -> None:
     """Add the rows on these pages to the result."""
     result.state = DIFFERS
     if not node.hashes:

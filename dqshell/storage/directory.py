@@ -108,10 +108,10 @@ def read_directory(files: Files | str, collector: Collector | None = None) -> Da
     `files`: the path of a stopped node's directory, or see files.py. Uses little memory, whatever they contain. Raises
     OSError if the directory itself cannot be read.
     """
-    return _Reader(Folder(files) if isinstance(files, str) else files, collector or Collector()).read()
+    return _DirectoryReader(Folder(files) if isinstance(files, str) else files, collector or Collector()).read()
 
 
-class _Reader:
+class _DirectoryReader:
     def __init__(self, files: Files, collector: Collector) -> None:
         self.files = files
         self.found = DataDirectory(files)

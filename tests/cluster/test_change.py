@@ -12,7 +12,7 @@ import pytest
 from dqshell.cluster import change
 from dqshell.cluster import plan as plans
 from dqshell.cluster.change import carry_out, survey, wait_until_followed
-from dqshell.cluster.plan import Assign, Plan, Transfer
+from dqshell.cluster.plan import AssignStep, Plan, TransferStep
 from dqshell.cluster.probe import Poller
 from dqshell.cluster.quorum import DRAINED_WEIGHT
 from dqshell.cluster.target import Target
@@ -294,12 +294,12 @@ def test_a_node_that_is_none_any_more_is_not_taken_for_one_whose_id_begins_alike
         transfer(cluster, 1, 2)
     leader = cluster.nodes[leader_of(cluster) - 1]
     begins_alike = int(str(leader.id)[:8])
-    carry_out(Plan(members(cluster), [Transfer(begins_alike, "gone:1", leader.id)]), target_of(cluster), Notices())
+    carry_out(Plan(members(cluster), [TransferStep(begins_alike, "gone:1", leader.id)]), target_of(cluster), Notices())
     assert cluster.nodes[leader_of(cluster) - 1] != leader, "somebody else leads"
 
 
 def test_what_a_server_refuses_is_not_tried_again_and_is_said_to_have_had_no_effect(cluster: Sandbox) -> None:
-    stranger = Plan(members(cluster), [Assign(4711, "10.9.8.7:1", STANDBY)])
+    stranger = Plan(members(cluster), [AssignStep(4711, "10.9.8.7:1", STANDBY)])
     with pytest.raises(OperationalError) as caught:
         carry_out(stranger, target_of(cluster), Notices())
     assert type(caught.value) is OperationalError
@@ -379,7 +379,7 @@ def test_who_cannot_get_the_data_may_have_a_limit(
 
     monkeypatch.setattr(change, "_send", fail)
     monkeypatch.setattr(change, "identify", lambda _: kind)
-    spare = Assign(4711, cluster.addresses[0], VOTER)
+    spare = AssignStep(4711, cluster.addresses[0], VOTER)
     with pytest.raises(Error) as caught:
         carry_out(Plan(members(cluster), [spare]), target_of(cluster, wait=0.1), Notices(), force=True)
     assert ("500 MiB" in caught.value.advice) == kind.may(REFUSES_LARGE_MESSAGES)
@@ -568,7 +568,7 @@ def test_a_refusal_after_a_step_that_was_done_does_not_say_that_nothing_was_chan
             if message.startswith("done after"):
                 cluster.kill(second)
 
-    steps = [Assign(cluster.nodes[3].id, spare, STANDBY), Assign(leaving.id, leaving.address, SPARE)]
+    steps = [AssignStep(cluster.nodes[3].id, spare, STANDBY), AssignStep(leaving.id, leaving.address, SPARE)]
     with pytest.raises(PartlyDone) as caught:
         carry_out(Plan(members(cluster), steps), target_of(cluster), Killer())
     assert caught.value.exit_code is ExitCode.FAILED

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.cluster.plan import (
-    Add,
-    Assign,
+    AddStep,
+    AssignStep,
     Plan,
-    Transfer,
+    TransferStep,
     add,
     assign,
     best_leader,
@@ -71,7 +71,7 @@ def test_what_loses_the_quorum_is_refused_and_so_is_what_the_rules_forbid() -> N
             lost = any(not works(state) for state in plan.states) or (what == "drain" and not works(plan.meanwhile))
             voters_down = [member for member in members if member.role == VOTER and not member.online]
             grows = what in ("assign", "add") and any(
-                isinstance(step, Assign) and step.role == VOTER for step in plan.steps
+                isinstance(step, AssignStep) and step.role == VOTER for step in plan.steps
             )
             last = what in ("remove", "assign") and not any(member.role == VOTER for member in plan.after)
             if lost or last or (grows and voters_down):
@@ -102,7 +102,7 @@ def test_who_leads_hands_over_before_it_goes_if_anybody_can_take_over() -> None:
         leader = next(member for member in members if member.leads)
         others = [member for member in members if member.role == VOTER and member.online and member is not leader]
         for plan in (remove(members, leader), assign(members, leader, SPARE)):
-            assert isinstance(plan.steps[0], Transfer) == bool(others)
+            assert isinstance(plan.steps[0], TransferStep) == bool(others)
             assert bool(others) or plan.dangers, "a leader that nobody replaces does not go without --force"
 
 
@@ -113,7 +113,7 @@ def test_a_drain_costs_no_tolerance_where_somebody_can_take_the_vote() -> None:
         for node in different(members):
             plan = drain(members, node)
             if node.role != VOTER:
-                assert all(isinstance(step, Transfer) for step in plan.steps)
+                assert all(isinstance(step, TransferStep) for step in plan.steps)
                 assert Standing(plan.meanwhile).tolerates == before
             elif substitute(members, node) is not None:
                 assert min(Standing(state).tolerates for state in plan.states) >= before, (node, members)
@@ -344,10 +344,10 @@ def test_a_drain_that_was_stopped_half_way_promotes_nobody_else() -> None:
 
 def test_what_is_done_is_recognised_in_a_list_of_members() -> None:
     roles = {1: VOTER, 2: SPARE}
-    assert Assign(2, "b:1", SPARE).is_done(roles)
-    assert not Assign(2, "b:1", VOTER).is_done(roles)
-    assert not Assign(3, "c:1", SPARE).is_done(roles)
-    assert Add(2, "b:1").is_done(roles)
-    assert not Add(3, "c:1").is_done(roles)
-    assert Assign(3, "c:1", None).is_done(roles)
-    assert not Assign(2, "b:1", None).is_done(roles)
+    assert AssignStep(2, "b:1", SPARE).is_done(roles)
+    assert not AssignStep(2, "b:1", VOTER).is_done(roles)
+    assert not AssignStep(3, "c:1", SPARE).is_done(roles)
+    assert AddStep(2, "b:1").is_done(roles)
+    assert not AddStep(3, "c:1").is_done(roles)
+    assert AssignStep(3, "c:1", None).is_done(roles)
+    assert not AssignStep(2, "b:1", None).is_done(roles)
