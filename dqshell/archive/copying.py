@@ -12,15 +12,15 @@ from ..past.log import elections, open_log
 from ..storage.configuration import decode_snapshot_meta
 from ..storage.damage import Damaged, Finding, entries
 from ..storage.directory import read_directory
-from ..storage.files import Files, HeldFolder
+from ..storage.files import Folder, HeldFolder
 from ..storage.log import LogReader
 from ..storage.names import META, Chain, SnapshotName, chain, complete_snapshots
 from ..storage.pages import Collector, read_snapshot
-from ..storage.source import ByteSource
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from ..storage.segments import Entry
+    from ..storage.source import ByteSource
     from .store import Store
 
     _Entries = dict[int, tuple[int, int]]  # term and checksum, by index
@@ -59,16 +59,14 @@ def copy_new(directory: DataPlace, store: Store, copied: Copied) -> None:
 
 
 class _Copier:
-    def __init__(self, shown: str, files: Files, store: Store, copied: Copied) -> None:
+    def __init__(self, shown: str, files: Folder, store: Store, copied: Copied) -> None:
         self.shown = shown
         self.files = files
         self.store = store
         self.copied = copied
         names = files.names()
         self.snapshots = complete_snapshots(names)
-        self.covered = self.snapshots[-1].index if self.snapshots else 0
-        self.chain = chain(names, self.covered)
-        self.first = self.chain.used[0].first if self.chain.used else self.covered + 1
+        self.chain = chain(names, self.snapshots[-1].index if self.snapshots else 0)
         self.before = store.last
         self.checked = False
         self.sum = self.term = 0
@@ -79,18 +77,18 @@ class _Copier:
     def run(self) -> None:
         since = self.before.since if self.before else 0
         used = [one for one in self.chain.used if one.last >= since] or self.chain.used[-1:]
-        reader = LogReader(self.files, 0 if used else self.covered, self.damage.append, self.take)
-        self.reader = reader
-        reader.read(Chain(used, cut_off=self.chain.cut_off, opened=self.chain.opened))
+        needed = Chain(0 if used else self.chain.covered, used, cut_off=self.chain.cut_off, opened=self.chain.opened)
+        self.reader = LogReader(self.files, needed, self.damage.append, self.take)
+        self.reader.read()
         self.flush()
-        last = max(reader.next - 1, self.covered)
+        last = max(self.reader.next - 1, self.chain.covered)
         if not last:
             raise Error(f"{self.shown} has no entries: the node is new, or was wiped")
         if self.before and last < self.before.entry:
             self.check_behind(last)
         elif self.store.last is None or last > self.store.last.entry:
             if not self.damage:  # there is only a snapshot
-                self.begin(self.covered + 1)
+                self.begin(self.chain.covered + 1)
                 self.write_snapshot(self.snapshots[-1])
         elif not self.checked:
             self.check()
@@ -121,8 +119,8 @@ class _Copier:
             return
         first = self.waiting[0].index
         name = next(one.file for one in self.reader.segments if one.first <= first <= one.last)
-        with self.files.open(name) as file:
-            self.store.write_entries(ByteSource(file), self.waiting, self.files.modified(name))
+        with self.files.source(name) as source:
+            self.store.write_entries(source, self.waiting, self.files.modified(name))
         self.copied.new += len(self.waiting)
         self.waiting = []
 
@@ -148,7 +146,7 @@ class _Copier:
         """Check that the node's log continues the archive."""
         self.checked = True
         before = self.before
-        if before and self.first <= before.since <= before.entry:
+        if before and self.chain.first <= before.since <= before.entry:
             if (self.term, self.sum) != (before.term, before.sum):
                 raise _Parted
         elif before:  # the node has removed what could be compared
@@ -184,8 +182,8 @@ class _Copier:
         if not there and run[0].first > 1:
             self.write_snapshot(usable[0])
             return
-        with self.files.open(usable[-1].file) as file:
-            size = ByteSource(file).size
+        with self.files.source(usable[-1].file) as source:
+            size = source.size
         later = [one for one in run if one.last > max(there, default=0)]
         if sum(self.store.size_of(one.file) for one in later) >= size:
             self.write_snapshot(usable[-1])
@@ -194,8 +192,7 @@ class _Copier:
         """Copy a snapshot if it is sound, because --keep removes everything before it."""
         mark = Mark(snapshot.index, self.files.modified(snapshot.file), snapshot.term, snapshot.index + 1, 0)
         for name in (snapshot.file, snapshot.file + META):
-            with self.files.open(name) as file:
-                source = ByteSource(file)
+            with self.files.source(name) as source:
                 try:
                     if name == snapshot.file:
                         read_snapshot(source, Collector(), together=64)
@@ -208,7 +205,7 @@ class _Copier:
             self.store.last = mark
 
 
-def _take_back(shown: str, files: Files, store: Store, copied: Copied) -> bool:
+def _take_back(shown: str, files: Folder, store: Store, copied: Copied) -> bool:
     """Remove entries that were never committed, if the node has later ones instead. Returns whether it has. Raises
     Error."""
     theirs, ours = _entries(files, store)
@@ -226,7 +223,7 @@ def _take_back(shown: str, files: Files, store: Store, copied: Copied) -> bool:
     return True
 
 
-def _entries(files: Files, store: Store) -> tuple[_Entries, _Entries]:
+def _entries(files: Folder, store: Store) -> tuple[_Entries, _Entries]:
     """The entries of a node, and those with the same numbers in the archive."""
     theirs = read_directory(files).entries
     return theirs, read_directory(store.files.during(min(theirs, default=0), LAST)).entries
@@ -243,10 +240,9 @@ def _agreement(theirs: _Entries, ours: _Entries) -> int:
     return agreed
 
 
-def _members(files: Files) -> set[tuple[int, str]]:
+def _members(files: Folder) -> set[tuple[int, str]]:
     """The ids and addresses of the last known members."""
-    found = read_directory(files).configuration
-    return {(one.id, one.address) for one in found.members} if found else set()
+    return {(one.id, one.address) for one in read_directory(files).members}
 
 
 def _other_cluster(shown: str, store: Store) -> Error:

@@ -166,8 +166,7 @@ class Store:
         """The batches of all these segments as one."""
         at = 0
         for segment in segments:
-            with self.files.open(segment.file) as file:
-                source = ByteSource(file)
+            with self.files.source(segment.file) as source:
                 yield from source.pieces(at, source.size)
             at = FIRST_BATCH
 
@@ -199,8 +198,7 @@ class Store:
         """Write the first entries of a segment as another one."""
         marks = self.files.marks(segment.file)
         time = next(mark.time for mark in marks if mark.entry >= last)
-        with self.files.open(segment.file) as file:
-            source = ByteSource(file)
+        with self.files.source(segment.file) as source:
             entries: list[Entry] = []
             for batch in read_batches(source):
                 entries += batch.entries(segment.first + len(entries))

@@ -145,8 +145,7 @@ class _Extraction(Sizes):
         return number == 1 or database == self.database
 
     def take(self, database: str, number: int, page: bytes) -> None:
-        if number == 1:
-            super().take(database, number, page)
+        super().take(database, number, page)
         if database == self.database:
             self.copy.write(number, page)
 

@@ -23,7 +23,7 @@ from sqlite3 import Error as SqliteError
 from .. import small_files
 from ..errors import reason_of
 from ..shell_command import shell_command
-from ..storage.files import Files, HeldFolder
+from ..storage.files import Folder, HeldFolder
 from ..storage.names import LOCK
 from .page_file import open_database, scratch_database
 
@@ -59,7 +59,7 @@ class Owner:
     names: Mapping[int, str] = field(default_factory=dict)
 
 
-def owner_of(files: Files) -> Owner:
+def owner_of(files: Folder) -> Owner:
     """Find the owner of a data directory, as far as possible. Changes nothing."""
     if _exists(files, f"../{LOCAL}"):
         return _lxd_member(files)
@@ -92,7 +92,7 @@ def is_microcluster(product: str) -> bool:
     return product == MICROCLUSTER or _PRODUCTS.get(product) == MICROCLUSTER
 
 
-def _exists(files: Files, name: str) -> bool:
+def _exists(files: Folder, name: str) -> bool:
     try:
         files.open(name).close()
     except OSError:
@@ -100,7 +100,7 @@ def _exists(files: Files, name: str) -> bool:
     return True
 
 
-def read(files: Files, name: str, limit: int = small_files.LIMIT) -> bytes:
+def read(files: Folder, name: str, limit: int = small_files.LIMIT) -> bytes:
     """A small file. Raises OSError."""
     with files.open(name) as file:
         data = file.read(limit + 1)
@@ -109,7 +109,7 @@ def read(files: Files, name: str, limit: int = small_files.LIMIT) -> bytes:
     return data
 
 
-def _recorded(files: Files, *readers: Callable[[Files], tuple[int, str]]) -> tuple[int, str]:
+def _recorded(files: Folder, *readers: Callable[[Folder], tuple[int, str]]) -> tuple[int, str]:
     """The node's id and address, as the first of these readers finds them; 0 and "" if none does."""
     import yaml
 
@@ -121,14 +121,14 @@ def _recorded(files: Files, *readers: Callable[[Files], tuple[int, str]]) -> tup
     return 0, ""
 
 
-def _read_info(files: Files) -> tuple[int, str]:
+def _read_info(files: Folder) -> tuple[int, str]:
     import yaml
 
     info = yaml.safe_load(read(files, INFO, small_files.YAML))
     return int(info["ID"]), str(info["Address"])
 
 
-def _read_server_info(files: Files) -> tuple[int, str]:
+def _read_server_info(files: Folder) -> tuple[int, str]:
     """Read the three lines of the file: format, address, id."""
     form, address, id = read(files, "server-info").decode().splitlines()
     if form != "v1":
@@ -136,7 +136,7 @@ def _read_server_info(files: Files) -> tuple[int, str]:
     return int(id), address
 
 
-def _read_sandbox(files: Files) -> tuple[int, str]:
+def _read_sandbox(files: Folder) -> tuple[int, str]:
     import json
 
     nodes = json.loads(read(files, "../sandbox.json"))["nodes"]
@@ -144,7 +144,7 @@ def _read_sandbox(files: Files) -> tuple[int, str]:
     return int(names[files.name]["id"]), str(names[files.name]["address"])
 
 
-def _lxd_member(files: Files) -> Owner:
+def _lxd_member(files: Folder) -> Owner:
     try:
         with closing(_open_local(files)) as local:
             rows = local.execute("SELECT id, address, name FROM raft_nodes").fetchall()
@@ -156,7 +156,7 @@ def _lxd_member(files: Files) -> Owner:
     return Owner(LXD, id, own, {int(row[0]): str(row[2]) for row in rows})
 
 
-def _open_local(files: Files) -> Connection:
+def _open_local(files: Folder) -> Connection:
     """Open the SQLite database of LXD or Incus for reading. Raises OSError, sqlite3.Error."""
     if files.path:
         return open_database(local_database(files.path), timeout=1.0)
@@ -183,7 +183,7 @@ def why_running(directory: str, addresses: Iterable[str]) -> str:
 
 
 @contextmanager
-def steady(files: Files) -> Iterator[tuple[Files, str]]:
+def steady(files: Folder) -> Iterator[tuple[Folder, str]]:
     """Files that do not change while they are read, and why their node seems to be running, or "". Raises OSError."""
     reason = why_running(files.path, ()) if files.path else ""
     if not reason:

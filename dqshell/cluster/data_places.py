@@ -5,12 +5,12 @@ from __future__ import annotations
 import errno
 import os
 import re
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, contextmanager
 from posixpath import dirname, normpath, split
 
 from ..errors import Error, reason_of
 from ..interrupts import look
-from ..storage.files import Files, Folder, open_part
+from ..storage.files import Folder, open_part
 from .draft import free_space, scratch_file
 from .packed import PackedFolder, is_packed
 from .recover_directory import is_put_aside
@@ -36,7 +36,7 @@ _SPARE = 1 << 24  # bytes that stay free on the disk
 class DataPlace:
     """A data directory: its `files`, its real `path`, which is "" in an archive, and how to show it (`shown`)."""
 
-    def __init__(self, path: str, shown: str, files: Files | None = None) -> None:
+    def __init__(self, path: str, shown: str, files: Folder | None = None) -> None:
         self.path = path
         self.shown = shown
         self.files = files or (PackedFolder(path) if is_packed(path) else Folder(path))
@@ -51,10 +51,8 @@ def find_data(paths: Sequence[str]) -> Iterator[list[DataPlace]]:
     with ExitStack() as stack:
         places: dict[str, DataPlace] = {}
         for path in paths:
-            if archive := _archive_of(path):
-                found = _inside(stack.enter_context(closing(_Archive(archive))), archive, path)
-            else:
-                found = _below(path)
+            archive = _archive_of(path)
+            found = _inside(_Archive(archive, stack), archive, path) if archive else _below(path)
             for place in found:
                 places.setdefault(os.path.realpath(place.path or place.shown), place)
         yield list(places.values())
@@ -111,39 +109,33 @@ class _Archive:
     """An open archive. `parts`: where each wanted file begins in `file`, and its size, by its path in the archive.
 
     An uncompressed archive is read where it is. From a compressed one, the wanted files are copied into a temporary
-    file. Raises Error.
+    file. The `stack` closes them. Raises Error.
     """
 
-    def __init__(self, path: str) -> None:
+    def __init__(self, path: str, stack: ExitStack) -> None:
         import tarfile
         import zlib
         from lzma import LZMAError
 
         self.parts: dict[str, tuple[int, int]] = {}
         self.times: dict[str, float] = {}  # of all members
-        self.file: BinaryIO = open(path, "rb")  # noqa: SIM115
+        self.file: BinaryIO = stack.enter_context(open(path, "rb"))  # noqa: SIM115
         try:
             try:
                 with tarfile.open(path, "r:") as tar:
                     self._read(tar, is_plain=True)
             except tarfile.ReadError:
                 self.parts.clear()
-                self.close()
-                self.file = scratch_file()
+                self.file = stack.enter_context(scratch_file())
                 with tarfile.open(path) as tar:
                     self._read(tar, is_plain=False)
         except OSError as error:
-            self.close()
             advice = "Set TMPDIR to a larger disk." if error.errno == errno.ENOSPC else None
             raise Error(f"cannot unpack {path}: {reason_of(error)}", advice=advice) from None
         except (tarfile.TarError, EOFError, zlib.error, LZMAError) as error:
-            self.close()
             raise Error(
                 f"cannot unpack {path}: {error}", advice="Unpack what can be read with tar, and name that directory."
             ) from None
-        except BaseException:
-            self.close()
-            raise
 
     def _read(self, tar: tarfile.TarFile, *, is_plain: bool) -> None:
         for member in tar:
@@ -176,19 +168,18 @@ class _Archive:
                     piece = piece[self.file.write(piece) :]
         return start
 
-    def close(self) -> None:
-        self.file.close()
 
-
-class _ArchivedFolder:
-    """The files of one directory in an archive (see storage/files.py)."""
-
-    path = ""
+class _ArchivedFolder(Folder):
+    """The files of one directory in an archive."""
 
     def __init__(self, archive: _Archive, folder: str) -> None:
+        super().__init__("")
         self._archive = archive
         self._folder = folder
-        self.name = folder.rpartition("/")[2]
+
+    @property
+    def name(self) -> str:
+        return self._folder.rpartition("/")[2]
 
     def names(self) -> list[str]:
         return sorted(path.rpartition("/")[2] for path in self._archive.parts if dirname(path) == self._folder)

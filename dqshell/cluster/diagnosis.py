@@ -51,16 +51,14 @@ class Diagnostician:
 
     def __init__(self, found: DataDirectory, member: StoredMember | None, shown: str) -> None:
         self._found = found
-        self._snapshot_used = found.snapshot
         self._closed = {segment.file: segment for segment in found.segments if segment.closed}
         self._last_closed = next(reversed(self._closed), "")
         self._end = found.segments[-1].last if found.segments else 0
-        is_whole = self._snapshot_used is not None and self._snapshot_used.sound
-        self._covered = self._snapshot_used.index if self._snapshot_used and is_whole else 0
+        self._covered = found.snapshot.index if found.snapshot and found.snapshot.sound else 0
         voters = [one for one in found.members if one.role == VOTER]
         others = len(voters) - (member is None or member in voters)
         self._is_needed = others < majority(len(voters)) if voters else True
-        if self._snapshot_used and not self._snapshot_used.sound:  # no node can start from it
+        if not found.has_all_pages:
             way = "save what can be read"
             command = shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", shown)
         else:

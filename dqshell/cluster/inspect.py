@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
     from ..storage.configuration import StoredMember
-    from ..storage.files import Files
+    from ..storage.files import Folder
     from .data_places import DataPlace
     from .dump import Progress
 
@@ -101,15 +101,14 @@ def inspect(
     return Inspection(place, found, member, running, reason, sizes.bytes, damage, notes)
 
 
-def read_and_check(files: Files, copies: Copies, progress: Progress) -> DataDirectory:
+def read_and_check(files: Folder, copies: Copies, progress: Progress) -> DataDirectory:
     """Read a directory, and let SQLite check `copies` of its databases. Adds a finding for each damaged one.
 
     Checksums do not show if a node wrote wrong data. libdqlite 1.17.0 to 1.18.1 does that if there are several
     databases: pages of one end up in the snapshot of another. Raises OSError.
     """
     found = read_directory(files, copies)
-    whole = found.snapshot is None or found.snapshot.sound
-    flaws = copies.find_flaws(progress) if whole and found.last.index else {}
+    flaws = copies.find_flaws(progress) if found.has_all_pages and found.last.index else {}
     found.damage += [Finding(f"database {name}", WRONG_PAGES, f"SQLite says: {flaw}") for name, flaw in flaws.items()]
     return found
 
@@ -136,7 +135,7 @@ def _check_free_space(found: DataDirectory) -> Iterator[Diagnosis]:
         yield Diagnosis(finding, f"The node needs {needed / 1e6:.0f} MB to continue.", "Make room before it starts.")
 
 
-def _check_app_files(files: Files) -> Iterator[Finding]:
+def _check_app_files(files: Folder) -> Iterator[Finding]:
     """Check the files of go-dqlite's `app`: info.yaml identifies the node, and cluster.yaml lists the others. Both
     exist, or neither. Without them, its program does not start."""
     there = [name for name in (INFO, CLUSTER) if name in files.names()]
@@ -147,7 +146,7 @@ def _check_app_files(files: Files) -> Iterator[Finding]:
             yield Finding(name, "corrupt", what)
 
 
-def _flaw(files: Files, name: str) -> str:
+def _flaw(files: Folder, name: str) -> str:
     """The problem with one of these files, or ""."""
     import yaml
 

@@ -122,7 +122,7 @@ def is_packed(path: str) -> bool:
     return bool(closed_segments(names) or snapshot_names(names))
 
 
-class PackedFolder:
+class PackedFolder(Folder):
     """An archive, as if it were a node's data directory with the entries from `first` to `last`.
 
     It also has what is needed to know the databases then: a snapshot, and the entries after it. By default, it has the
@@ -130,13 +130,8 @@ class PackedFolder:
     """
 
     def __init__(self, path: str, first: int = LAST, last: int = LAST) -> None:
-        self.path = path
-        self._folder = Folder(path)
+        super().__init__(path)
         self._range = first, last
-
-    @property
-    def name(self) -> str:
-        return self._folder.name
 
     def during(self, first: int, last: int) -> PackedFolder:
         """The same archive with other entries."""
@@ -169,19 +164,19 @@ class PackedFolder:
         end = max([base, *(one.last for one in chosen)])
         names = [one.file for one in chosen if one.file]
         names += [name for one in snapshots if base <= one.index <= end for name in (one.file, one.file + META)]
-        return sorted([*names, *(name for name in self._folder.names() if name.startswith("metadata"))])
+        return sorted([*names, *(name for name in super().names() if name.startswith("metadata"))])
 
     def open(self, name: str) -> BinaryIO:
         try:
-            file = self._folder.open(name + SUFFIX)
+            file = super().open(name + SUFFIX)
         except FileNotFoundError:
-            return self._folder.open(name)
+            return super().open(name)
         with file:
             return unpack(file)
 
     def modified(self, name: str) -> float:
         marks = self.marks(name)
-        return marks[-1].time if marks else self._folder.modified(name)
+        return marks[-1].time if marks else super().modified(name)
 
     def marks(self, name: str) -> list[Mark]:
         """Up to which entries a file was written, and when."""
@@ -195,7 +190,7 @@ class PackedFolder:
         return self._head(name)[0]
 
     def _head(self, name: str) -> tuple[int, list[Mark]]:
-        with self._folder.open(name + SUFFIX) as file:
+        with super().open(name + SUFFIX) as file:
             try:
                 return read_head(file)
             except OSError as error:
@@ -224,7 +219,7 @@ class PackedFolder:
         return sorted(complete_snapshots(set(self._packed())), key=lambda one: one.index)
 
     def _packed(self) -> list[str]:
-        return [name.removesuffix(SUFFIX) for name in self._folder.names() if name.endswith(SUFFIX)]
+        return [name.removesuffix(SUFFIX) for name in super().names() if name.endswith(SUFFIX)]
 
     def entry_before(self, time: float) -> int:
         """The last entry that was certainly written by this time, or 0."""

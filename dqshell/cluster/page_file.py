@@ -93,8 +93,7 @@ class Copies(Sizes):
         return self.complete or number == 1
 
     def take(self, database: str, number: int, page: bytes) -> None:
-        if number == 1:
-            super().take(database, number, page)
+        super().take(database, number, page)
         if not self.complete:
             return
         one = self.files.get(database)

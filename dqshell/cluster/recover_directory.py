@@ -23,7 +23,7 @@ from time import gmtime, strftime
 from ..errors import Cancelled, Error, Interrupted, Outcome, Refused, reason_of
 from ..interrupts import look
 from ..storage.directory import read_directory
-from ..storage.files import Files, Folder
+from ..storage.files import Folder
 from ..storage.names import LOCK, META, closed_segments, open_segments, snapshot_names
 from ..storage.segments import FIRST_BATCH
 from ..storage.source import PIECE
@@ -46,7 +46,7 @@ _HERE = -100  # AT_FDCWD
 _NOT_SUPPORTED = (errno.EINVAL, errno.ENOSYS, errno.ENOTSUP)
 
 
-def replace(directory: str, source: Files, log: RecoveredLog, texts: Mapping[str, str]) -> str:
+def replace(directory: str, source: Folder, log: RecoveredLog, texts: Mapping[str, str]) -> str:
     """Put `log`, made from the files in `source`, into a node's directory. Returns the path of the old directory.
 
     Everything else in the directory is kept, except the files in `texts`, which get new content. Raises Error: then the
@@ -211,7 +211,7 @@ def _exchange_in_steps(one: str, other: str) -> None:
     os.rename(aside, other)
 
 
-def _make(new: str, directory: str, source: Files, log: RecoveredLog, texts: Mapping[str, str]) -> None:
+def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Mapping[str, str]) -> None:
     os.mkdir(new, 0o700)
     _write(os.path.join(new, UNFINISHED), b"", None)
     names = os.listdir(directory)
@@ -224,7 +224,7 @@ def _make(new: str, directory: str, source: Files, log: RecoveredLog, texts: Map
     for name, text in texts.items():
         there = os.path.join(directory, name)
         _write(os.path.join(new, name), text.encode(), there if os.path.exists(there) else model)
-    ours = isinstance(source, Folder) and os.path.realpath(source.path) == directory
+    ours = type(source) is Folder and os.path.realpath(source.path) == directory  # no archive of either kind
     for kept in log.kept:
         old, path = os.path.join(directory, kept.source), os.path.join(new, kept.name)
         if kept.part or not (ours and _link(old, path)):
@@ -248,7 +248,7 @@ def _data_files(names: Iterable[str]) -> set[str]:
     """The files of dqlite's log and snapshots, including leftovers, and those of an archive."""
     packed = {name for name in names if name.endswith(SUFFIX)}
     names = set(names)
-    found = {one.file for one in closed_segments(names)} | {one.file for one in open_segments(names)}
+    found = {one.file for one in closed_segments(names)} | set(open_segments(names))
     found |= {end for one in snapshot_names(names) for end in (one.file, one.file + META)}
     found |= {name for name in names if name.startswith(("tmp-", "corrupt-", "metadata"))}
     return (found & names) | packed

@@ -74,11 +74,6 @@ class Home:
     id: int
 
     @property
-    def has_all_pages(self) -> bool:
-        """Whether a node could start from its snapshot."""
-        return self.found.snapshot is None or self.found.snapshot.sound
-
-    @property
     def has_sound_databases(self) -> bool:
         """Whether SQLite finds no damage in the databases, and the log agrees with the other directories."""
         return not any(finding.kind in (WRONG_PAGES, ODD_ENTRY) for finding in self.found.damage)
@@ -182,10 +177,10 @@ def plan(homes: Sequence[Home], keep: Sequence[str], moves: Mapping[str, str], c
     for home, odd in zip(homes, find_odd_entries([home.found for home in homes]), strict=True):
         if odd:
             home.found.damage.append(odd)
-    source = max(homes, key=lambda home: (home.has_all_pages, home.has_sound_databases, age(home.found)))
+    source = max(homes, key=lambda home: (home.found.has_all_pages, home.has_sound_databases, age(home.found)))
     if not source.found.last.index:
         raise Error(f"{source.shown} has no entry and no snapshot: it is not a node's data, or a new node's")
-    if not source.has_all_pages:
+    if not source.found.has_all_pages:
         raise Error(
             f"the snapshot in {source.shown} is damaged, and no node can start with it",
             advice="Save what can be read: "

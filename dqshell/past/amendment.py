@@ -84,7 +84,7 @@ class Amendment:
         """Add the transaction to the log in a stopped node's directory. Returns the path of the old directory, and the
         number of voters. Raises Refused if the node runs or its data is damaged, and otherwise as `replace` does."""
         found = read_directory(place.files)
-        members = found.configuration.members if found.configuration else ()
+        members = found.members
         if not members:
             raise Refused(f"{place.shown} does not say who the members are")
         if why := why_running(place.path, [member.address for member in members]):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from contextlib import ExitStack, contextmanager, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import cached_property
 
 from ..cluster.data_owner import steady
@@ -13,20 +13,20 @@ from ..driver import VOTER
 from ..errors import Error, InterfaceError, reason_of
 from ..interrupts import look
 from ..storage.configuration import MOST, StoredMember, decode_configuration, decode_snapshot_meta
-from ..storage.damage import Damaged, Finding, Loss
+from ..storage.damage import Damaged, Finding
 from ..storage.log import LogReader
 from ..storage.metadata import decode_metadata
-from ..storage.names import META, SnapshotName, chain, complete_snapshots
+from ..storage.names import META, chain, complete_snapshots
 from ..storage.pages import Sizes, read_snapshot
 from ..storage.segments import COMMAND, CONFIGURATION, Entry, Frames, read_command
-from ..storage.source import ByteSource
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from ..cluster.data_places import DataPlace
-    from ..storage.files import Files
+    from ..storage.files import Folder
+    from ..storage.source import ByteSource
 
 _COPYING = 5.0  # seconds
 
@@ -49,7 +49,6 @@ class LogEvent:
     elected: bool = False
 
 
-@dataclass
 class Log:
     """The readable entries of a data directory, from `first` to `last`, without a gap. `term`: that of the last one.
 
@@ -57,21 +56,64 @@ class Log:
     of an archive have a time for several entries, and are there several times.
     `members`: those before the first entry, if known. `damage`: why the log ends early, or lacks older entries.
     `loss`: the entries after its end that damage makes unreadable.
+
+    Raises OSError.
     """
 
-    place: DataPlace
-    files: Files
-    first: int = 1
-    last: int = 0
-    term: int = 0
-    events: list[LogEvent] = field(default_factory=list)
-    segments: list[str] = field(default_factory=list)
-    ends: list[int] = field(default_factory=list)
-    times: list[float] = field(default_factory=list)
-    snapshots: list[SnapshotName] = field(default_factory=list)
-    members: tuple[StoredMember, ...] | None = None
-    damage: list[Finding] = field(default_factory=list)
-    loss: Loss | None = None
+    def __init__(self, place: DataPlace, files: Folder) -> None:
+        self.place = place
+        self.files = files
+        names = files.names()
+        self.snapshots = complete_snapshots(names)
+        chosen = chain(names, self.snapshots[-1].index if self.snapshots else 0)
+        self.first, self.last, self.term = chosen.first, chosen.first - 1, 0
+        self.events: list[LogEvent] = []
+        self.damage: list[Finding] = []
+        reader = LogReader(files, chosen, self.damage.append, self._take)
+        reader.read()
+        if self.last < chosen.covered:  # the last entries are damaged, but the snapshot has their result
+            self.first, self.last, self.term = chosen.covered + 1, chosen.covered, self.snapshots[-1].term
+            self.events.clear()
+        self.segments: list[str] = []
+        self.ends: list[int] = []
+        self.times: list[float] = []
+        for segment in reader.segments:
+            if segment.last >= segment.first:
+                marks = files.marks(segment.file) if isinstance(files, PackedFolder) else []
+                times = {mark.entry: mark.time for mark in marks if segment.first <= mark.entry < segment.last}
+                for end, time in [*times.items(), (segment.last, files.modified(segment.file))]:
+                    self.segments.append(segment.file)
+                    self.ends.append(end)
+                    self.times.append(time)
+        self.members = self._earlier_members()
+        self.loss = reader.loss(self.last, 0) if reader.ended else None
+
+    def _take(self, source: ByteSource, entry: Entry) -> None:
+        look()
+        if self.damage and self.damage[-1].first <= entry.index <= self.damage[-1].last:
+            return
+        if entry.index != self.last + 1:  # older entries are damaged, so their successors do not tell everything
+            self.first, self.term = entry.index, 0
+            self.events.clear()
+        frames = members = None
+        if entry.type == COMMAND:
+            frames = read_command(source, entry)
+        elif entry.type == CONFIGURATION:
+            members = decode_configuration(source.read(entry.at, entry.size), entry.index).members
+        elected = 0 < self.term < entry.term
+        if (frames and frames.numbers) or members is not None or elected:
+            self.events.append(LogEvent(entry.index, entry.term, frames, members, elected))
+        self.term = entry.term
+        self.last = entry.index
+
+    def _earlier_members(self) -> tuple[StoredMember, ...] | None:
+        """The members before the first entry, as a snapshot has them."""
+        for snapshot in self.snapshots:
+            with suppress(Damaged, OSError), self.files.open(snapshot.file + META) as file:
+                found = decode_snapshot_meta(file.read(MOST + 32))
+                if found.index < self.first:
+                    return found.members
+        return None
 
     def check(self, index: int) -> int:
         """Return an entry's index. Raises InterfaceError if the log does not have it."""
@@ -142,8 +184,8 @@ class Log:
         yield from changed
         sizes = Sizes()
         for snapshot in self.snapshots[-1:]:
-            with suppress(Damaged, OSError), self.files.open(snapshot.file) as file:
-                read_snapshot(ByteSource(file), sizes)
+            with suppress(Damaged, OSError), self.files.source(snapshot.file) as source:
+                read_snapshot(source, sizes)
         yield from [name for name, size in sizes.bytes.items() if size and name not in changed]
 
 
@@ -154,7 +196,7 @@ def open_log(place: DataPlace) -> Iterator[Log]:
     with ExitStack() as stack:
         try:
             files, _ = stack.enter_context(steady(place.files))
-            log = _Reader(place, files).read()
+            log = Log(place, files)
         except OSError as error:
             advice = "Try sudo." if isinstance(error, PermissionError) else None
             raise Error(f"cannot read {place.shown}: {reason_of(error)}", advice=advice) from None
@@ -175,68 +217,10 @@ def open_newest(places: Sequence[DataPlace]) -> Iterator[Log]:
         yield log
 
 
-def elections(files: Files) -> dict[int, float]:
+def elections(files: Folder) -> dict[int, float]:
     """The times of the last elections in which this node voted, by term."""
     found = {}
     for name in ("metadata1", "metadata2"):
         with suppress(OSError, Damaged), files.open(name) as file:
             found[decode_metadata(file.read(64)).term] = files.modified(name)
     return found
-
-
-class _Reader:
-    def __init__(self, place: DataPlace, files: Files) -> None:
-        self.log = Log(place, files)
-
-    def read(self) -> Log:
-        log = self.log
-        names = log.files.names()
-        log.snapshots = complete_snapshots(names)
-        covered = log.snapshots[-1].index if log.snapshots else 0
-        chosen = chain(names, covered)
-        log.first = chosen.used[0].first if chosen.used else covered + 1
-        log.last = log.first - 1
-        reader = LogReader(log.files, covered, log.damage.append, self.take)
-        reader.read(chosen)
-        if log.last < covered:  # the last entries are damaged, but the snapshot has their result
-            log.first, log.last, log.term = covered + 1, covered, log.snapshots[-1].term
-            log.events.clear()
-        for segment in reader.segments:
-            if segment.last >= segment.first:
-                marks = log.files.marks(segment.file) if isinstance(log.files, PackedFolder) else []
-                times = {mark.entry: mark.time for mark in marks if segment.first <= mark.entry < segment.last}
-                for end, time in [*times.items(), (segment.last, log.files.modified(segment.file))]:
-                    log.segments.append(segment.file)
-                    log.ends.append(end)
-                    log.times.append(time)
-        log.members = self.earlier_members()
-        log.loss = reader.loss(log.last, 0) if reader.ended else None
-        return log
-
-    def take(self, source: ByteSource, entry: Entry) -> None:
-        look()
-        log = self.log
-        if log.damage and log.damage[-1].first <= entry.index <= log.damage[-1].last:
-            return
-        if entry.index != log.last + 1:  # older entries are damaged, so their successors do not tell everything
-            log.first, self.log.term = entry.index, 0
-            log.events.clear()
-        frames = members = None
-        if entry.type == COMMAND:
-            frames = read_command(source, entry)
-        elif entry.type == CONFIGURATION:
-            members = decode_configuration(source.read(entry.at, entry.size), entry.index).members
-        elected = 0 < self.log.term < entry.term
-        if (frames and frames.numbers) or members is not None or elected:
-            log.events.append(LogEvent(entry.index, entry.term, frames, members, elected))
-        self.log.term = entry.term
-        log.last = entry.index
-
-    def earlier_members(self) -> tuple[StoredMember, ...] | None:
-        """The members before the first entry, as a snapshot has them."""
-        for snapshot in self.log.snapshots:
-            with suppress(Damaged, OSError), self.log.files.open(snapshot.file + META) as file:
-                found = decode_snapshot_meta(file.read(MOST + 32))
-                if found.index < self.log.first:
-                    return found.members
-        return None

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from contextlib import ExitStack
 
 from ..cluster.draft import scratch_file
 from ..cluster.page_file import PageFile
@@ -10,7 +11,6 @@ from ..errors import Error, reason_of
 from ..interrupts import look
 from ..storage.damage import Damaged, finding
 from ..storage.pages import Collector, read_snapshot
-from ..storage.source import ByteSource
 from .btree import cells, children, is_inner
 from .schema import ROOT
 
@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from typing import BinaryIO
 
     from ..storage.names import SnapshotName
+    from ..storage.source import ByteSource
     from .log import Log, LogEvent
 
 _MOST_SEGMENTS = 50  # that are open at the same time
@@ -96,7 +97,8 @@ class Moment(Collector):
         self.known_from = log.last
         self.databases: dict[str, Pages] = {}
         self._file = file
-        self._open: dict[str, tuple[BinaryIO, ByteSource]] = {}  # segments by name
+        self._open: dict[str, ByteSource] = {}  # segments by name
+        self._stack = ExitStack()  # closes them
         self._later: set[tuple[str, int]] = set()
         try:
             self._begin()
@@ -110,15 +112,14 @@ class Moment(Collector):
             raise
 
     def close(self) -> None:
-        self._let_go()
+        self._stack.close()
         for pages in self.databases.values():
             pages.close()
 
     def new_page(self, event: LogEvent, at: int) -> bytes:
         """One of the pages that a transaction has written. `at`: its place among them."""
         assert event.frames
-        size = event.frames.page_size
-        return self._source(event.index).read(event.frames.at + at * size, size)
+        return event.frames.page(self._source(event.index), at)
 
     def new_pages(self, event: LogEvent) -> dict[int, bytes]:
         """The pages that a transaction has written, by number."""
@@ -143,8 +144,8 @@ class Moment(Collector):
                 for number in event.frames.numbers
             }
             try:
-                with self.log.files.open(snapshot.file) as file:
-                    read_snapshot(ByteSource(file), self, 1 if self._later else _TOGETHER)
+                with self.log.files.source(snapshot.file) as source:
+                    read_snapshot(source, self, 1 if self._later else _TOGETHER)
                 base = snapshot.index if self.is_complete else 0
                 self.known_from = snapshot.index
                 break
@@ -174,15 +175,10 @@ class Moment(Collector):
         name = self.log.segments[self.log.segment_of(index)]
         if name not in self._open:
             if len(self._open) == _MOST_SEGMENTS:
-                self._let_go()
-            file = self.log.files.open(name)
-            self._open[name] = file, ByteSource(file)
-        return self._open[name][1]
-
-    def _let_go(self) -> None:
-        for file, _ in self._open.values():
-            file.close()
-        self._open.clear()
+                self._stack.close()
+                self._open.clear()
+            self._open[name] = self._stack.enter_context(self.log.files.source(name))
+        return self._open[name]
 
     # Receives the pages of a snapshot (storage.pages.Collector).
 

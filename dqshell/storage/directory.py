@@ -7,13 +7,16 @@ from dataclasses import dataclass, field
 
 from .configuration import MOST, Configuration, StoredMember, decode_configuration, decode_snapshot_meta
 from .damage import CutOff, Damaged, Finding, Loss, finding
-from .files import Files, Folder
+from .files import Folder
 from .log import LogReader, Segment
 from .metadata import RaftMetadata, decode_metadata
 from .names import META, SnapshotName, chain, snapshot_names
-from .pages import Collector, is_compressed, read_snapshot, visitor
+from .pages import Collector, is_compressed, read_entry, read_snapshot
 from .segments import CONFIGURATION, Entry
-from .source import ByteSource
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from .source import ByteSource
 
 
 @dataclass(frozen=True, order=True)
@@ -58,7 +61,7 @@ class DataDirectory:
     is_whole   the log has everything from the first entry on, so that a damaged snapshot is not needed
     """
 
-    files: Files
+    files: Folder
     metadata: RaftMetadata | None = None
     snapshots: list[Snapshot] = field(default_factory=list)
     segments: list[Segment] = field(default_factory=list)
@@ -89,6 +92,11 @@ class DataDirectory:
         return candidates[-1] if candidates else None
 
     @property
+    def has_all_pages(self) -> bool:
+        """Whether a node could start from its snapshot, or needs none."""
+        return self.snapshot is None or self.snapshot.sound
+
+    @property
     def first(self) -> int:
         """The index of the first entry in a segment; if there is none, one more than the last index."""
         return next((one.first for one in self.segments if one.last >= one.first), self.last.index + 1)
@@ -102,7 +110,7 @@ class DataDirectory:
         return next((one.term for one in reversed(self.terms) if one.index <= index), None)
 
 
-def read_directory(files: Files | str, collector: Collector | None = None) -> DataDirectory:
+def read_directory(files: Folder | str, collector: Collector | None = None) -> DataDirectory:
     """Read and check everything. The `collector` gets the pages of all databases, up to the last entry.
 
     `files`: the path of a stopped node's directory, or see files.py. Uses little memory, whatever they contain. Raises
@@ -112,11 +120,10 @@ def read_directory(files: Files | str, collector: Collector | None = None) -> Da
 
 
 class _DirectoryReader:
-    def __init__(self, files: Files, collector: Collector) -> None:
+    def __init__(self, files: Folder, collector: Collector) -> None:
         self.files = files
         self.found = DataDirectory(files)
         self.collector = collector
-        self.visit = visitor(collector)
         self.names = files.names()
         self.covered = 0  # the index up to which a snapshot contains everything
 
@@ -183,14 +190,14 @@ class _DirectoryReader:
             self.collector.restart()
             self.found.is_whole = self.has_whole_log(found[-1].index)
         if found and not is_complete and not self.found.is_whole:  # a part of the newest one is better than nothing
-            with suppress(Damaged, OSError), self.files.open(found[-1].file) as file:
-                read_snapshot(ByteSource(file), self.collector)
+            with suppress(Damaged, OSError), self.files.source(found[-1].file) as source:
+                read_snapshot(source, self.collector)
 
     def has_whole_log(self, index: int) -> bool:
         """Whether undamaged segments have all entries from the first one up to `index`."""
         chosen = chain([name for name in self.names if not name.startswith("open-")], 0)
         problems: list[Finding] = []
-        LogReader(self.files, 0, problems.append, lambda _source, _entry: None).read(chosen)
+        LogReader(self.files, chosen, problems.append, lambda _source, _entry: None).read()
         return not problems and bool(chosen.used) and chosen.used[0].first == 1 and chosen.used[-1].last >= index
 
     def read_snapshot(self, name: SnapshotName, collector: Collector) -> Snapshot | None:
@@ -203,8 +210,7 @@ class _DirectoryReader:
             self.damaged(name.file + META, error)
             sound = False
         try:
-            with self.files.open(name.file) as file:
-                source = ByteSource(file)
+            with self.files.source(name.file) as source:
                 size = source.size
                 if not size:
                     self.note(name.file, "empty", "nothing is in it")
@@ -225,8 +231,8 @@ class _DirectoryReader:
         chosen = chain(self.names, self.covered)
         for segment in chosen.shadowed:
             self.damaged(segment.file, Damaged("another segment begins with the same entry", 0, "overlap"))
-        reader = LogReader(self.files, self.covered, self.found.damage.append, self.take)
-        reader.read(chosen)
+        reader = LogReader(self.files, chosen, self.found.damage.append, self.take)
+        reader.read()
         self.found.segments = reader.segments
         self.found.lost = reader.loss(
             self.found.last.index, max([one.index for one in self.found.snapshots], default=0)
@@ -240,7 +246,7 @@ class _DirectoryReader:
             except Damaged as error:
                 raise Damaged(error.what, entry.at + error.at, error.kind) from None
         if entry.index > self.covered:
-            self.visit(source, entry)
+            read_entry(source, entry, self.collector)
         found.entries[entry.index] = entry.term, source.quick_sum(entry.at, entry.at + entry.size)
         if not found.terms or found.terms[-1].term != entry.term:
             found.terms.append(Position(entry.term, entry.index))

@@ -1,6 +1,6 @@
 """Open the files of a data directory: of a stopped node, of a running one, or in an archive.
 
-Everything that reads a directory takes a `Files`, so that it need not know where they are.
+Everything that reads a directory takes a `Folder`, or one of its subclasses, so that it need not know where they are.
 """
 
 from __future__ import annotations
@@ -9,8 +9,7 @@ import errno
 import io
 import os
 import stat
-from contextlib import suppress
-from typing import BinaryIO, Protocol
+from contextlib import contextmanager, suppress
 
 from ..interrupts import look
 from .names import open_segments
@@ -19,47 +18,45 @@ from .source import ByteSource
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from typing import BinaryIO
+
     from _typeshed import WriteableBuffer
 
 _TRIES = 1000  # to see all files at one moment
 
 
-class Files(Protocol):
-    """The files of one directory. `path`: where it is, or "" if it only exists in an archive. `name`: its own name."""
-
-    path: str
-
-    @property
-    def name(self) -> str: ...
-
-    def names(self) -> list[str]:
-        """The names of all files, sorted. Raises OSError."""
-
-    def open(self, name: str) -> BinaryIO:
-        """Open a file for reading. `name` may also be a neighbour: "../local.db". Raises OSError."""
-
-    def modified(self, name: str) -> float:
-        """When a file was last written, in seconds since 1970. Raises OSError."""
-
-
 class Folder:
-    """An ordinary directory, which nobody changes in the meantime."""
+    """The files of an ordinary directory, which nobody changes in the meantime.
+
+    `path`: where it is, or "" if it only exists in an archive.
+    """
 
     def __init__(self, path: str) -> None:
         self.path = path
 
     @property
     def name(self) -> str:
+        """The directory's own name."""
         return os.path.basename(os.path.realpath(self.path))
 
     def names(self) -> list[str]:
+        """The names of all files, sorted. Raises OSError."""
         with os.scandir(self.path) as entries:
             return sorted(entry.name for entry in entries if _may_be_file(entry))
 
     def open(self, name: str) -> BinaryIO:
+        """Open a file for reading. `name` may also be a neighbour: "../local.db". Raises OSError."""
         return open(os.path.join(self.path, name), "rb", opener=_regular)
 
+    @contextmanager
+    def source(self, name: str) -> Iterator[ByteSource]:
+        """Open a file to read parts of it. Raises OSError."""
+        with self.open(name) as file:
+            yield ByteSource(file)
+
     def modified(self, name: str) -> float:
+        """When a file was last written, in seconds since 1970. Raises OSError."""
         return os.stat(os.path.join(self.path, name)).st_mtime
 
 
@@ -81,9 +78,9 @@ class HeldFolder(Folder):
         _allow_many_files()
         try:
             self._hold()
-            for segment in reversed(open_segments(self._held)):
-                with self.open(segment.file) as file:
-                    self._ends[segment.file] = end_of_batches(ByteSource(file))
+            for name in reversed(open_segments(self._held)):
+                with self.source(name) as source:
+                    self._ends[name] = end_of_batches(source)
         except BaseException:
             self.close()
             raise

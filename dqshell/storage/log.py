@@ -19,14 +19,14 @@ from .segments import (
     read_command,
     read_format,
 )
-from .source import ByteSource
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from .files import Files
-    from .names import Chain, Closed, Opened
+    from .files import Folder
+    from .names import Chain, Closed
+    from .source import ByteSource
 
     Take = Callable[[ByteSource, Entry], None]
 
@@ -57,12 +57,13 @@ class Segment:
 class LogReader:
     """Passes each entry to `take`, in order, until a required one cannot be read. The rest is only checked.
 
-    `covered`: the index up to which a snapshot contains everything. Damage to older entries does not end the log.
+    Damage to entries that a snapshot covers does not end the log.
     """
 
-    def __init__(self, files: Files, covered: int, report: Callable[[Finding], None], take: Take) -> None:
+    def __init__(self, files: Folder, chain: Chain, report: Callable[[Finding], None], take: Take) -> None:
         self.files = files
-        self.covered = covered
+        self.chain = chain
+        self.covered = chain.covered
         self.report = report
         self.take = take
         self.next = 0  # the index of the next entry
@@ -78,13 +79,14 @@ class LogReader:
         end = max(end, self.next - 1)
         return Loss(last + 1, end, self.lost, end - last - self.recognised) if end > last else None
 
-    def read(self, chain: Chain) -> None:
+    def read(self) -> None:
+        chain = self.chain
         self.ended = True  # do not take older entries
         for segment in chain.older:
             self.read_closed(segment)
         self.ended = False
         self.segments.clear()
-        self.next = chain.used[0].first if chain.used else self.covered + 1
+        self.next = chain.first
         for segment in chain.used:
             self.read_closed(segment)
         if chain.cut_off:
@@ -93,8 +95,8 @@ class LogReader:
             self.damaged(chain.cut_off[0].file, error, first, last)
         for segment in chain.cut_off:
             self.read_closed(segment)
-        for one in chain.opened:
-            self.read_open(one)
+        for file in chain.opened:
+            self.read_open(file)
         if not self.ended and self.next <= self.covered:
             last_one = self.segments[-1]
             what = f"the log ends with entry {self.next - 1}, before the snapshot's {self.covered}"
@@ -112,8 +114,7 @@ class LogReader:
         at = size = 0
         begin = b""
         try:
-            with self.files.open(segment.file) as file:
-                source = ByteSource(file)
+            with self.files.source(segment.file) as source:
                 size = source.size
                 if not size:
                     raise Damaged("the file is empty", 0, "empty")
@@ -166,7 +167,7 @@ class LogReader:
             except Damaged:
                 self.recognised -= 1
 
-    def read_open(self, segment: Opened) -> None:
+    def read_open(self, file: str) -> None:
         """Read an open segment. It was allocated in advance, so zeros follow the last batch.
 
         A node drops everything from the first damaged batch on: an incomplete write, but also undamaged batches after
@@ -174,45 +175,43 @@ class LogReader:
         """
         first, at, size = self.next, 0, 0
         try:
-            with self.files.open(segment.file) as file:
-                source = ByteSource(file)
+            with self.files.source(file) as source:
                 size = source.size
                 if not size or (size >= FIRST_BATCH and source.only_zeros(0)):
                     return
                 read_format(source)
                 if twin := self.closed_copy_of(source):
-                    self.report(finding(segment.file, Damaged(f"{twin} has the same entries", FIRST_BATCH, "overlap")))
+                    self.report(finding(file, Damaged(f"{twin} has the same entries", FIRST_BATCH, "overlap")))
                     return
                 at = FIRST_BATCH
                 for batch in read_batches(source):
-                    self.take_all(segment.file, source, batch)
+                    self.take_all(file, source, batch)
                     at = batch.end
                 if not source.only_zeros(at):
                     raise Damaged("something follows the last entry", at)
         except (Damaged, OSError) as error:
-            self.segments.append(Segment(segment.file, size, False, first, self.next - 1, at))
+            self.segments.append(Segment(file, size, False, first, self.next - 1, at))
             begin, has_ended, self.ended = self.next, self.ended, True
             if isinstance(error, (OSError, CutOff)):
                 self.next += 1
             else:
-                self.count_rest(segment, error)
+                self.count_rest(file, error)
             self.ended = has_ended
-            self.damaged(segment.file, error, begin, self.next - 1)
+            self.damaged(file, error, begin, self.next - 1)
             return
-        self.segments.append(Segment(segment.file, size, False, first, self.next - 1, at))
+        self.segments.append(Segment(file, size, False, first, self.next - 1, at))
 
-    def count_rest(self, segment: Opened, error: Damaged) -> None:
+    def count_rest(self, file: str, error: Damaged) -> None:
         """Count the entries of an open segment from the first damaged one on."""
-        with suppress(Damaged, OSError), self.files.open(segment.file) as file:
-            source = ByteSource(file)
+        with suppress(Damaged, OSError), self.files.source(file) as source:
             if isinstance(error, DamagedBatch):
-                self.take_all(segment.file, source, error.batch)
+                self.take_all(file, source, error.batch)
                 at = error.batch.end
             else:
                 self.next += 1
                 at = find_batch(source, error.at + 8, self.term)
             for batch in read_batches(source, at):
-                self.take_all(segment.file, source, batch)
+                self.take_all(file, source, batch)
 
     def closed_copy_of(self, source: ByteSource) -> str:
         """The closed segment that contains the entries of an open one, or "".
@@ -221,8 +220,8 @@ class LogReader:
         closed.
         """
         for segment in self.begins.get(source.read(FIRST_BATCH, _BEGIN), ()):
-            with self.files.open(segment.file) as file:
-                here, there = _begins(source), _begins(ByteSource(file))
+            with self.files.source(segment.file) as closed:
+                here, there = _begins(source), _begins(closed)
                 # Transactions may repeat each other. But not all do.
                 if here == there[: len(here)] and 1 in map(Counter(there).__getitem__, here):
                     return segment.file

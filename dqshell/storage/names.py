@@ -37,14 +37,6 @@ class Closed:
 
 
 @dataclass(frozen=True, order=True)
-class Opened:
-    """An open segment."""
-
-    counter: int
-    file: str
-
-
-@dataclass(frozen=True, order=True)
 class SnapshotName:
     """A snapshot of everything up to the entry `index`. `time` is not a date; it only distinguishes snapshots."""
 
@@ -60,9 +52,10 @@ def closed_segments(names: Iterable[str]) -> list[Closed]:
     return sorted(Closed(int(match[1]), int(match[2]), name) for match, name in found)
 
 
-def open_segments(names: Iterable[str]) -> list[Opened]:
+def open_segments(names: Iterable[str]) -> list[str]:
     """The open segments, in the order of their entries."""
-    return sorted(Opened(int(match[1]), name) for name in names if (match := _OPEN.fullmatch(name)))
+    found = [(int(match[1]), name) for name in names if (match := _OPEN.fullmatch(name))]
+    return [name for _, name in sorted(found)]
 
 
 def snapshot_names(names: Iterable[str]) -> list[SnapshotName]:
@@ -93,13 +86,20 @@ class Chain:
 
     `older` segments come before a gap that does not matter, because a snapshot has their entries. `shadowed` ones begin
     with the same entry as a longer one. `cut_off` ones follow missing entries, so a node refuses to start.
+    `covered`: the index up to which a snapshot contains everything, or 0.
     """
 
+    covered: int
     used: Sequence[Closed] = ()
     older: Sequence[Closed] = ()
     shadowed: Sequence[Closed] = ()
     cut_off: Sequence[Closed] = ()
-    opened: Sequence[Opened] = ()
+    opened: Sequence[str] = ()
+
+    @property
+    def first(self) -> int:
+        """The index of the first entry."""
+        return self.used[0].first if self.used else self.covered + 1
 
 
 def chain(names: Collection[str], snapshot: int) -> Chain:
@@ -121,4 +121,4 @@ def chain(names: Collection[str], snapshot: int) -> Chain:
             cut_off += run
     if used and used[-1].last < snapshot and (cut_off or not opened):
         older, used = older + used, []
-    return Chain(used, older, shadowed, cut_off, opened)
+    return Chain(snapshot, used, older, shadowed, cut_off, opened)

@@ -14,7 +14,7 @@ from .segments import COMMAND, Entry, read_command
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Iterator
 
     from .source import ByteSource
 
@@ -60,8 +60,9 @@ class Sizes(Collector):
     def wants(self, _database: str, number: int) -> bool:
         return number == 1
 
-    def take(self, database: str, _number: int, page: bytes) -> None:
-        self.bytes[database] = database_size(page)
+    def take(self, database: str, number: int, page: bytes) -> None:
+        if number == 1:
+            self.bytes[database] = database_size(page)
 
 
 def page_size(first_page: bytes) -> int:
@@ -75,18 +76,13 @@ def database_size(first_page: bytes) -> int:
     return len(first_page) * int.from_bytes(first_page[28:32], "big")
 
 
-def visitor(collector: Collector) -> Callable[[ByteSource, Entry], None]:
-    """A function that passes the pages in a log entry to the collector. It raises Damaged."""
-
-    def visit(source: ByteSource, entry: Entry) -> None:
-        if entry.type != COMMAND or not (frames := read_command(source, entry)):
-            return
-        for at, number in enumerate(frames.numbers):
-            if collector.wants(frames.database, number):
-                page = source.read(frames.at + at * frames.page_size, frames.page_size)
-                collector.take(frames.database, number, page)
-
-    return visit
+def read_entry(source: ByteSource, entry: Entry, collector: Collector) -> None:
+    """Pass the pages in a log entry to the collector. Raises Damaged."""
+    if entry.type != COMMAND or not (frames := read_command(source, entry)):
+        return
+    for at, number in enumerate(frames.numbers):
+        if collector.wants(frames.database, number):
+            collector.take(frames.database, number, frames.page(source, at))
 
 
 def is_compressed(source: ByteSource) -> bool:

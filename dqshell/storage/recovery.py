@@ -15,13 +15,12 @@ from .directory import DataDirectory, Position
 from .metadata import RaftMetadata, encode_metadata
 from .names import META
 from .segments import COMMAND, CONFIGURATION, FIRST_BATCH, DamagedBatch, encode_segment, read_batch
-from .source import ByteSource
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from .files import Files
+    from .files import Folder
     from .log import Segment
 
 MOST_BYTES = 4096 - 40
@@ -54,7 +53,7 @@ class RecoveredLog:
 
 
 def recover_log(found: DataDirectory, members: Sequence[StoredMember], command: bytes = b"") -> RecoveredLog:
-    """Add an entry that makes `members` the cluster, and then the `command`, if there is one (see commands.py). Open
+    """Add an entry that makes `members` the cluster, and then the `command`, if there is one (see segments.py). Open
     segments are closed, as a node does when it starts.
 
     A damaged log ends before the damage, and needs an undamaged snapshot, or none. Raises ValueError if one entry
@@ -80,7 +79,7 @@ def recover_log(found: DataDirectory, members: Sequence[StoredMember], command: 
 
 
 def _closed_log(found: DataDirectory, covered: int) -> list[Kept]:
-    """The undamaged segments up to the last entry, without a gap. `covered`: see LogReader."""
+    """The undamaged segments up to the last entry, without a gap. `covered`: see Chain."""
     damaged = {one.file for one in found.damage}
     run: list[Kept] = []
     last = found.last.index
@@ -100,15 +99,14 @@ def _closed_log(found: DataDirectory, covered: int) -> list[Kept]:
     return run[::-1]
 
 
-def _sound_part(files: Files, segment: Segment, last: int) -> tuple[int, int, tuple[int, int]]:
+def _sound_part(files: Folder, segment: Segment, last: int) -> tuple[int, int, tuple[int, int]]:
     """The last undamaged batches of a damaged segment, with entries up to `last`.
 
     Returns their first and last entry, and their range of bytes.
     """
     begin = end = FIRST_BATCH
     first = index = segment.first
-    with files.open(segment.file) as file:
-        source = ByteSource(file)
+    with files.source(segment.file) as source:
         while end < source.size:
             try:
                 batch = read_batch(source, end)

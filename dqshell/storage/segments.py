@@ -197,6 +197,10 @@ class Frames:
     numbers: Sequence[int]
     at: int
 
+    def page(self, source: ByteSource, place: int) -> bytes:
+        """Read one of the pages from the segment. `place`: that of its number in `numbers`."""
+        return source.read(self.at + place * self.page_size, self.page_size)
+
 
 def read_command(source: ByteSource, entry: Entry) -> Frames | None:
     """Read a command. Returns None if it changes nothing. Raises Damaged."""
