@@ -5,6 +5,7 @@ A backup comes from a node, whose WAL is merged into the main file, or from a da
 
 from __future__ import annotations
 
+import json
 import os
 import sqlite3
 from contextlib import closing
@@ -16,7 +17,9 @@ from ..errors import Error, Interrupted, ProgrammingError, Refused
 from ..interrupts import look
 from ..shell_command import shell_command
 from ..storage.directory import DataDirectory, read_directory
+from ..storage.header import SCHEMA_VERSION
 from ..storage.pages import Sizes
+from ..storage.source import PIECE
 from .data_owner import owner_of, steady
 from .draft import Draft, close, explained
 from .dump import fetch, no_database
@@ -31,9 +34,6 @@ if TYPE_CHECKING:
     from .data_places import DataPlace
     from .dump import Progress
     from .target import Target
-
-_PIECE = 1 << 20
-_SCHEMA_VERSION = 40  # its offset in the file
 
 
 @dataclass(frozen=True)
@@ -63,8 +63,6 @@ def publish(main: Draft, note: Draft, progress: Progress, database: str, node: s
 
     Raises Error; then neither has a name.
     """
-    import json
-
     size, digest = _measured(main.partial, progress)
     time = strftime("%Y-%m-%dT%H:%M:%SZ", gmtime(at))
     manifest = Manifest(database, node, role, time, size, digest, __version__)
@@ -97,7 +95,7 @@ def back_up(
                 close(wal)
             _merge(main.partial, progress)
             # A SELECT with a wrong database name leaves an empty file.
-            if not any(os.pread(main.file.fileno(), 4, _SCHEMA_VERSION)):
+            if not any(os.pread(main.file.fileno(), 4, SCHEMA_VERSION)):
                 raise no_database(connection, database)
         finally:
             for leftover in (wal_path, main.partial + "-shm", main.partial + "-journal"):
@@ -189,8 +187,6 @@ def extract(place: DataPlace, database: str, path: str, progress: Progress) -> t
 
 def read_manifest(path: str) -> Manifest:
     """Read the manifest of the backup at `path`. Raises Error."""
-    import json
-
     name = path + ".json"
     try:
         with explained("read", name):
@@ -233,7 +229,7 @@ def _measured(path: str, progress: Progress) -> tuple[int, str]:
     size = 0
     progress(f"computing the checksum of {path}")
     with explained("read", path), open(path, "rb") as file:
-        while piece := file.read(_PIECE):
+        while piece := file.read(PIECE):
             look()
             size += len(piece)
             digest.update(piece)

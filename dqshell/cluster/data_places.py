@@ -11,6 +11,7 @@ from posixpath import dirname, normpath, split
 from ..errors import Error, reason_of
 from ..interrupts import look
 from ..storage.files import Folder, open_part
+from ..storage.source import PIECE
 from .draft import free_space, scratch_file
 from .packed import PackedFolder, is_packed
 from .recover_directory import is_put_aside
@@ -29,7 +30,6 @@ _BESIDE = ("info.yaml", "cluster.yaml", "local.db", "daemon.yaml", "server-info"
 
 _DEPTH = 4  # directories; products keep it up to three below their own
 _MOST = 2000  # directories to search
-_PIECE = 1 << 20
 _SPARE = 1 << 24  # bytes that stay free on the disk
 
 
@@ -162,7 +162,7 @@ class _Archive:
         source = tar.extractfile(member)
         assert source is not None
         with source:
-            while piece := source.read(_PIECE):
+            while piece := source.read(PIECE):
                 look()
                 while piece:
                     piece = piece[self.file.write(piece) :]

@@ -10,6 +10,7 @@ from ..driver.databases import apply_log
 from ..driver.servers import check_database
 from ..errors import DatabaseError, Error, NotLeader, OutcomeUnknown, ProgrammingError, ReadCutOff
 from ..interrupts import sleep
+from ..storage.header import MAGIC
 from ..wire.messages import Failure, QuerySql
 from .draft import Draft, cannot, explained
 
@@ -23,8 +24,6 @@ if TYPE_CHECKING:
 
     # Called repeatedly with a description of the progress. The next output replaces it.
     Progress = Callable[[str], object]
-
-MAGIC = b"SQLite format 3\0"
 
 PREPARING = 120.0  # seconds for a node to send the first byte, because it copies the whole database first
 _TELL = 0.1  # seconds between two progress messages

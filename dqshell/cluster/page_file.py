@@ -9,14 +9,14 @@ from typing import Any, BinaryIO
 
 from ..errors import Error, Interrupted
 from ..interrupts import forget
-from ..storage.pages import Sizes, database_size
+from ..storage.header import JOURNAL_MODE, database_size
+from ..storage.pages import Sizes
 from .draft import free_space, scratch_directory
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from .dump import Progress
 
-_JOURNAL_MODE = 18  # its offset in the file; 2 bytes
 _MOST_PAGES = 0xFFFFFFFE
 _MOST_FILES = 200
 _TOGETHER = 64  # pages written in one call
@@ -68,7 +68,7 @@ class PageFile:
         """Truncate the file to the database's size, and leave WAL mode, because there is no WAL. Raises OSError."""
         self.flush()
         self.file.truncate(min(self.size, self.end))
-        os.pwrite(self.file.fileno(), b"\1\1", _JOURNAL_MODE)
+        os.pwrite(self.file.fileno(), b"\1\1", JOURNAL_MODE)
 
 
 class Copies(Sizes):

@@ -10,8 +10,8 @@ from ..driver.exactly_once.token import TABLE
 from ..driver.servers.fitting import Fitted, needs_fitting
 from ..driver.statement import fold, quoted
 from ..errors import DataError, Error
+from ..storage.header import JOURNAL_MODE, MAGIC
 from .draft import explained
-from .dump import MAGIC
 from .page_file import check, check_integrity, open_database
 
 TYPE_CHECKING = False
@@ -191,7 +191,7 @@ _SETTINGS = ("user_version", "application_id")
 def _lacks_wal(path: str) -> bool:
     """Whether the file needs a WAL beside it while it is open, and has none."""
     with open(path, "rb") as file:
-        return file.read(20)[18:] == b"\2\2" and not os.path.lexists(path + "-wal")
+        return os.pread(file.fileno(), 2, JOURNAL_MODE) == b"\2\2" and not os.path.lexists(path + "-wal")
 
 
 def _open(path: str) -> sqlite3.Connection:

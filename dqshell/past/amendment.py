@@ -15,7 +15,7 @@ from ..cluster.recover_directory import replace
 from ..driver import VOTER
 from ..errors import Refused
 from ..storage.directory import read_directory
-from ..storage.pages import page_size
+from ..storage.header import JOURNAL_MODE, page_size
 from ..storage.recovery import recover_log
 from ..storage.segments import encode_frames
 from .changes import Change, rows_at
@@ -33,7 +33,6 @@ if TYPE_CHECKING:
 
 _PIECE = 1 << 20  # bytes; a multiple of each page size
 _MOST = 1 << 28  # bytes in one entry, which nodes pass on in one message
-_JOURNAL_MODE = 18  # its offset in the first page; 2 bytes
 
 
 class Amendment:
@@ -67,7 +66,7 @@ class Amendment:
                         f"the change writes more than {_MOST >> 20} MB", advice="Do it in several smaller steps."
                     )
         if ROOT in found:
-            found[ROOT] = found[ROOT][:_JOURNAL_MODE] + b"\2\2" + found[ROOT][_JOURNAL_MODE + 2 :]
+            found[ROOT] = found[ROOT][:JOURNAL_MODE] + b"\2\2" + found[ROOT][JOURNAL_MODE + 2 :]
         return found
 
     def changes(self) -> Sequence[Change]:

@@ -14,6 +14,8 @@ from __future__ import annotations
 from struct import unpack_from
 from typing import NamedTuple
 
+from ..storage.header import FREE_LIST
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -25,7 +27,6 @@ INNER_INDEX, INNER_TABLE, LEAF_INDEX, LEAF_TABLE = 2, 5, 10, 13
 _INNER = (INNER_INDEX, INNER_TABLE)
 LEAVES = (LEAF_INDEX, LEAF_TABLE)
 _TYPES = (INNER_INDEX, INNER_TABLE, LEAF_INDEX, LEAF_TABLE)
-_FREE_LIST = slice(32, 36)  # in the first page: the first page of the list
 _MOST = 1 << 21  # pages in one chain; a damaged one may have no end
 
 
@@ -152,16 +153,12 @@ def next_page(page: bytes | None) -> int:
 def free_pages(read: Read) -> Iterator[int]:
     """The pages on the free list."""
     first = read(1)
-    number = int.from_bytes(first[_FREE_LIST], "big") if first else 0
+    number = int.from_bytes(first[FREE_LIST : FREE_LIST + 4], "big") if first else 0
     for _ in range(_MOST):
         if not number:
             break
         yield number
         page = read(number) or bytes(8)
         count = int.from_bytes(page[4:8], "big")
-        yield from _numbers(page, count)
+        yield from [int.from_bytes(page[at : at + 4], "big") for at in range(8, 8 + 4 * count, 4)]
         number = next_page(page)
-
-
-def _numbers(page: bytes, count: int) -> list[int]:
-    return [int.from_bytes(page[at : at + 4], "big") for at in range(8, 8 + 4 * count, 4)]

@@ -10,9 +10,10 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from ..interrupts import look
+from ..storage.header import ENCODING, page_count
 from .btree import LEAVES, cells, chain, free_pages, type_of
 from .moment import Moment, Pages, earlier_places
-from .schema import OBJECTS, ROOT, Definition, Schema, TableDecoder, page_count, read_schema, version
+from .schema import OBJECTS, ROOT, Definition, Schema, TableDecoder, read_schema, version
 from .trees import Holders, Trees
 
 TYPE_CHECKING = False
@@ -25,8 +26,6 @@ if TYPE_CHECKING:
     Key = Value | tuple[Value, ...]
     Fields = Mapping[str, Value]
     _Row = tuple[Key, Fields | None, int | None]  # with its key and its rowid
-
-_ENCODING = 59  # its offset in the first page
 
 INSERT, UPDATE, DELETE, SCHEMA, UNKNOWN = "insert", "update", "delete", "schema", "unknown"
 
@@ -81,7 +80,7 @@ class RowChanges:
         if version(first) is None:
             return Schema()
         assert first is not None
-        form = len(first), first[_ENCODING] or 1
+        form = len(first), first[ENCODING] or 1
         if form != self.form:
             self.close()
             self.form = form

@@ -24,7 +24,8 @@ from ..driver import SPARE, Connection
 from ..errors import DatabaseError, Error, Interrupted, NoLeader, ProgrammingError
 from ..interrupts import sleep
 from ..storage.damage import Damaged
-from ..storage.pages import database_size, page_size, read_wal
+from ..storage.header import database_size, page_size
+from ..storage.pages import read_wal
 from ..storage.source import ByteSource
 from .btree import free_pages
 from .changes import Change, RowChanges, rows_at

@@ -13,7 +13,8 @@ from ..driver import Limits, Listener, Network, Session, Value
 from ..driver.transport.stream import Stream
 from ..errors import Error, InterfaceError, ProgrammingError, RemoteProtocolError, reason_of
 from ..interrupts import forget, look, note
-from ..storage.pages import database_size
+from ..storage.header import COUNTER, MAGIC, database_size
+from ..storage.source import PIECE
 from ..wire import messages
 from ..wire.framing import HANDSHAKE, Frame, encode_frame
 from ..wire.rows import DONE, PART
@@ -28,14 +29,10 @@ if TYPE_CHECKING:
 
     from .log import Log
 
-MAGIC = b"SQLite format 3\0"
-
 _HEADER = 8
 _ROWS = 200  # in a response; the first has fewer, so that it arrives at once
 _FIRST_ROWS = 20
 _STEPS = 20_000  # of SQLite's machine between two looks for an interrupt
-_PIECE = 1 << 20
-_COUNTER = 24  # its offset in the file
 _NOT_RUNNING = messages.Failure(1005, "this is a file, not a running node")
 
 
@@ -130,8 +127,7 @@ class FileNode:
         return self._counter() != self._first_counter
 
     def _counter(self) -> bytes:
-        """SQLite increases it with each transaction."""
-        return os.pread(self.file.fileno(), 4, _COUNTER)
+        return os.pread(self.file.fileno(), 4, COUNTER)
 
     def dial(self, _address: str, _deadline: float) -> Stream:
         """Connect to the node (see driver.transport.dial)."""
@@ -193,9 +189,9 @@ class FileNode:
         length = 8 + len(names[0]) + 8 + size + len(names[1]) + 8
         yield pack("<IBBxx", length // 8, messages.Files.type, 0)
         yield pack("<Q", 2) + names[0] + pack("<Q", size)
-        for at in range(0, size, _PIECE):
+        for at in range(0, size, PIECE):
             look()
-            yield os.pread(self.file.fileno(), min(_PIECE, size - at), at)
+            yield os.pread(self.file.fileno(), min(PIECE, size - at), at)
         yield names[1] + bytes(8)
 
 

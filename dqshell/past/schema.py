@@ -18,7 +18,8 @@ from ..cluster.page_file import scratch_database
 from ..driver.statement import quoted
 from ..errors import Error
 from ..interrupts import look
-from .btree import Cell, cells, chain, leaf
+from ..storage.header import COUNTER, SCHEMA_VERSION, page_count
+from .btree import Cell, cells, chain, leaf, next_page
 from .trees import Trees
 
 TYPE_CHECKING = False
@@ -33,12 +34,10 @@ if TYPE_CHECKING:
 ROOT = 1
 """The root page of the schema's own tree."""
 
-_SIZE, _VERSION = slice(28, 32), slice(40, 44)  # in the first page
 _ROWIDS = "rowid", "_rowid_", "oid"
 OBJECTS = "CREATE TABLE objects(type TEXT, name TEXT, tbl_name TEXT, rootpage INTEGER, sql TEXT)"
 _UP_TO_NAME = re.compile(r"^.*?(?=\s*\()")
 _TOGETHER = 64  # cells that are tried on one page
-_COUNTER = 24  # offset in the first page; SQLite forgets the pages that it has read when this changes
 
 
 class Unreadable(Error):
@@ -134,7 +133,7 @@ class TableDecoder:
             page, count = leaf([self._complete(cell, read) for cell in cells[at : at + _TOGETHER]], self.page_size)
             self._write(self._root, page)
             self._counter = (self._counter + 1) % (1 << 32)
-            os.pwrite(self._descriptor, self._counter.to_bytes(4, "big"), _COUNTER)
+            os.pwrite(self._descriptor, self._counter.to_bytes(4, "big"), COUNTER)
             rows = self._run(self._select)
             if len(rows) != count:
                 raise Unreadable(f"{self.name}: {len(rows)} rows instead of {count}")
@@ -158,7 +157,7 @@ class TableDecoder:
             if page is None:
                 raise Unreadable(f"{self.name}: a part of a long value is unknown")
             self._end += 1
-            number = int.from_bytes(page[:4], "big")
+            number = next_page(page)
             self._write(self._end, (self._end + 1 if number else 0).to_bytes(4, "big") + page[4:])
         return Cell(cell.rowid, cell.data[:-4] + first.to_bytes(4, "big"), first)
 
@@ -220,12 +219,7 @@ class Schema:
 
 def version(first_page: bytes | None) -> bytes | None:
     """Changes with each change of the schema."""
-    return (first_page and first_page[_SIZE] != bytes(4) and first_page[_VERSION]) or None
-
-
-def page_count(first_page: bytes) -> int:
-    """The size of the database in pages."""
-    return int.from_bytes(first_page[_SIZE], "big")
+    return first_page[SCHEMA_VERSION : SCHEMA_VERSION + 4] if first_page and page_count(first_page) else None
 
 
 def read_schema(read: Read, objects: TableDecoder) -> Schema:

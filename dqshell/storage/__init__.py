@@ -2,6 +2,7 @@
 
     directory      everything in a directory: start with `read_directory`
     pages          the pages of its databases, from a snapshot and the log
+    header         the fields in the first page of a database
     log            the entries of a series of segments
     names          file names, and which segments form the log
     metadata       the term and the vote

@@ -8,8 +8,9 @@ WAL       SQLite's own, with the newer pages: a header of 32 bytes; for each pag
 
 from __future__ import annotations
 
+from . import lz4
 from .damage import CutOff, Damaged
-from .lz4 import MAGIC, decompress
+from .header import MAGIC, database_size, page_size
 from .segments import COMMAND, Entry, read_command
 
 TYPE_CHECKING = False
@@ -65,17 +66,6 @@ class Sizes(Collector):
             self.bytes[database] = database_size(page)
 
 
-def page_size(first_page: bytes) -> int:
-    """The size of a database's pages."""
-    size = int.from_bytes(first_page[16:18], "big")
-    return 1 << 16 if size == 1 else size
-
-
-def database_size(first_page: bytes) -> int:
-    """The size in bytes according to the first page; 0 if PRAGMA delete_database emptied the database."""
-    return len(first_page) * int.from_bytes(first_page[28:32], "big")
-
-
 def read_entry(source: ByteSource, entry: Entry, collector: Collector) -> None:
     """Pass the pages in a log entry to the collector. Raises Damaged."""
     if entry.type != COMMAND or not (frames := read_command(source, entry)):
@@ -86,7 +76,7 @@ def read_entry(source: ByteSource, entry: Entry, collector: Collector) -> None:
 
 
 def is_compressed(source: ByteSource) -> bool:
-    return source.size >= len(MAGIC) and source.read(0, len(MAGIC)) == MAGIC
+    return source.size >= len(lz4.MAGIC) and source.read(0, len(lz4.MAGIC)) == lz4.MAGIC
 
 
 def read_snapshot(source: ByteSource, collector: Collector, together: int = 1) -> bool:
@@ -97,9 +87,9 @@ def read_snapshot(source: ByteSource, collector: Collector, together: int = 1) -
     if not is_compressed(source):
         return read_content(source.pieces(0, source.size), collector, together)
     try:
-        return read_content(decompress(source), collector, together)
+        return read_content(lz4.decompress(source), collector, together)
     except Damaged as error:
-        for _ in decompress(source):  # its checksums may show the real problem
+        for _ in lz4.decompress(source):  # its checksums may show the real problem
             pass
         raise Damaged(f"{error.what} (byte {error.at} of what was compressed)", 0, error.kind) from None
 
@@ -180,7 +170,7 @@ def _pages(stream: _Stream, main: int, wal: int, at: int, together: int) -> Iter
     if main:
         head = stream.take(512)
         size = page_size(head)
-        if not head.startswith(b"SQLite format 3\0") or size < 512 or size & (size - 1):
+        if not head.startswith(MAGIC) or size < 512 or size & (size - 1):
             raise Damaged("this is not an SQLite database", at)
         if main % size:
             raise Damaged(f"a database of {main} bytes, with pages of {size}", at)

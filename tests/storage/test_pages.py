@@ -10,7 +10,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from dqshell.storage.damage import Damaged
-from dqshell.storage.pages import Collector, Sizes, database_size, read_content, read_snapshot
+from dqshell.storage.header import database_size
+from dqshell.storage.pages import Collector, Sizes, read_content, read_snapshot
 from dqshell.storage.segments import COMMAND, Entry, Frames, read_command
 from tests.storage.build import SIZE, command, compress, first_page, page, snapshot_data, source_of, text, wal
 from tests.wire.strategies import chunks

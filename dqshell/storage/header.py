@@ -1,0 +1,26 @@
+"""Read the header of an SQLite database: the start of its first page (https://sqlite.org/fileformat2.html)."""
+
+MAGIC = b"SQLite format 3\0"
+
+# The offsets of fields. Numbers are big-endian.
+JOURNAL_MODE = 18  # 2 bytes: 1 and 1 with a journal, 2 and 2 with a WAL
+COUNTER = 24  # 4 bytes; increases with each transaction. SQLite forgets the pages that it has read when this changes
+FREE_LIST = 32  # 4 bytes: the first page of the list
+SCHEMA_VERSION = 40  # 4 bytes
+ENCODING = 59  # 1 byte
+
+
+def page_size(first_page: bytes) -> int:
+    """The size of a database's pages."""
+    size = int.from_bytes(first_page[16:18], "big")
+    return 1 << 16 if size == 1 else size
+
+
+def page_count(first_page: bytes) -> int:
+    """The size of the database in pages; 0 if PRAGMA delete_database emptied it."""
+    return int.from_bytes(first_page[28:32], "big")
+
+
+def database_size(first_page: bytes) -> int:
+    """The same in bytes."""
+    return len(first_page) * page_count(first_page)
