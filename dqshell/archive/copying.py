@@ -6,8 +6,9 @@ from contextlib import closing
 from dataclasses import dataclass, field
 
 from ..cluster.data_places import DataPlace
+from ..cluster.draft import explained
 from ..cluster.packed import LAST, Mark
-from ..errors import Error, reason_of
+from ..errors import Error
 from ..past.log import elections, open_log
 from ..storage.configuration import decode_snapshot_meta
 from ..storage.damage import Damaged, Finding, entries
@@ -45,15 +46,12 @@ class Copied:
 def copy_new(directory: DataPlace, store: Store, copied: Copied) -> None:
     """Copy what is new, and describe it in `copied`. Raises Error; the archive is whole nevertheless."""
     try:
-        with closing(HeldFolder(directory.path)) as files:
+        with explained("copy", directory.shown, sudo=True), closing(HeldFolder(directory.path)) as files:
             try:
                 _Copier(directory.shown, files, store, copied).run()
             except _Parted:
                 if _take_back(directory.shown, files, store, copied):
                     _Copier(directory.shown, files, store, copied).run()
-    except OSError as error:
-        advice = "Try sudo." if isinstance(error, PermissionError) else None
-        raise Error(f"cannot copy {directory.shown}: {reason_of(error)}", advice=advice) from None
     except Damaged as error:
         raise Error(f"{store.path} is damaged: {error.what}", advice="Run archive with --verify.") from None
 

@@ -9,7 +9,7 @@ from itertools import chain
 from time import time as now
 from zlib import crc32
 
-from ..cluster.draft import Draft, explained
+from ..cluster.draft import Draft, explained, lock
 from ..cluster.packed import SUFFIX, Mark, PackedFolder, is_packed, pack
 from ..errors import Error
 from ..storage.metadata import RaftMetadata, encode_metadata
@@ -44,23 +44,18 @@ class Store:
                 self._claim()
                 self.last = self._last()
         except BaseException:
-            self.close()
+            os.close(self._lock)
             raise
 
     def __enter__(self) -> Store:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.close()
-
-    def close(self) -> None:
         os.close(self._lock)
 
     def _claim(self) -> None:
-        import fcntl
-
         try:
-            fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            lock(self._lock)
         except BlockingIOError:
             raise Error(f"{self.path} is in use: another dqshell writes to it") from None
         except OSError:
@@ -83,7 +78,7 @@ class Store:
 
     def write(self, name: str, size: int, pieces: Iterable[bytes], marks: Sequence[Mark]) -> None:
         """Compress `pieces`, which have `size` bytes, to a file. Raises Error."""
-        path = os.path.join(self.path, name + SUFFIX)
+        path = self._path_of(name)
         with suppress(FileNotFoundError):
             os.unlink(path)  # a merged segment
         with Draft(path) as draft:
@@ -136,7 +131,7 @@ class Store:
             return sum(entry.stat().st_size for entry in entries)
 
     def size_of(self, name: str) -> int:
-        return os.stat(os.path.join(self.path, name + SUFFIX)).st_size
+        return os.stat(self._path_of(name)).st_size
 
     def tidy(self) -> None:
         """Merge small segments, and remove those that were merged a while ago."""
@@ -155,8 +150,8 @@ class Store:
             size -= FIRST_BATCH * (len(small) - 1)
             self.write(f"{small[0].first:016}-{small[-1].last:016}", size, self._joined(small), marks)
         for one in set(self._all_segments()).difference(segments):
-            if now() - os.stat(os.path.join(self.path, one.file + SUFFIX)).st_mtime > _LEFT_FOR_READERS:
-                self._remove(one.file)
+            if now() - os.stat(self._path_of(one.file)).st_mtime > _LEFT_FOR_READERS:
+                os.unlink(self._path_of(one.file))
 
     def _all_segments(self) -> list[Closed]:
         """Also those that were merged into others."""
@@ -176,7 +171,7 @@ class Store:
         base = max([one.index for one in snapshots if self.files.modified(one.file) <= time], default=0)
         for segment in self._all_segments():
             if segment.last < base:  # the snapshot's own entry is a kept moment
-                self._remove(segment.file)
+                os.unlink(self._path_of(segment.file))
         for snapshot in snapshots:
             if snapshot.index < base:
                 self._remove_snapshot(snapshot)
@@ -191,7 +186,7 @@ class Store:
             if snapshot.index > last:
                 self._remove_snapshot(snapshot)
         for segment in reversed(later):  # the last one first, so that the log never has a gap
-            self._remove(segment.file)
+            os.unlink(self._path_of(segment.file))
         self.last = self._last()
 
     def _shorten(self, segment: Closed, last: int) -> None:
@@ -206,12 +201,12 @@ class Store:
             kept = entries[: last - segment.first + 1]
             self.write_entries(source, kept, time, [mark for mark in marks if mark.entry < last])
 
-    def _remove(self, name: str) -> None:
-        os.unlink(os.path.join(self.path, name + SUFFIX))
+    def _path_of(self, name: str) -> str:
+        return os.path.join(self.path, name + SUFFIX)
 
     def _remove_snapshot(self, snapshot: SnapshotName) -> None:
-        self._remove(snapshot.file)
-        self._remove(snapshot.file + META)
+        os.unlink(self._path_of(snapshot.file))
+        os.unlink(self._path_of(snapshot.file + META))
 
 
 def _data(source: ByteSource, entries: Iterable[Entry]) -> Iterator[bytes]:

@@ -25,6 +25,7 @@ from ..errors import reason_of
 from ..shell_command import shell_command
 from ..storage.files import Folder, HeldFolder
 from ..storage.names import LOCK
+from .draft import lock
 from .page_file import open_database, scratch_database
 
 TYPE_CHECKING = False
@@ -194,11 +195,9 @@ def steady(files: Folder) -> Iterator[tuple[Folder, str]]:
 
 
 def _is_locked(path: str) -> bool:
-    import fcntl
-
     try:
         with open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb") as file:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            lock(file.fileno())
     except BlockingIOError:
         return True
     except OSError:

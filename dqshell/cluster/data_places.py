@@ -12,7 +12,7 @@ from ..errors import Error, reason_of
 from ..interrupts import look
 from ..storage.files import Folder, open_part
 from ..storage.source import PIECE
-from .draft import free_space, scratch_file
+from .draft import cannot, free_space, scratch_file
 from .packed import PackedFolder, is_packed
 from .recover_directory import is_put_aside
 
@@ -70,8 +70,7 @@ def _below(top: str) -> list[DataPlace]:
             with os.scandir(path) as entries:
                 below = {entry.name: entry.is_dir(follow_symlinks=False) for entry in entries}
         except OSError as error:
-            advice = "Try sudo." if isinstance(error, PermissionError) else None
-            denied = denied or Error(f"cannot read {path}: {reason_of(error)}", advice=advice)
+            denied = denied or cannot("read", path, error, sudo=True)
             continue
         if any(map(_DATA.fullmatch, below)):
             found.append(DataPlace(path, path))

@@ -33,13 +33,11 @@ class Draft:
         self.file: BinaryIO = self._open()
 
     def _open(self) -> BinaryIO:
-        import fcntl
-
         with explained("write", self.partial):
             file = open(self.partial, "r+b", opener=_private)  # noqa: SIM115
         descriptor = file.fileno()
         try:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            lock(descriptor)
             ours = os.path.samestat(os.fstat(descriptor), os.stat(self.partial))
         except (BlockingIOError, FileNotFoundError):  # another process holds it, or has just published it
             ours = False
@@ -114,6 +112,13 @@ def _private(path: str, flags: int) -> int:
     return os.open(path, flags | os.O_CREAT | os.O_NOFOLLOW, 0o600)
 
 
+def lock(descriptor: int) -> None:
+    """Lock a file or directory until it is closed. Raises OSError; BlockingIOError if another process holds it."""
+    import fcntl
+
+    fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+
+
 def sync_directory(path: str) -> None:
     """Make sure that new names in the directory survive a power cut."""
     descriptor = os.open(path or ".", os.O_RDONLY | os.O_DIRECTORY)
@@ -123,18 +128,19 @@ def sync_directory(path: str) -> None:
         os.close(descriptor)
 
 
-def cannot(do: str, path: str, error: OSError) -> Error:
-    """Turn a system error about a file into one of ours."""
-    return Error(f"cannot {do} {path}: {reason_of(error)}")
+def cannot(do: str, path: str, error: OSError, sudo: bool = False) -> Error:
+    """Turn a system error about a file into one of ours. `sudo`: advise it if permission was denied."""
+    advice = "Try sudo." if sudo and isinstance(error, PermissionError) else None
+    return Error(f"cannot {do} {path}: {reason_of(error)}", advice=advice)
 
 
 @contextmanager
-def explained(do: str, path: str) -> Iterator[None]:
+def explained(do: str, path: str, sudo: bool = False) -> Iterator[None]:
     """Do the same with any system error inside."""
     try:
         yield
     except OSError as error:
-        raise cannot(do, path, error) from None
+        raise cannot(do, path, error, sudo) from None
 
 
 def scratch_directory() -> str:

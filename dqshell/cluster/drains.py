@@ -9,7 +9,7 @@ from __future__ import annotations
 import hashlib
 import json
 import os
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from math import isfinite
 from time import time
 
@@ -17,7 +17,7 @@ from .. import directories, small_files
 from ..driver import ROLE_NAMES, VOTER
 from ..errors import ConfigurationError, Error
 from ..interrupts import sleep
-from .draft import Draft, explained
+from .draft import Draft, explained, lock
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -112,23 +112,14 @@ def new(node: Member, members: Iterable[Member]) -> DrainRecord:
 def find(node: Member, members: Iterable[Member]) -> DrainRecord | None:
     """The newest record of this node, from a cluster that shares at least half of its members with this one."""
     now = {(member.id, member.address) for member in members}
-    found = []
-    for path in _directory().glob(f"{node.id:x}-*.json"):
-        record = _read(path)
-        if record is None or record.members.get(node.id) != node.address:
-            continue
-        then = set(record.members.items())
-        if 2 * len(now & then) >= len(then):
-            found.append(record)
+    found = [one for one in _records_of(node) if 2 * len(now & one.members.items()) >= len(one.members)]
     return max(found, key=lambda record: record.when, default=None)
 
 
 def forget(node: Member) -> None:
     """Delete the records of the node with this id and address."""
-    for path in _directory().glob(f"{node.id:x}-*.json"):
-        record = _read(path)
-        if record is not None and record.members.get(node.id) == node.address:
-            record.forget()
+    for record in _records_of(node):
+        record.forget()
 
 
 def marked(members: Sequence[Member]) -> list[Member]:
@@ -147,23 +138,24 @@ def marked(members: Sequence[Member]) -> list[Member]:
 @contextmanager
 def one_at_a_time() -> Iterator[None]:
     """Allow only one drain at a time on this machine, if its file system supports locks."""
-    import fcntl
-
-    descriptor = -1
-    try:
+    with ExitStack() as stack:
         with suppress(OSError):
             _directory().mkdir(parents=True, exist_ok=True)
             descriptor = os.open(_directory(), os.O_RDONLY)
+            stack.callback(os.close, descriptor)
             while True:
                 try:
-                    fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                    lock(descriptor)
                     break
                 except BlockingIOError:
                     sleep(0.05)
         yield
-    finally:
-        if descriptor >= 0:
-            os.close(descriptor)
+
+
+def _records_of(node: Member) -> list[DrainRecord]:
+    """The undamaged records of the node with this id and address."""
+    records = map(_read, _directory().glob(f"{node.id:x}-*.json"))
+    return [record for record in records if record is not None and record.members.get(node.id) == node.address]
 
 
 def _read(path: Path) -> DrainRecord | None:

@@ -17,7 +17,7 @@ import os
 import re
 import shutil
 import stat
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from time import gmtime, strftime
 
 from ..errors import Cancelled, Error, Interrupted, Outcome, Refused, reason_of
@@ -27,7 +27,7 @@ from ..storage.files import Folder
 from ..storage.names import LOCK, META, closed_segments, open_segments, snapshot_names
 from ..storage.segments import FIRST_BATCH
 from ..storage.source import PIECE
-from .draft import explained, sync_directory
+from .draft import cannot, explained, lock, sync_directory
 from .packed import SUFFIX
 
 TYPE_CHECKING = False
@@ -127,29 +127,24 @@ def undo(directory: str, before: str) -> str:
 def _claimed(directory: str) -> Iterator[None]:
     """Keep a node from starting in the directory (from dqlite 1.16.5 on), and another dqshell from changing it. Raises
     Refused."""
-    import fcntl
-
     if os.path.ismount(directory):
         raise Refused(
             f"{directory} is where a disk is mounted, so it cannot be replaced",
             advice="Copy it to a neighbouring directory, recover the copy, and copy the files back.",
         )
-    descriptors = []
-    try:
+    with ExitStack() as stack:
         for path in (directory, os.path.join(directory, LOCK)):
             try:
-                descriptors.append(os.open(path, os.O_RDONLY))
-                fcntl.flock(descriptors[-1], fcntl.LOCK_EX | fcntl.LOCK_NB)
+                descriptor = os.open(path, os.O_RDONLY)
+                stack.callback(os.close, descriptor)
+                lock(descriptor)
             except FileNotFoundError:
                 continue
             except BlockingIOError:
                 raise Refused(f"{directory} is in use: its node, or another dqshell, holds a lock") from None
             except OSError as error:
-                raise Error(f"cannot lock {path}: {reason_of(error)}") from None
+                raise cannot("lock", path, error) from None
         yield
-    finally:
-        for descriptor in descriptors:
-            os.close(descriptor)
 
 
 def mark_of(before: str) -> str:

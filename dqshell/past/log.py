@@ -8,9 +8,10 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from ..cluster.data_owner import steady
+from ..cluster.draft import explained
 from ..cluster.packed import PackedFolder
 from ..driver import VOTER
-from ..errors import Error, InterfaceError, reason_of
+from ..errors import InterfaceError
 from ..interrupts import look
 from ..storage.configuration import MOST, StoredMember, decode_configuration, decode_snapshot_meta
 from ..storage.damage import Damaged, Finding
@@ -194,12 +195,9 @@ def open_log(place: DataPlace) -> Iterator[Log]:
     """Read the log of a directory, whether its node runs or not. Its files stay readable inside the block. Raises
     Error."""
     with ExitStack() as stack:
-        try:
+        with explained("read", place.shown, sudo=True):
             files, _ = stack.enter_context(steady(place.files))
             log = Log(place, files)
-        except OSError as error:
-            advice = "Try sudo." if isinstance(error, PermissionError) else None
-            raise Error(f"cannot read {place.shown}: {reason_of(error)}", advice=advice) from None
         yield log
 
 
