@@ -8,6 +8,7 @@ than all that was written before, so this log wins the election (see storage/rec
 from __future__ import annotations
 
 import os
+from contextlib import closing
 
 from ..cluster.data_owner import why_running
 from ..cluster.draft import scratch_file
@@ -72,12 +73,8 @@ class Amendment:
     def changes(self) -> Sequence[Change]:
         """The changed rows."""
         moment = Moment(self._log, self._log.last, self._database)
-        rows = rows_at(moment, self._database)
-        try:
+        with closing(moment), closing(rows_at(moment, self._database)) as rows:
             return rows.take(dict(self.pages))
-        finally:
-            rows.close()
-            moment.close()
 
     def write(self, place: DataPlace) -> tuple[str, int]:
         """Add the transaction to the log in a stopped node's directory. Returns the path of the old directory, and the

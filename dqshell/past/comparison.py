@@ -13,7 +13,7 @@ from __future__ import annotations
 import os
 from array import array
 from contextlib import ExitStack, closing, contextmanager, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from itertools import zip_longest
 from struct import error as struct_error
 from time import monotonic
@@ -65,7 +65,7 @@ class Compared:
     state: str = SAME
     pages: int = 0
     places: Sequence[str] = ()
-    changes: Sequence[Change] = field(default_factory=list)
+    changes: Sequence[Change] = ()
     problem: str = ""
 
 
@@ -199,7 +199,7 @@ class Comparison:
                 return
             pause = _PAUSE if is_current else min(2 * pause, max(left / _COPIES, _PAUSE))
 
-    def _copy_node(self, address: str, node: _NodeCopy, leader: _NodeCopy | None = None) -> bool:
+    def _copy_node(self, address: str, node: _NodeCopy, leader: _NodeCopy | None) -> bool:
         """Copy the database from a node, and from the leader at almost the same moment. Returns whether the node knows
         a leader. Raises _NotCopied."""
         with _errors_of_node():
@@ -258,7 +258,7 @@ def _describe(result: Compared, node: _NodeCopy, leader: _NodeCopy, numbers: Seq
 
 def _rows(rows: RowChanges, pages: Mapping[int, bytes]) -> tuple[list[str], list[Change]]:
     """The tables and indexes that these pages belong to, and the rows that differ if they replace those in `rows`."""
-    try:
+    with closing(rows):
         roots = dict.fromkeys(rows.trees.root_of(number) for number in pages)
         found = [rows.schema.by_root.get(root) for root in roots if root not in (0, ROOT)]
         places = [f"{one.kind} {one.name}" for one in found if one is not None]
@@ -267,8 +267,6 @@ def _rows(rows: RowChanges, pages: Mapping[int, bytes]) -> tuple[list[str], list
             return places, rows.take({number: page for number, page in pages.items() if page})
         except (Error, IndexError, ValueError, struct_error):  # the page is damaged
             return places, []
-    finally:
-        rows.close()
 
 
 def compare_directories(places: Sequence[DataPlace], database: str | None, progress: Progress) -> Iterator[Compared]:
@@ -277,38 +275,26 @@ def compare_directories(places: Sequence[DataPlace], database: str | None, progr
     with ExitStack() as stack:
         logs = [stack.enter_context(open_log(place)) for place in places]
         newest = max(logs, key=lambda log: (log.term, log.last))
-        names = [database] if database is not None else _databases(newest)
-        if database is not None and database not in _databases(newest):
-            known = ", ".join(_databases(newest)) or "none"
-            raise ProgrammingError(
-                f"{newest.place.shown} has no database {database!r}", advice=f"Its databases: {known}."
-            )
-        for name in names:
+        with closing(Moment(newest, newest.last)) as moment:
+            names = sorted(name for name, pages in moment.databases.items() if pages.last)
+        if database is not None and database not in names:
+            advice = f"Its databases: {', '.join(names) or 'none'}."
+            raise ProgrammingError(f"{newest.place.shown} has no database {database!r}", advice=advice)
+        for name in names if database is None else [database]:
             for log in logs:
                 if log is not newest:
                     progress(f"comparing {name} in {log.place.shown}")
                     yield _compare_logs(log, newest, name)
 
 
-def _databases(log: Log) -> list[str]:
-    moment = Moment(log, log.last)
-    try:
-        return sorted(name for name, pages in moment.databases.items() if pages.last)
-    finally:
-        moment.close()
-
-
 def _compare_logs(log: Log, newest: Log, database: str) -> Compared:
     result = Compared(database, log.place.shown, newest.place.shown)
     index = _last_common(log, newest)
-    with ExitStack() as stack:
-        moments = [Moment(one, index, database) for one in (log, newest)]
-        for moment in moments:
-            stack.callback(moment.close)
-        if not index or not all(moment.is_complete for moment in moments):
+    with closing(Moment(log, index, database)) as here, closing(Moment(newest, index, database)) as there:
+        if not (index and here.is_complete and there.is_complete):
             result.state, result.problem = UNKNOWN, "the two have no entry in common at which both are complete"
             return result
-        own, other = (moment.of(database) for moment in moments)
+        own, other = here.of(database), there.of(database)
         pages = {}
         for number in range(1, max(own.last, other.last) + 1):
             page = own.read(number)
@@ -320,7 +306,7 @@ def _compare_logs(log: Log, newest: Log, database: str) -> Compared:
         if pages:
             result.state, result.pages = DIFFERS, len(pages)
             some = dict(list(pages.items())[:_MOST])
-            result.places, result.changes = _rows(rows_at(moments[1], database), some)
+            result.places, result.changes = _rows(rows_at(there, database), some)
     return result
 
 

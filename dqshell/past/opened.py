@@ -49,8 +49,7 @@ def is_sqlite_file(path: str) -> bool:
 
 def write_moment(log: Log, database: str, index: int, file: BinaryIO) -> None:
     """Write a database as it was after an entry to a file that SQLite can open. Raises Error."""
-    moment = Moment(log, index, database, file)
-    try:
+    with closing(Moment(log, index, database, file)) as moment:
         if not moment.is_complete:
             what = f"the state after entry {index} cannot be rebuilt"
             log.check_snapshots(what)
@@ -62,8 +61,6 @@ def write_moment(log: Log, database: str, index: int, file: BinaryIO) -> None:
             known = ", ".join(log.databases()) or "none"
             raise ProgrammingError(f"there is no database {database!r} after entry {index}", advice=f"Known: {known}.")
         pages.finish()
-    finally:
-        moment.close()
 
 
 @contextmanager

@@ -7,6 +7,7 @@ taken back by itself is then found as it was before.
 
 from __future__ import annotations
 
+from contextlib import closing
 from dataclasses import replace
 from graphlib import CycleError, TopologicalSorter
 
@@ -42,9 +43,7 @@ def undo(log: Log, index: int, wanted: str | None = None) -> Iterator[str]:
     database = event.frames.database
     if wanted not in (None, database):
         raise InterfaceError(f"entry {index} changed the database {database!r}, not {wanted!r}")
-    moment = Moment(log, index - 1, database)
-    rows = rows_at(moment, database)
-    try:
+    with closing(Moment(log, index - 1, database)) as moment, closing(rows_at(moment, database)) as rows:
         old, counters = rows.schema, _counters(rows)
         changes = rows.take(moment.new_pages(event))
         if any(change.change == UNKNOWN for change in changes):
@@ -63,9 +62,6 @@ def undo(log: Log, index: int, wanted: str | None = None) -> Iterator[str]:
         yield "PRAGMA defer_foreign_keys=ON;"
         yield from _Undo(rows, old).lines(changes, counters)
         yield "COMMIT;"
-    finally:
-        rows.close()
-        moment.close()
 
 
 def _counters(rows: RowChanges) -> list[Row]:
