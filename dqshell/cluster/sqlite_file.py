@@ -76,16 +76,13 @@ class SqliteFile:
                     advice="Copy both files, or close the program that has it open, and copy it again.",
                 )
         except BaseException:
-            self.close()
+            self._connection.close()
             raise
 
     def __enter__(self) -> SqliteFile:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.close()
-
-    def close(self) -> None:
         self._connection.close()
 
     def rows(self, table: str, columns: Sequence[str], most: int) -> Iterator[list[tuple[Value, ...]]]:

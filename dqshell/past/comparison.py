@@ -24,7 +24,7 @@ from ..driver import SPARE, Connection
 from ..errors import DatabaseError, Error, Interrupted, NoLeader, ProgrammingError
 from ..interrupts import sleep
 from ..storage.damage import Damaged
-from ..storage.header import database_size, page_size
+from ..storage.header import page_count, page_size
 from ..storage.pages import read_wal
 from ..storage.source import ByteSource
 from .btree import free_pages
@@ -69,19 +69,15 @@ class Compared:
     problem: str = ""
 
 
-class _NodeCopy:
+class _NodeCopy(Pages):
     """A node's copy of a database, in a temporary file.
 
     `hashes`: of each page, from page 1 on. It has none before the first `take`, and if there is no such database.
     """
 
     def __init__(self) -> None:
-        self._file = scratch_file()
-        self._page_size = 4096
+        super().__init__()
         self.hashes = array("q")
-
-    def close(self) -> None:
-        self._file.close()
 
     def take(
         self,
@@ -93,32 +89,26 @@ class _NodeCopy:
     ) -> None:
         """Make a new copy. The arguments are those of `fetch`, and it raises the same."""
         self.hashes = array("q")
-        self._file.seek(0)
-        self._file.truncate()
+        self.clear()
+        self.file.seek(0)
         with scratch_file() as wal:
-            fetch(connection, database, self._file, wal, progress, leader_of, begun)
+            fetch(connection, database, self.file, wal, progress, leader_of, begun)
             try:
-                self._read(ByteSource(self._file), ByteSource(wal))
+                self._read(ByteSource(self.file), ByteSource(wal))
             except Damaged as error:
                 raise Error(f"the copy of the database cannot be read: {error.what}") from None
 
     def _read(self, main: ByteSource, wal: ByteSource) -> None:
         """Add the pages in the WAL to the file."""
-        self._page_size = size = page_size(main.read(0, 512))
+        self.page_size = size = page_size(main.read(0, 512))
         for piece in main.pieces(0, main.size):
             self.hashes.extend([hash(piece[at : at + size]) for at in range(0, len(piece), size)])
         for number, page in read_wal(wal.pieces(0, wal.size), wal.size):
             self.hashes.extend([0] * (number - len(self.hashes)))
             self.hashes[number - 1] = hash(page)
-            os.pwrite(self._file.fileno(), page, (number - 1) * size)
-        del self.hashes[database_size(self.page(ROOT)) // size :]
-
-    def page(self, number: int) -> bytes:
-        """A page; empty if there is none."""
-        return os.pread(self._file.fileno(), self._page_size, (number - 1) * self._page_size)
-
-    def pages(self) -> Pages:
-        return Pages(self._file, self._page_size, len(self.hashes))
+            self.put(page, (number - 1) * size)
+        del self.hashes[page_count(os.pread(self.file.fileno(), size, 0)) :]
+        self._learn(1, len(self.hashes))
 
 
 class Comparison:
@@ -241,7 +231,7 @@ def _at(hashes: Sequence[int], number: int) -> int | None:
 
 def _without_free(odd: dict[int, int | None], leader: _NodeCopy) -> dict[int, int | None]:
     """The same pages without those that nothing reads."""
-    free = set(free_pages(leader.page)) if odd else ()
+    free = set(free_pages(leader.read)) if odd else ()
     return {number: page for number, page in odd.items() if number not in free}
 
 
@@ -252,8 +242,8 @@ def _describe(result: Compared, node: _NodeCopy, leader: _NodeCopy, numbers: Seq
         result.problem = "it has no such database"
         return
     result.pages = len(numbers)
-    pages = {number: node.page(number) if number <= len(node.hashes) else b"" for number in numbers[:_MOST]}
-    result.places, result.changes = _rows(RowChanges(leader.pages()), pages)
+    pages = {number: node.read(number) or b"" for number in numbers[:_MOST]}
+    result.places, result.changes = _rows(RowChanges(leader), pages)
 
 
 def _rows(rows: RowChanges, pages: Mapping[int, bytes]) -> tuple[list[str], list[Change]]:

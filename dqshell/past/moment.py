@@ -30,15 +30,14 @@ _TOGETHER = 64  # pages that are copied at once
 class Pages(PageFile):
     """The pages of one database, in `file` or a temporary one. Numbers begin at 1.
 
-    Some may be unknown, if the log begins after they were written. The file has the first `count` already.
+    Some may be unknown, if the log begins after they were written.
     """
 
-    def __init__(self, file: BinaryIO | None = None, page_size: int = 4096, count: int = 0) -> None:
+    def __init__(self, file: BinaryIO | None = None) -> None:
         super().__init__(file or scratch_file())
-        self.page_size = page_size
+        self.page_size = 4096
         self._is_ours = file is None
-        self._known = bytearray()
-        self._learn(1, count)
+        self._known = bytearray(1024)  # 1 for each known page, by number; with room for more
 
     def close(self) -> None:
         if self._is_ours:

@@ -47,7 +47,6 @@ class Segment:
     """
 
     file: str
-    size: int
     closed: bool
     first: int
     last: int
@@ -111,7 +110,7 @@ class LogReader:
     def read_closed(self, segment: Closed) -> None:
         """Read a closed segment. It has no free space, and as many entries as its name says."""
         self.next = segment.first
-        at = size = 0
+        at = 0
         begin = b""
         try:
             with self.files.source(segment.file) as source:
@@ -138,7 +137,7 @@ class LogReader:
                     raise Damaged(f"{count} entries instead of {segment.last - segment.first + 1}", size)
         except (Damaged, OSError) as error:
             self.damaged(segment.file, error, min(self.next, segment.last), segment.last)
-        self.segments.append(Segment(segment.file, size, True, segment.first, self.next - 1, at))
+        self.segments.append(Segment(segment.file, True, segment.first, self.next - 1, at))
         self.next = segment.last + 1
         if begin:
             self.begins.setdefault(begin, []).append(self.segments[-1])
@@ -173,11 +172,10 @@ class LogReader:
         A node drops everything from the first damaged batch on: an incomplete write, but also undamaged batches after
         it. A node that was merely killed leaves neither.
         """
-        first, at, size = self.next, 0, 0
+        first, at = self.next, 0
         try:
             with self.files.source(file) as source:
-                size = source.size
-                if not size or (size >= FIRST_BATCH and source.only_zeros(0)):
+                if not source.size or (source.size >= FIRST_BATCH and source.only_zeros(0)):
                     return
                 read_format(source)
                 if twin := self.closed_copy_of(source):
@@ -190,7 +188,7 @@ class LogReader:
                 if not source.only_zeros(at):
                     raise Damaged("something follows the last entry", at)
         except (Damaged, OSError) as error:
-            self.segments.append(Segment(file, size, False, first, self.next - 1, at))
+            self.segments.append(Segment(file, False, first, self.next - 1, at))
             begin, has_ended, self.ended = self.next, self.ended, True
             if isinstance(error, (OSError, CutOff)):
                 self.next += 1
@@ -199,7 +197,7 @@ class LogReader:
             self.ended = has_ended
             self.damaged(file, error, begin, self.next - 1)
             return
-        self.segments.append(Segment(file, size, False, first, self.next - 1, at))
+        self.segments.append(Segment(file, False, first, self.next - 1, at))
 
     def count_rest(self, file: str, error: Damaged) -> None:
         """Count the entries of an open segment from the first damaged one on."""
