@@ -12,7 +12,7 @@ from ..errors import Error, reason_of
 from ..interrupts import look
 from ..storage.files import Folder, open_part
 from ..storage.source import PIECE
-from .draft import cannot, free_space, scratch_file
+from .draft import cannot, explained, free_space, scratch_file
 from .packed import PackedFolder, is_packed
 from .recover_directory import is_put_aside
 
@@ -118,7 +118,8 @@ class _Archive:
 
         self.parts: dict[str, tuple[int, int]] = {}
         self.times: dict[str, float] = {}  # of all members
-        self.file: BinaryIO = stack.enter_context(open(path, "rb"))  # noqa: SIM115
+        with explained("read", path, sudo=True):
+            self.file: BinaryIO = stack.enter_context(open(path, "rb"))  # noqa: SIM115
         try:
             try:
                 with tarfile.open(path, "r:") as tar:

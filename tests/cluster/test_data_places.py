@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import tarfile
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import pytest
 
@@ -122,13 +123,17 @@ def test_an_archive_that_is_cut_off_is_an_error(tmp_path: Path) -> None:
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs to become another user")
-def test_who_may_not_read_is_told_to_use_sudo(tmp_path: Path) -> None:
-    path = home(tmp_path / "node").path
-    path.chmod(0o700)
-    os.seteuid(65534)
-    try:
-        with pytest.raises(Error, match="permission denied") as caught:
-            shown(path)
-    finally:
-        os.seteuid(0)
+@pytest.mark.parametrize("name", ["node", "node.tar"])
+def test_who_may_not_read_is_told_to_use_sudo(name: str) -> None:
+    with TemporaryDirectory() as directory:  # which that user may enter
+        os.chmod(directory, 0o755)
+        with tarfile.open(Path(directory, "node.tar"), "w") as tar:
+            tar.add(home(Path(directory, "node")).path, "node")
+        os.chmod(Path(directory, name), 0o700)
+        os.seteuid(65534)
+        try:
+            with pytest.raises(Error, match="permission denied") as caught:
+                shown(Path(directory, name))
+        finally:
+            os.seteuid(0)
     assert "sudo" in caught.value.advice
