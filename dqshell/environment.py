@@ -6,7 +6,7 @@ import errno
 import os
 import stat
 from io import BufferedReader, BufferedWriter, FileIO, TextIOWrapper
-from select import POLLIN, POLLOUT
+from select import POLLIN, POLLOUT, poll
 
 from .errors import Error, Interrupted
 from .interrupts import sleep, wait
@@ -89,18 +89,21 @@ class Reader(FileIO):
 
 
 class Writer(FileIO):
-    """A file to write. Interrupts end a wait for its reader."""
+    """A file to write. Interrupts end a wait for its reader, but no write that needs none: it may report an outcome."""
 
     def __init__(self, target: int | str, mode: str = "w", closefd: bool = True) -> None:
         super().__init__(target, mode, closefd=closefd, opener=_open_to_write)
         self._may_wait = not stat.S_ISREG(os.fstat(self.fileno()).st_mode)
+        self._room = poll()
+        self._room.register(self, POLLOUT)
 
     def write(self, data: Any, /) -> int:
         """Write some of it, or all. Raises Cancelled."""
         if not self._may_wait:
             return super().write(data) or 0
         while True:
-            wait(self.fileno(), POLLOUT)
+            if not self._room.poll(0):
+                wait(self.fileno(), POLLOUT)
             written = super().write(memoryview(data)[:_AT_ONCE])
             if written is not None:
                 return written

@@ -161,6 +161,12 @@ class Cancelled(KeyboardInterrupt):
     Interrupted or Abandoned, which say what became of the statement.
     """
 
+    @property
+    def doubt(self) -> Error | None:
+        """The error with an unknown outcome that this has cut off on its way to the user. Report that one instead."""
+        error = self.__context__
+        return error if isinstance(error, Error) and error.outcome is Outcome.UNKNOWN else None
+
 
 class DatabaseError(Error):
     """A server failed, or the connection to it."""

@@ -76,6 +76,7 @@ class Interpreter(Executor):
         self._where: tuple[str | None, int, int, bool] | None = None  # the same as a Place, which only errors need
         self._began = 0  # number of the item that began the transaction which is open or lost
         self._failures = 0
+        self._reported = -1  # number of the last item that failed
         self._progress: Progress | None = None
         self._input: BinaryIO | Iterable[bytes] = ()  # the script that is being read
         self._beginning = ""  # of the input, to recognize scripts for other databases
@@ -223,8 +224,8 @@ class Interpreter(Executor):
                 self.run_together(item, Place(*where))  # type: ignore[arg-type]
             elif not self.was_run() or is_setting(item.text):
                 self.execute(item.text, behind=behind)
-        except Cancelled:
-            goes_on = self._ended(self._interrupted(), Place(*where), behind)
+        except Cancelled as cancelled:
+            goes_on = self._ended(cancelled.doubt or self._interrupted(), Place(*where), behind) and not cancelled.doubt
         except Error as error:
             if lines := self._translated(item, error):
                 goes_on = self._run_instead(lines)
@@ -329,6 +330,8 @@ class Interpreter(Executor):
         """Report an error with advice. Returns whether to go on."""
         from .sql.advice import advise, say_how_to_resume
 
+        if isinstance(error, Interrupted) and self._reported == self._number:
+            place = None  # that item's own error has said what became of it, and where to resume
         advise(error, self.session, self.console, self._beginning if self.reads_script else "")
         if self._in_script:
             can_resume = self.whole is None and self.session.temporary.are_none
@@ -342,7 +345,7 @@ class Interpreter(Executor):
         self.console.error(error, place)
         is_interrupt = isinstance(error, (Interrupted, Abandoned))
         self.interrupted = self.interrupted or is_interrupt
-        self._failures += 1
+        self._failures, self._reported = self._failures + 1, self._number
         if self.exit_code is ExitCode.OK:
             self.exit_code = error.exit_code
         return self.options.keeps_going and not is_interrupt

@@ -13,6 +13,7 @@ The effect of an interrupt depends on what the program is doing:
                                        statement is Interrupted. If not: Abandoned; the outcome is unknown
     a result is being shown            Interrupted; the result is incomplete
     a change of the cluster            an error that tells which steps were done
+    an error is being reported         nothing: the error and its exit code stay. With --keep-going, the run ends
     a pager or another program runs    nothing: it got the signal, too
     everything is done                 nothing: the exit code stays 0
     the user types at the prompt       prompt_toolkit discards the line

@@ -30,6 +30,7 @@ def main() -> None:
     it."""
     environment = Environment()
     ending = Ending(environment, _write_at_last)
+    code: int = ExitCode.OK
     try:
         code = run(_arguments(environment), environment)
         environment.stdout.flush()
@@ -41,7 +42,7 @@ def main() -> None:
         where = f"cannot write {error.filename}: " if error.filename else ""
         _write_at_last(Error(where + reason_of(error)))
     except Cancelled:
-        code = ExitCode.INTERRUPTED
+        code = code or ExitCode.INTERRUPTED
     ending.give_back()
     for stream in (environment.stdout, environment.stderr, sys.stdout, sys.stderr):
         try:
@@ -103,8 +104,8 @@ def _run(arguments: Sequence[str], environment: Environment) -> int:
 
             return _show(environment, overview(environment.width))
         return _call(environment, arguments)
-    except Cancelled:  # interrupted before there was anything to report
-        return ExitCode.INTERRUPTED
+    except Cancelled as cancelled:  # usually before there was anything to report
+        return _say(cancelled.doubt, environment, arguments) if cancelled.doubt else ExitCode.INTERRUPTED
     except OSError:
         raise
     except Exception as error:

@@ -6,7 +6,8 @@ import os
 from time import monotonic
 
 from ..driver import Listener, ServerInfo
-from ..errors import ConfigurationError, Error, Refused, reason_of
+from ..errors import Cancelled, ConfigurationError, Error, Refused, reason_of
+from ..interrupts import note
 from ..render.renderer import Renderer, open_renderer
 from ..render.values import sanitize
 from .report import Place, between_words, explain, explain_as_json, fitted, without_keys
@@ -205,7 +206,10 @@ class Console(Listener):
         """Report an error: what happened, to which node, what became of the statement, and what to do next."""
         text = "\n".join(explain(error, place))
         self._log_line(text)
-        self.say(explain_as_json(error, place) if self._verbosity.as_json else text)
+        try:
+            self.say(explain_as_json(error, place) if self._verbosity.as_json else text)
+        except Cancelled:  # while results waited for their reader. It must not replace the error, and its exit code
+            note()
 
     def say(self, text: str, end: str = "\n") -> None:
         """Write a text to stderr, after everything that was written to stdout."""

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from ..driver.state import RUN_AGAIN
-from ..errors import Error, ExitCode, InterfaceError, NoValue, Outcome, ProgrammingError, TransactionLost
+from ..errors import Cancelled, Error, ExitCode, InterfaceError, NoValue, Outcome, ProgrammingError, TransactionLost
+from ..interrupts import note
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -18,8 +19,11 @@ _RESUMABLE = (ExitCode.NO_LEADER, ExitCode.NOT_APPLIED, ExitCode.UNKNOWN, ExitCo
 def advise(error: Error, session: Session, console: Console, script: str) -> None:
     """Say what is probably wrong. `script`: its beginning, or "" if the user types."""
     is_about_sql = isinstance(error, ProgrammingError)
-    if is_about_sql and error.message.startswith("no such table") and session.is_new():
-        error.advice = console.no_such_database(session.database)
+    try:
+        if is_about_sql and error.message.startswith("no such table") and session.is_new():
+            error.advice = console.no_such_database(session.database)
+    except Cancelled:  # it takes effect after the error was reported
+        note()
     if script and (is_about_sql or type(error) is InterfaceError):
         from .other_dialects import advice_for
 
