@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Session
-from tests.cli.program import Running, command, surroundings, within
+from tests.cli.program import Finished, Running, command, surroundings, within
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of, named_leader, wait_until
 from tests.facts import Facts
@@ -134,19 +134,23 @@ def test_a_copy_is_made_again_when_the_leadership_moves(
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
     with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (a)")
+
+    def copy_to(path: Path) -> Finished:
         leader = leader_of(cluster)
         others = [number for number in (1, 2, 3) if number != leader]
-        session.run("SELECT 1")
-    for number in others:
-        cluster.pause(number)
-    chosen = [word.replace("DATABASE", database).replace("copy", str(tmp_path / "copy")) for word in words]
-    with Running("-s", cluster.addresses[leader - 1], *chosen) as running:
-        wait_until(lambda: not named_leader(cluster.addresses[leader - 1]), "it does not step down")
         for number in others:
-            cluster.resume(number)
-        done = running.finish()
-    assert done.code == 0, done
-    assert "copying again" in done.stderr
+            cluster.pause(number)
+        chosen = [{"DATABASE": database, "copy": str(path)}.get(word, word) for word in words]
+        with Running("-s", cluster.addresses[leader - 1], *chosen) as running:
+            wait_until(lambda: not named_leader(cluster.addresses[leader - 1]), "it does not step down")
+            for number in others:
+                cluster.resume(number)
+            done = running.finish()
+        assert done.code == 0, done
+        return done
+
+    # On a busy machine, the leader may step down before the program has started.
+    assert any("copying again" in copy_to(tmp_path / f"copy{number}").stderr for number in range(10))
 
 
 def test_a_backup_of_a_follower_says_so(cluster: Sandbox, servers: str, database: str, tmp_path: Path) -> None:

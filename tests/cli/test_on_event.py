@@ -61,11 +61,13 @@ def test_a_command_that_fails_is_reported(fresh_cluster: ClusterFactory, tmp_pat
     cluster.kill(other)
     words = ["-s", ",".join(cluster.addresses), "nodes", "--watch", "0.1", "--exec", "echo to stdout; exit 3"]
     with Running(*words, XDG_STATE_HOME=str(tmp_path)) as running:
-        time.sleep(2)
+        said = [running.process.stderr.readline().decode()]
+        while said[-1] and "failed with exit code" not in said[-1]:
+            said.append(running.process.stderr.readline().decode())
         running.interrupt()
         done = running.finish()
-    assert "failed with exit code 3" in done.stderr
-    assert "to stdout" in done.stderr
+    assert "failed with exit code 3" in said[-1]
+    assert "to stdout\n" in said
     assert "to stdout" not in done.stdout
 
 
