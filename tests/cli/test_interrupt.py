@@ -320,7 +320,7 @@ def test_while_an_administration_command_waits_for_a_frozen_cluster(
 
 
 STARTING = """
-import signal, dqshell.start
+import _signal as signal, dqshell.start
 
 def handle(number, handler, real=signal.signal):
     before = real(number, handler)
