@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+import fcntl
 import os
 import pty
 import subprocess
 import sys
 from contextlib import closing
-from io import BytesIO, StringIO
+from io import BufferedWriter, BytesIO, StringIO
 from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.environment import Environment
+from dqshell.environment import Environment, Writer
+from dqshell.errors import Cancelled
 from tests.cli.program import surroundings
 
 if TYPE_CHECKING:
@@ -45,7 +47,8 @@ def test_a_terminal_has_a_width(terminal: TextIO) -> None:
 
 
 ECHO = """
-from dqshell.environment import Environment
+from dqshell.environment import Environment, Writer
+from dqshell.errors import Cancelled
 environment = Environment()
 environment.stdout.write(environment.stdin.read().decode("utf-8", "surrogateescape") + "\\n\\r\\n")
 environment.stdout.flush()
@@ -79,33 +82,23 @@ def test_output_that_no_file_descriptor_stands_behind_has_a_width_too() -> None:
         assert Environment(BytesIO(), stream, stream, {}).width == 80
 
 
-@pytest.mark.parametrize("moment", range(12))
-def test_an_interrupt_at_any_moment_has_nothing_written_twice(moment: int) -> None:
+def test_an_interrupt_ends_only_a_wait_for_the_reader_and_has_nothing_written_twice(monkeypatch) -> None:
+    def interrupted(*_: object) -> None:
+        raise Cancelled
+
+    monkeypatch.setattr("dqshell.environment.wait", interrupted)
     reading, writing = os.pipe()
-    saved = os.dup(1)
-    os.dup2(writing, 1)
-    try:
-        output = Environment(stdin=BytesIO(), stderr=StringIO()).stdout
-        left = moment
-
-        def interrupt(*_: object) -> None:
-            nonlocal left
-            left -= 1
-            if left < 0:
-                sys.setprofile(None)
-                raise KeyboardInterrupt
-
-        output.write("written before\n")
-        try:
-            sys.setprofile(interrupt)
-            output.flush()
-            sys.setprofile(None)
-        except KeyboardInterrupt:
-            pass
-        output.close()
-    finally:
-        os.dup2(saved, 1)
-        os.close(saved)
-        os.close(writing)
-    with open(reading, encoding="utf-8") as pipe:
-        assert pipe.read() == "written before\n"
+    fcntl.fcntl(writing, fcntl.F_SETPIPE_SZ, 4096)
+    data = b"".join(b"%d\n" % number for number in range(3000))
+    with open(reading, "rb", buffering=0) as pipe, BufferedWriter(Writer(writing), 1 << 16) as output:
+        output.write(data)
+        received = []
+        while True:
+            try:
+                output.flush()
+                break
+            except Cancelled:
+                received.append(pipe.read(1 << 16))
+        received.append(pipe.read(1 << 16))
+    assert len(received) > 1
+    assert b"".join(received) == data
