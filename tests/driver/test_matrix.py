@@ -369,4 +369,4 @@ def show(cells: dict[str, Cell]) -> None:
 @pytest.mark.parametrize("name", IDS)
 def test_what_is_said_is_true(matrix: dict[str, Cell], name: str) -> None:
     cell = matrix[name]
-    assert cell.lies == []
+    assert cell.lies == [], "\n".join([f"node {cell.leader} led", *cell.said, *cell.notices.heard])
