@@ -142,6 +142,8 @@ def test_settings_are_shown_and_changed(shell: Shell) -> None:
     assert shell.run(".set exactly_once off\n.set exactly_once\n") == "exactly_once: off\n"
     shell.run(".set nonsense 1\n")
     assert "no setting 'nonsense'; there are: confirm, exactly_once, " in shell.errors
+    shell.run(".set '' 1\n")
+    assert "no setting ''" in shell.errors
     shell.run(".set keys nano\n")
     assert "keys: expected emacs or vi, not 'nano'" in shell.errors
 
