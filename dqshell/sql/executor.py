@@ -7,6 +7,7 @@ from functools import partial
 
 from ..driver.statement import Statement, names
 from ..errors import Cancelled, Error, InterfaceError, Interrupted, Outdated, interrupted
+from ..interrupts import note
 from ..output.console import SeenEnough
 from ..output.recent import KEPT, Recent, RecentStatement
 from .script import DotCommand
@@ -239,6 +240,8 @@ class Executor:
                 renderer.finish()
             except SeenEnough:
                 pass  # the reason must be reported even if the reader wants no more
+            except Cancelled:
+                note()  # it takes effect after the report
             if isinstance(error, Cancelled):
                 result.close()  # also closes the connection
                 raise interrupted(self.session.transaction.loss, but="the result is incomplete") from None

@@ -6,8 +6,10 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from dqshell.errors import Cancelled
 from dqshell.render.settings import Settings
 from dqshell.render.table import SAMPLE_ROWS, Box, Column, Markdown, Table
+from tests.interrupt import Interrupt
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -178,6 +180,14 @@ def test_no_column_is_cut_to_nothing() -> None:
     screen = Screen(Table, ["abcdefgh"] * 10, max_width=20)
     screen.rows(("abcdefgh",) * 10)
     assert "| abc… | abc… |" in screen.finish()
+
+
+def test_an_interrupt_ends_the_rows_that_have_waited_for_exact_widths() -> None:
+    screen = Screen(Table, ["id"], exact_widths=True)
+    for number in range(3):
+        screen.rows((number,))
+    with Interrupt(1), pytest.raises(Cancelled):
+        screen.finish()
 
 
 def test_exact_widths_wait_for_the_last_row() -> None:
