@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import subprocess
 from typing import TYPE_CHECKING
 
@@ -153,3 +154,14 @@ def test_commands_show_the_cluster(shell: Shell) -> None:
     rows = [line.split("|") for line in shell.run(".nodes\n").splitlines()]
     assert [row[1] for row in rows if row[3] == "yes"] == [leader]
     assert [line.split("|")[1:] for line in shell.run(".cluster\n").splitlines()] == [[row[1], "voter"] for row in rows]
+
+
+@pytest.mark.parametrize("name", sorted(COMMANDS))
+def test_the_function_of_a_dot_command_takes_all_that_is_declared(name: str) -> None:
+    """mypy cannot check that: they are passed by their places and names."""
+    command = COMMANDS[name]
+    words = command.arguments.split()
+    needed = [word for word in words if not word.startswith("[")]
+    signature = inspect.signature(command.action)
+    signature.bind("shell", *needed)
+    signature.bind("shell", *words, **{option.name: 1 for option in command.options})
