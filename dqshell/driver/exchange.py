@@ -32,7 +32,7 @@ class Exchange:
         requests   how many were sent, at least in part
         linger     seconds for which `close` reads the answers that are left (see servers.HANGS_ON_CUT_RESULTS)
         waiting    is told about that, like a Listener
-        was_cut    whether that failed
+        was_cut    whether that failed, or the node was silent
     """
 
     def __init__(self, stream: Stream, address: str, timeout: float) -> None:
@@ -142,6 +142,8 @@ class Exchange:
             if isinstance(error, ConnectionLost) and reads:
                 error.message += f"; reads behind this one were on their way, too ({reads})"
             if isinstance(error, (ConnectionLost, NoAnswer)):
+                # A silent node may wake up, and find the connection closed before it has lost the leadership.
+                self.was_cut = bool(self.linger and reply_timeout) and isinstance(error, NoAnswer)
                 self.linger = 0.0
             self.close()
             raise

@@ -39,6 +39,7 @@ if TYPE_CHECKING:
 
 _FARTHEST = 0.5  # seconds; what takes longer is not caused by the distance
 _LOOK = 1.0  # seconds to find out whom other nodes follow, before a statement or while it is running
+_STUCK = "If it is only slow, raise --timeout. If not, transfer the leadership, then restart that node."
 _KEEP_IN_CACHE = "PRAGMA cache_spill=OFF"
 
 
@@ -120,7 +121,7 @@ class Link:
         if was_cut:
             self.listener.notice(
                 f"a result was cut off inside a transaction, so {self.before} may keep the database locked. If it "
-                "does, transfer the leadership, then restart that node"
+                "still leads, transfer the leadership. Then restart that node"
             )
 
     def _forget_voters(self) -> None:
@@ -237,7 +238,8 @@ class Link:
                 if isinstance(error, NodeUnreachable) and is_known and not silent:
                     raise
                 if monotonic() - begun >= self.limits.wait:
-                    raise NoLeader(f"{connection.address} leads, but cannot be used: {error.message}") from None
+                    message = f"{connection.address} leads, but cannot be used: {error.message}"
+                    raise NoLeader(message, advice=_STUCK if silent else None) from None
                 sleep(0.02)
             except BaseException:
                 connection.close()

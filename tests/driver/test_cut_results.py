@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell import driver
-from dqshell.driver import Session
-from dqshell.errors import Cancelled, Interrupted
+from dqshell.driver import Limits, Session
+from dqshell.errors import Cancelled, Interrupted, TransactionLost
 from tests.facts import Facts
 
 from .nodes import Notices
@@ -71,3 +71,16 @@ def test_a_result_without_an_end_is_cut_off_with_a_notice(fresh_cluster: Cluster
         session.run(ROWS.format(-1))
     assert notices.heard[-1] == Facts(f"{node}", "locked", "restart")
     assert waits[-2:] == [Facts("discarding", "0.2 s"), ""]
+
+
+@pytest.mark.servers(since="1.18.2")
+def test_a_node_that_falls_silent_during_a_result_is_to_be_restarted(fresh_cluster: ClusterFactory) -> None:
+    cluster, notices = fresh_cluster(), Notices()
+    with Session(cluster.addresses, "d", create=True, limits=Limits(step=0.5), listener=notices) as session:
+        session.run("CREATE TABLE t (n)")
+        session.run("BEGIN IMMEDIATE")
+        node, result = session.node, session.run(ROWS.format(-1))
+        cluster.pause(cluster.addresses.index(node) + 1)
+        with pytest.raises(TransactionLost):
+            result.fetchall()
+    assert Facts(f"{node}", "locked", "restart") in notices.heard

@@ -9,6 +9,7 @@ from __future__ import annotations
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING
 
@@ -19,6 +20,7 @@ from dqshell.driver.servers import KEEPS_TRANSACTIONS
 from dqshell.driver.state import TransactionState
 from dqshell.errors import Error, LeadershipLost, Outcome, OutcomeUnknown, SandboxError, TransactionLost
 from tests.conftest import LATENCY_MS, running_sandbox
+from tests.facts import Facts
 
 from .nodes import Notices, leader_of, mend, rows_by_number, transfer
 
@@ -140,6 +142,9 @@ class Cell:
         self.expect(
             state in (TransactionState.IDLE, TransactionState.DISCONNECTED), f"in the end the session is {state}"
         )
+        if any(notice == Facts("locked", "restart") for notice in self.notices.heard):
+            with suppress(SandboxError):  # otherwise a later cell finds no usable leader
+                self.cluster.kill(self.leader)
         self.expect(self._works(100), "the session does not work again")
         self.dead = mend(self.cluster)
         self.expect(self._works(200), "the session does not work when all nodes are back")

@@ -90,7 +90,8 @@ KEEPS_LOCK_AFTER_FAIL = Releases("1.18.2", "")
 
 HANGS_ON_CUT_RESULTS = Releases("1.18.2", "")
 """If a connection ends while a result is being sent, its statement and its transaction never end (gateway.c,
-gateway__close waits for work that nobody resumes). A write lock then stays until the node is restarted."""
+gateway__close waits for work that nobody resumes). A write lock then stays until the node is restarted. From the
+next change of that database on, the node applies nothing, to any database (vfs.c, VfsApply)."""
 
 KEEPS_TRANSACTIONS = Releases("1.18.2", "1.18.2")
 """A node that loses the leadership keeps databases and transactions open, and goes on with them when it leads again
