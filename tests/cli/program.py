@@ -11,6 +11,8 @@ from io import BytesIO, StringIO
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+import pytest
+
 from dqshell.cli.main import run
 from dqshell.environment import Environment
 from tests.limits import LIMIT
@@ -86,7 +88,10 @@ def within(*arguments: str, stdin: bytes | str = b"", **variables: str) -> Finis
     """Run it to its end inside this process, which is faster."""
     stdout, stderr = StringIO(), StringIO()
     variables = {**SETTLED, **variables}
-    code = run(arguments, Environment(BytesIO(_bytes(stdin)), stdout, stderr, variables))
+    with pytest.MonkeyPatch.context() as patch:
+        for name in variables.keys() & {"XDG_STATE_HOME", "XDG_DATA_HOME"}:  # read from the process (directories.py)
+            patch.setenv(name, variables[name])
+        code = run(arguments, Environment(BytesIO(_bytes(stdin)), stdout, stderr, variables))
     return Finished(_bytes(stdout.getvalue()), _bytes(stderr.getvalue()), int(code))
 
 

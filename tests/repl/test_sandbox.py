@@ -23,9 +23,10 @@ def node_processes(port: int) -> list[int]:
     for entry in os.listdir("/proc"):
         try:
             words = Path("/proc", entry, "cmdline").read_text("utf-8", "replace").split("\0")
+            is_here = os.path.samefile(f"/proc/{entry}/ns/net", "/proc/self/ns/net")  # a container has its own ports
         except OSError:
             continue
-        if addresses & set(words) and any(word.endswith("sandbox/node.py") for word in words):
+        if is_here and addresses & set(words) and any(word.endswith("sandbox/node.py") for word in words):
             found.append(int(entry))
     return found
 
