@@ -39,10 +39,11 @@ def say_how_to_resume(error: Error, place: Place | None, following: int, first: 
     `following`: the number of the next item. `first`: that of the first one which is not applied if this one is not.
     `is_partly_done`: the error itself says how to do the rest of its command.
     """
+    is_applied = error.outcome is Outcome.APPLIED
     if error.stays and is_partly_done:
         error.advice = f"{error.advice or ''} Then run the rest with --resume-from {following}.".lstrip()
-    elif place is not None and not error.stays and error.exit_code in _RESUMABLE:
-        begin = following if error.outcome is Outcome.APPLIED else first
+    elif place is not None and (is_applied or not error.stays) and error.exit_code in _RESUMABLE:
+        begin = following if is_applied else first
         place.resume = begin if begin > 1 or error.exit_code is ExitCode.UNKNOWN else 0
     if error.advice == TransactionLost.advice:  # it is written for the prompt
         error.advice = RUN_AGAIN

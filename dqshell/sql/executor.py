@@ -6,7 +6,7 @@ from collections import deque
 from functools import partial
 
 from ..driver.statement import Statement, names
-from ..errors import Cancelled, Error, InterfaceError, Interrupted, Outdated, interrupted
+from ..errors import Cancelled, Error, InterfaceError, Interrupted, Outcome, Outdated, interrupted
 from ..interrupts import note
 from ..output.console import SeenEnough
 from ..output.recent import KEPT, Recent, RecentStatement
@@ -144,7 +144,10 @@ class Executor:
             self._was_quick = done.seconds < _QUICK
             done.changed = result.rows_affected
             if result.columns is not None:
-                done.rows = self._show(statement, result, was_sent)
+                try:
+                    done.rows = self._show(statement, result, was_sent)
+                except (Cancelled, Error) as error:
+                    raise self._not_shown(statement, error) from None
         except Error as error:
             done.failed(error)
             raise
@@ -242,9 +245,6 @@ class Executor:
                 pass  # the reason must be reported even if the reader wants no more
             except Cancelled:
                 note()  # it takes effect after the report
-            if isinstance(error, Cancelled):
-                result.close()  # also closes the connection
-                raise interrupted(self.session.transaction.loss, but="the result is incomplete") from None
             if isinstance(error, Interrupted):
                 error.message += "; the result is incomplete"
             raise
@@ -261,6 +261,18 @@ class Executor:
             result.close()
         renderer.finish()
         return count
+
+    def _not_shown(self, statement: Statement, error: Cancelled | Error) -> Error:
+        """The error for a result that was not shown completely. A write has run before its first row is shown."""
+        transaction = self.session.transaction
+        if isinstance(error, Cancelled):
+            error = interrupted(transaction.loss, but="the result is incomplete")
+        if statement.lasts and transaction.is_open:
+            error.message += f"; {statement.verb} is part of the open transaction"
+            error.stays = not self._in_script  # a script is resumed at the beginning of the transaction
+        elif statement.lasts:
+            error.outcome, error.stays, error.statement = Outcome.APPLIED, True, statement.sql
+        return error
 
 
 def _checked(sql: str) -> Statement:
