@@ -15,7 +15,7 @@ from dqshell.driver import ROLE_NAMES
 from dqshell.errors import ExitCode, Outcome
 from tests.driver.workload import DATABASE
 
-from .bare import ClusterLost, Deadlock, move_leadership, settled
+from .bare import Deadlock, move_leadership, settled
 from .claims import Claims, Copy, Write
 from .program import Run
 
@@ -176,13 +176,8 @@ class Operator(Actor):
     def step(self) -> None:
         try:
             self._change()
-        except ClusterLost as error:
-            print(f"The servers are stuck: {error}", flush=True)
-            if isinstance(error, Deadlock):
-                self._trouble.recover(error.members)
-            else:
-                self._trouble.restart()
-            settled(self.cluster)  # if dqshell's advice has not helped, the cluster is lost
+        except Deadlock as deadlock:
+            self._trouble.recover(deadlock.members)
 
     def _change(self) -> None:
         # Often enough, a vote is given: with a single voter, little can go wrong.

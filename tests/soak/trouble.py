@@ -42,14 +42,6 @@ class Trouble:
         with self._lock:
             self._cause(kind, which, length)
 
-    def restart(self) -> None:
-        """Restart the nodes one by one, as dqshell advises if they answer and elect nobody."""
-        with self._lock:
-            self.events["restart"] += 1
-            for address in self._cluster.addresses:
-                self._do("kill", address)
-                self.mend()
-
     def recover(self, members: list[str]) -> None:
         """End a deadlock of these members, as docs/recovery.md says."""
         with self._lock:
