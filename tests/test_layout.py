@@ -49,7 +49,7 @@ MAY_IMPORT = {
     "archive": {"past", "cluster", "storage", "interrupts", "errors"},
     "past": {"render", "cluster", "driver", "wire", "storage", "interrupts", "errors"},
     "output": {"render", "cluster", "driver", "config", "interrupts", "errors", "environment"},
-    "render": {"interrupts", "errors"},
+    "render": {"errors"},
     "sandbox": {"cluster", "driver", "config", "interrupts", "errors", "directories", "small_files"},
     "cluster": {"driver", "wire", "storage", "interrupts", "errors", "directories", "small_files"},
     "driver": {"wire", "config", "interrupts", "errors", "small_files"},

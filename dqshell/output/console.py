@@ -7,7 +7,7 @@ from time import monotonic
 
 from ..driver import Listener, ServerInfo
 from ..errors import Cancelled, ConfigurationError, Error, Refused, reason_of
-from ..interrupts import note
+from ..interrupts import look, note
 from ..render.renderer import Renderer, open_renderer
 from ..render.values import sanitize
 from .report import Place, between_words, explain, explain_as_json, fitted, without_keys
@@ -119,8 +119,14 @@ class Console(Listener):
         """A renderer for one result set, in the selected mode. `fits`: tables are cut to the width of a terminal."""
         own = self._output_file.settings if self._output_file is not None else None
         self.settings.max_width = self.environment.width if fits and self.on_terminal else None
-        self._rendering = open_renderer(own or self.settings, self.write)
+        settings = own or self.settings
+        self._rendering = open_renderer(settings, self._write_stored if settings.exact_widths else self.write)
         return self._rendering
+
+    def _write_stored(self, text: str) -> None:
+        """Write rows that were stored until the last one came. No wait for a node notices an interrupt then."""
+        look()
+        self.write(text)
 
     def show(self, columns: Sequence[str], rows: Sequence[Sequence[Cell]]) -> None:
         """Show a small table of our own. JSON keeps booleans, nulls and lists. Other modes show yes, no, nothing, and

@@ -11,7 +11,6 @@ import marshal
 import re
 from time import monotonic
 
-from ..interrupts import look
 from .cell_lines import lines
 from .renderer import Renderer
 from .values import is_narrow, markdown_cell, text_literal
@@ -127,7 +126,6 @@ class Column(Renderer):
         spool.seek(0)
         with spool:
             while spool.tell() < size:
-                look()
                 self._write(self._lines(*marshal.load(spool)))
 
     def _widened(self, rows: Sequence[Row]) -> list[int]:

@@ -10,6 +10,7 @@ from dqshell.errors import Cancelled
 from dqshell.render.settings import Settings
 from dqshell.render.table import SAMPLE_ROWS, Box, Column, Markdown, Table
 from tests.interrupt import Interrupt
+from tests.memory import console
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -183,11 +184,14 @@ def test_no_column_is_cut_to_nothing() -> None:
 
 
 def test_an_interrupt_ends_the_rows_that_have_waited_for_exact_widths() -> None:
-    screen = Screen(Table, ["id"], exact_widths=True)
+    output = console()
+    output.settings.set_mode("table", "table", {"exact_widths": 1})
+    renderer = output.renderer()
+    renderer.columns(["id"])
     for number in range(3):
-        screen.rows((number,))
-    with Interrupt(1), pytest.raises(Cancelled):
-        screen.finish()
+        renderer.rows([(number,)])
+    with Interrupt(3), pytest.raises(Cancelled):
+        renderer.finish()
 
 
 def test_exact_widths_wait_for_the_last_row() -> None:
