@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import _signal as signal  # the module around it only adds enums, which take 2 % of a short run
+import _signal as signal  # the module around it only adds enums, which take 3 % of a short run
 import gc
 import os
 

@@ -1,0 +1,3 @@
+"""The module behind `signal`, for mypy."""
+
+from signal import *  # noqa: F403
