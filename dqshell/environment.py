@@ -89,7 +89,7 @@ class Reader(FileIO):
 
 
 class Writer(FileIO):
-    """A file to write. Interrupts end a wait for its reader, but no write that needs none: it may report an outcome."""
+    """A file to write. Interrupts end only a wait for its reader, so that they do not cut off an error message."""
 
     def __init__(self, target: int | str, mode: str = "w", closefd: bool = True) -> None:
         super().__init__(target, mode, closefd=closefd, opener=_open_to_write)

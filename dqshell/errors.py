@@ -163,7 +163,7 @@ class Cancelled(KeyboardInterrupt):
 
     @property
     def doubt(self) -> Error | None:
-        """The error with an unknown outcome that this has cut off on its way to the user. Report that one instead."""
+        """The error of unknown outcome that was being handled when this was raised, or None. Report it instead."""
         error = self.__context__
         return error if isinstance(error, Error) and error.outcome is Outcome.UNKNOWN else None
 

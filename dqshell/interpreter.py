@@ -76,11 +76,10 @@ class Interpreter(Executor):
         self._where: tuple[str | None, int, int, bool] | None = None  # the same as a Place, which only errors need
         self._began = 0  # number of the item that began the transaction which is open or lost
         self._failures = 0
-        self._reported = -1  # number of the last item that failed
         self._progress: Progress | None = None
         self._input: BinaryIO | Iterable[bytes] = ()  # the script that is being read
         self._beginning = ""  # of the input, to recognize scripts for other databases
-        self._held: tuple[Interrupted, Place] | None = None  # reported only if more input follows the statement
+        self._held: tuple[Interrupted, Place | None] | None = None  # reported only if more input follows
 
     @property
     def commands(self) -> Mapping[str, Command]:
@@ -245,7 +244,7 @@ class Interpreter(Executor):
                 goes_on = self._failed(error, Place(*where)) and goes_on
         # The interrupt came too late for this item.
         if (forget() or self.console.environment.is_ending) and goes_on and self._held is None:
-            goes_on = self._ended(self._interrupted(), Place(*where), behind)
+            goes_on = self._ended(self._interrupted(), Place(*where) if self._where else None, behind)
         return goes_on
 
     def _command(self, text: str) -> bool:
@@ -317,7 +316,7 @@ class Interpreter(Executor):
             return interrupted_behind(ran.sql)
         return Interrupted("interrupted")
 
-    def _ended(self, error: Error, place: Place, behind: Sequence[Item]) -> bool:
+    def _ended(self, error: Error, place: Place | None, behind: Sequence[Item]) -> bool:
         """Handle an error. Returns whether to go on, if only to find out that nothing is left and the interrupt came
         too late."""
         was_done = isinstance(error, Interrupted) and error.outcome is Outcome.APPLIED and not error.stays
@@ -330,8 +329,6 @@ class Interpreter(Executor):
         """Report an error with advice. Returns whether to go on."""
         from .sql.advice import advise, say_how_to_resume
 
-        if isinstance(error, Interrupted) and self._reported == self._number:
-            place = None  # that item's own error has said what became of it, and where to resume
         advise(error, self.session, self.console, self._beginning if self.reads_script else "")
         if self._in_script:
             can_resume = self.whole is None and self.session.temporary.are_none
@@ -345,7 +342,8 @@ class Interpreter(Executor):
         self.console.error(error, place)
         is_interrupt = isinstance(error, (Interrupted, Abandoned))
         self.interrupted = self.interrupted or is_interrupt
-        self._failures, self._reported = self._failures + 1, self._number
+        self._failures += 1
+        self._where = None  # a later interrupt must not name this item, or resume at it
         if self.exit_code is ExitCode.OK:
             self.exit_code = error.exit_code
         return self.options.keeps_going and not is_interrupt

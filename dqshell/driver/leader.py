@@ -96,10 +96,10 @@ def nobody_elected(voters: Sequence[str], lists: Mapping[str, Sequence[ServerInf
             "This is longer than an election takes. Check in the nodes' logs whether they can reach each other and "
             "write to their disks. Then restart them one by one."
         )
-    cause = f"The vote of {' and '.join(unaware)} is missing: no leader told it that it is a voter."
+    cause = f"The vote of {' and '.join(unaware)} is missing. It does not know that it is a voter."
     if 2 * len(unaware) < len(voters):
         return f"{cause} Start {' and '.join(address for address in voters if address not in up)}."
-    return f"{cause} No restart ends this. Stop the nodes, and run dqshell recover on their directories."
+    return f"{cause} A restart does not help. Stop the nodes, and run dqshell recover on their directories."
 
 
 def shared(before: Sequence[ServerInfo], now: Sequence[ServerInfo]) -> set[tuple[int, str]]:

@@ -214,7 +214,7 @@ class Console(Listener):
         self._log_line(text)
         try:
             self.say(explain_as_json(error, place) if self._verbosity.as_json else text)
-        except Cancelled:  # while results waited for their reader. It must not replace the error, and its exit code
+        except Cancelled:  # handle it after the error, so that the exit code stays
             note()
 
     def say(self, text: str, end: str = "\n") -> None:

@@ -13,7 +13,7 @@ import pytest
 from dqshell import interrupts
 from dqshell.cli import main
 from dqshell.environment import Environment
-from dqshell.errors import Cancelled, ExitCode
+from dqshell.errors import Cancelled, ExitCode, OutcomeUnknown
 from tests.cli.program import Finished, surroundings, within
 from tests.driver.nodes import leader_of
 from tests.limits import LIMIT
@@ -75,3 +75,19 @@ def test_while_the_error_waits_behind_results_that_nobody_reads():
     code = main.run(["nodes", "--no-such-option"], Environment(BytesIO(), Stalled(), stderr, {}))
     assert interrupts.forget(), "the signal still counts"
     assert (code, stderr.getvalue().count("error:")) == (ExitCode.USAGE, 1)
+
+
+@pytest.mark.parametrize(
+    ("target", "words"),
+    [("driver.session.Session.run", ["--keep-going", "db", "DELETE FROM t; SELECT 1"]), ("cli.main._call", ["nodes"])],
+)
+def test_while_an_unknown_outcome_is_on_its_way_to_the_user(monkeypatch, target, words):
+    def cut_off(*_):
+        try:
+            raise OutcomeUnknown("no answer")
+        finally:
+            raise Cancelled
+
+    monkeypatch.setattr(f"dqshell.{target}", cut_off)
+    code, errors = told(within("-s", "127.0.0.1:1", "--errors", "json", *words))
+    assert (code, [error[0] for error in errors]) == (ExitCode.UNKNOWN, ["unknown"])
