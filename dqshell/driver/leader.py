@@ -91,7 +91,9 @@ def nobody_elected(voters: Sequence[str], lists: Mapping[str, Sequence[ServerInf
     """
     up = [address for address in voters if lists.get(address)]
     unaware = [address for address in up if (address, VOTER) not in [(one.address, one.role) for one in lists[address]]]
-    if 2 * (len(up) - len(unaware)) > len(voters):
+    # If a list names further voters, then `voters` may be out of date, and those may only be down.
+    named = {one.address for members in lists.values() for one in members if one.role == VOTER}
+    if 2 * (len(up) - len(unaware)) > len(voters) or not named.issubset(voters):
         return (
             "This is longer than an election takes. Check in the nodes' logs whether they can reach each other and "
             "write to their disks. Then restart them one by one."

@@ -6,7 +6,8 @@ import pytest
 
 from dqshell.cluster.health import Health
 from dqshell.cluster.node import View
-from dqshell.driver import SPARE, STANDBY, VOTER
+from dqshell.driver import SPARE, STANDBY, VOTER, ServerInfo
+from dqshell.driver.leader import nobody_elected
 from tests.facts import Facts
 
 from .views import Cluster, voters
@@ -86,6 +87,13 @@ def test_a_voter_that_was_never_told_so_is_no_reason_for_a_recovery_if_another_c
     problem = Health(cluster.view, {}, None, leaderless=15.2).problems[0]
     assert problem == Facts("vote of n3:1", "Start n2:1")
     assert "recover" not in problem
+
+
+def test_a_list_that_may_be_out_of_date_is_no_reason_for_a_recovery() -> None:
+    old = [ServerInfo(1, "n1:1", VOTER), ServerInfo(2, "n2:1", VOTER)]
+    new = [ServerInfo(2, "n2:1", SPARE), ServerInfo(3, "n3:1", VOTER)]
+    assert "recover" not in nobody_elected(["n1:1", "n2:1"], {"n1:1": old, "n2:1": new})
+    assert "recover" in nobody_elected(["n1:1", "n2:1"], {"n1:1": old, "n2:1": old[:1]})
 
 
 def test_where_voters_are_missing_they_are_to_be_started() -> None:
