@@ -7,7 +7,7 @@ from io import BufferedReader
 
 from ..environment import Reader
 from ..errors import Cancelled, Error, InterfaceError
-from ..interrupts import sleep, wait_for_end
+from ..interrupts import look, sleep, wait_for_end
 from ..sql.script_file import open_script
 from .call import Quit
 from .command import dot_command, named, on_off
@@ -64,6 +64,8 @@ def _shell(shell: Shell, line: str) -> None:
     process = subprocess.Popen(line, shell=True)
     try:
         code = wait_for_end(process)
+        if code:
+            look()  # Ctrl-C may have ended it before the wait noticed
     except Cancelled:
         sleep(_TO_END)  # it got the signal, too
         process.kill()

@@ -9,10 +9,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell import interrupts
 from dqshell.driver import Limits, Session
 from dqshell.interpreter import Interpreter
 from tests.driver.nodes import wait_until
 from tests.facts import Facts
+from tests.interrupt import listening
 from tests.memory import console, said
 
 if TYPE_CHECKING:
@@ -208,3 +210,16 @@ def test_watch_goes_on_until_it_fails(shell: Shell) -> None:
     assert "no such table" in shell.errors
     shell.run(".watch 0 SELECT 1\n")
     assert "expected a number of seconds" in shell.errors
+
+
+def test_a_command_that_ends_first_after_ctrl_c_is_only_interrupted(shell: Shell, monkeypatch) -> None:
+    def end(process):
+        code = process.wait()
+        interrupts.note()
+        return code
+
+    monkeypatch.setattr("dqshell.commands.program.wait_for_end", end)
+    with listening():
+        shell.run(".shell kill -KILL $$\n")
+    assert "exit code" not in shell.errors
+    assert "interrupted" in shell.errors
