@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.errors import SandboxError
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import within
 from tests.conftest import UNHURRIED_MS
@@ -51,10 +52,13 @@ def test_writes_fail_until_there_is_space_and_the_nodes_are_restarted(
         assert any(within(*write).code != 0 and within(*health).code != 0 for _ in range(15))
 
         ballast.unlink()
-        for status in cluster.status():
-            if status.state == "running":
-                cluster.stop(status.number)
-            cluster.start(status.number)
+        for node in cluster.nodes:
+            try:
+                cluster.stop(node.number)
+            except SandboxError as error:  # a node may die of the full disk at any moment
+                if "is not running" not in error.message:
+                    raise
+            cluster.start(node.number)
         assert eventually(lambda: within(*health).code == 0)
         for node in cluster.nodes:
             cluster.stop(node.number)
