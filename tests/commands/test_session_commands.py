@@ -221,5 +221,6 @@ def test_a_command_that_ends_first_after_ctrl_c_is_only_interrupted(shell: Shell
     monkeypatch.setattr("dqshell.commands.program.wait_for_end", end)
     with listening():
         shell.run(".shell kill -KILL $$\n")
-    assert "exit code" not in shell.errors
-    assert "interrupted" in shell.errors
+    errors = shell.errors
+    assert "exit code" not in errors
+    assert "interrupted" in errors
