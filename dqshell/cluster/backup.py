@@ -16,14 +16,11 @@ from .. import __version__, small_files
 from ..errors import Error, Interrupted, ProgrammingError, Refused
 from ..interrupts import look
 from ..shell_command import shell_command
-from ..storage.directory import DataDirectory, read_directory
 from ..storage.header import SCHEMA_VERSION
 from ..storage.pages import Sizes
 from ..storage.source import PIECE
-from .data_owner import owner_of, steady
 from .draft import Draft, close, explained
 from .dump import fetch, no_database
-from .inspect import own_member
 from .page_file import PageFile, check, check_integrity
 
 TYPE_CHECKING = False
@@ -31,6 +28,7 @@ if TYPE_CHECKING:
     from typing import BinaryIO
 
     from ..driver import Connection
+    from ..storage.directory import DataDirectory
     from .data_places import DataPlace
     from .dump import Progress
     from .target import Target
@@ -155,6 +153,10 @@ def extract(place: DataPlace, database: str, path: str, progress: Progress) -> t
     have the database. If the database is damaged, the readable part is written without a manifest, and Error is raised,
     too.
     """
+    from ..storage.directory import read_directory
+    from .data_owner import owner_of, steady
+    from .inspect import own_member
+
     begun = time()
     with Draft(path) as main, Draft(path + ".json") as note:
         pages = _Extraction(database, main.file)

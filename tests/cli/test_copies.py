@@ -254,5 +254,5 @@ def test_the_memory_that_a_copy_needs_does_not_grow_with_it(servers: str, databa
 
     little = needed("leader")
     assert needed("dump", "--leader", database, "-o", str(tmp_path)) < little + 10
-    assert needed("backup", database, str(tmp_path / "copy.db")) < little + 20  # half of the copy
+    assert needed("backup", database, str(tmp_path / "copy.db")) < little + 15
     assert (tmp_path / "copy.db").stat().st_size > 40_000_000
