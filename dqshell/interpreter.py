@@ -244,7 +244,7 @@ class Interpreter(Executor):
                 goes_on = self._failed(error, Place(*where)) and goes_on
         # The interrupt came too late for this item.
         if (forget() or self.console.environment.is_ending) and goes_on and self._held is None:
-            goes_on = self._ended(self._interrupted(), Place(*where) if self._where else None, behind)
+            goes_on = self._ended(self._interrupted(), None if self._place is None else Place(*where), behind)
         return goes_on
 
     def _command(self, text: str) -> bool:
