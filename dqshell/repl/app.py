@@ -169,7 +169,7 @@ class Prompt:
         text, is_vertical = ended(text) or (text, False)
         has_many = text.count(";") > 1
         interpreter.interrupted = False
-        addresses = interpreter.session.addresses
+        members = interpreter.session.members
         before = self._last_done()
         try:
             if self._is_offline(text):
@@ -191,7 +191,7 @@ class Prompt:
             interpreter.exit_code = ExitCode.OK
         if interpreter.interrupted:
             self._editor.discard_typed()
-        if interpreter.session.node is None or interpreter.session.addresses != addresses:
+        if interpreter.session.node is None or interpreter.session.members != members:
             self._background.look_now()
         self._background.read_names(anew=bool(re.search(_CHANGES_NAMES, text)))
 
