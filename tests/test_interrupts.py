@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell import interrupts
-from dqshell.driver.event import Event
+from dqshell.driver.event import Inbox
 from dqshell.errors import Cancelled
 from tests.cli.program import surroundings
 from tests.limits import AT_ONCE, LIMIT
@@ -58,7 +58,7 @@ def test_every_wait_ends_within_a_tenth_of_a_second(pipe: tuple[int, int], secon
     waits: list[Callable[[], object]] = [
         lambda: interrupts.wait(pipe[0], POLLIN, seconds),
         lambda: interrupts.sleep(LIMIT),
-        lambda: Event().wait(LIMIT),
+        lambda: Inbox().take(LIMIT),
         lambda: interrupts.wait_for_end(child),
     ]
     with subprocess.Popen(["sleep", str(LIMIT)]) as child:

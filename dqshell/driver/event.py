@@ -9,7 +9,7 @@ from select import POLLIN
 from time import monotonic
 
 from ..errors import OperationalError
-from ..interrupts import look, wait
+from ..interrupts import wait
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -78,22 +78,6 @@ class Inbox:
                     wait(bell.descriptor, POLLIN, left)
             finally:
                 self._bells.remove(bell)
-
-
-class Event:
-    """An event that resets itself once somebody has waited for it. It wakes only one of the threads that wait."""
-
-    def __init__(self) -> None:
-        self._inbox = Inbox(most=1)
-
-    def set(self) -> None:
-        self._inbox.put(True)
-
-    def wait(self, timeout: float) -> bool:
-        """Wait at most `timeout` seconds, or not at all if it is negative. Returns whether the event was set. Raises
-        Cancelled."""
-        look()
-        return self._inbox.take(timeout) is not None
 
 
 def ask_all(question: Callable[[str], object], addresses: Collection[str], seconds: float) -> Iterator[Any]:

@@ -7,14 +7,16 @@ This starts before the prompt, so that nodes answer while prompt_toolkit is impo
 from __future__ import annotations
 
 from contextlib import contextmanager, suppress
+from threading import Lock
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from ..cluster.probe import look
+from ..cluster import probe
 from ..driver import Network
 from ..driver.current import VOTER_TIMEOUT
-from ..driver.event import Event, start_thread
+from ..driver.event import Inbox, start_thread
 from ..errors import DatabaseError, Error, NoLeader
+from ..interrupts import look
 from ..output.report import explain
 from ..sql.executor import outdated
 from .catalog import Catalog, fetch
@@ -42,8 +44,8 @@ class Background:
         self.catalog = Catalog()
         self.interpreter = interpreter
         self._names_from: object = None  # the connection on which the catalog was read
-        self._wake = Event()
-        self._has_looked = Event()
+        self._wake = Inbox(most=1)
+        self._has_looked = Inbox(most=1)
         self._is_ended = False
 
     def start(self) -> None:
@@ -52,18 +54,18 @@ class Background:
     def wait(self, seconds: float) -> None:
         """Wait until the first look at the cluster and its consequences are done, but at most `seconds`. Raises
         Cancelled."""
-        self._has_looked.wait(seconds)
+        self._has_looked.take(seconds)
 
     def stop(self) -> None:
         """Stop using the session, without waiting."""
         self._is_ended = True
-        self._wake.set()
+        self._wake.put(True)
         self.keeper.leave()
 
     def look_now(self) -> None:
         """Look at the cluster immediately, because it has changed."""
         self.console.view = None
-        self._wake.set()
+        self._wake.put(True)
 
     def _watch(self) -> None:
         while not self._is_ended:
@@ -72,14 +74,14 @@ class Background:
             usual = session.network
             network = Network(min(_STEP, usual.timeout), usual.dial, usual.transport)
             network.remembered = usual.remembered
-            view = look(session.addresses, network)
+            view = probe.look(session.addresses, network)
             if not self._is_ended:
                 self.console.view = view
                 self.console.refresh()
                 self.keeper.check_connection(view, begun)
                 self.console.refresh()
-            self._has_looked.set()
-            self._wake.wait(PERIOD)
+            self._has_looked.put(True)
+            self._wake.take(PERIOD)
 
     def look_back(self) -> None:
         """Confirm what was read, and report a failure soon."""
@@ -112,8 +114,7 @@ class SessionKeeper:
     def __init__(self, session: Callable[[], Session], announce: Callable[[str], object]) -> None:
         self._session = session
         self._announce = announce
-        self._free = Event()  # a lock whose wait can be interrupted; whoever gets the event has the session
-        self._free.set()
+        self._lock = Lock()
         self._told = ""  # the last problem that was reported
         self._give_up: Session | None = None  # the session for which connecting failed permanently
         self._left = 0.0  # time of the last use
@@ -122,11 +123,12 @@ class SessionKeeper:
     @contextmanager
     def using(self, waiting: Callable[[str], object] = str) -> Iterator[None]:
         """Reserve the session. `waiting` is called if that takes a moment. Raises Cancelled."""
-        if not self._free.wait(0.3):
+        look()
+        if not self._lock.acquire(timeout=0.3):
             waiting("connecting")
             try:
-                while not self._free.wait(60.0):
-                    pass
+                while not self._lock.acquire(timeout=0.05):
+                    look()
             finally:
                 waiting("")
         try:
@@ -134,33 +136,33 @@ class SessionKeeper:
         finally:
             self._give_up = None
             self._left = monotonic()
-            self._free.set()
+            self._lock.release()
 
     def leave(self) -> None:
         """Keep the background from using the session, which will be closed. Does not wait."""
-        self._free.wait(0.1)
+        self._lock.acquire(timeout=0.1)
 
     def look_back(self) -> None:
         """Confirm what was read, and report a failure. The session can be used while the voters are asked."""
-        look = None
+        check = None
         with self.using():
             session = self._session()
             doubt = session.reads.take_lost()
             try:
-                look = None if doubt else session.look_back()
+                check = None if doubt else session.look_back()
             except DatabaseError as error:
                 doubt = error.message
-        if look is not None:
-            look.ask(VOTER_TIMEOUT)
+        if check is not None:
+            check.ask(VOTER_TIMEOUT)
             with self.using():
-                doubt = look.doubt()
+                doubt = check.doubt()
         if doubt:
             self._announce(f"notice: {outdated(doubt)}")
 
     def check_connection(self, view: View, begun: float) -> None:
         """After a look at the cluster that started at `begun`, check the connection, unless the session is or was in
         use since then."""
-        if not self._free.wait(0.0):
+        if not self._lock.acquire(blocking=False):
             return
         try:
             if self._left > begun:
@@ -180,7 +182,7 @@ class SessionKeeper:
         except Error as error:
             self._say("\n".join(explain(error)))
         finally:
-            self._free.set()
+            self._lock.release()
 
     def _connect(self, session: Session) -> None:
         if session is self._give_up:

@@ -1,42 +1,42 @@
-"""An event is waited for as long as is said, and no longer."""
+"""An inbox is waited for as long as is said, and no longer."""
 
 from __future__ import annotations
 
 import threading
 import time
 
-from dqshell.driver.event import Event
+from dqshell.driver.event import Inbox
 
 
-def test_who_waits_is_woken_and_resets_it() -> None:
-    event = Event()
-    threading.Timer(0.01, event.set).start()
-    assert event.wait(60.0)
-    assert not event.wait(0.0)
+def test_who_waits_is_woken_and_takes_the_item() -> None:
+    inbox = Inbox()
+    threading.Timer(0.01, inbox.put, ["late"]).start()
+    assert inbox.take(60.0) == "late"
+    assert inbox.take(0.0) is None
 
 
-def test_it_may_be_set_before_and_more_than_once() -> None:
-    event = Event()
-    event.set()
-    event.set()
-    assert event.wait(0.0)
-    assert not event.wait(-1.0)
+def test_items_may_come_before_and_only_the_last_ones_are_kept() -> None:
+    inbox = Inbox(most=1)
+    inbox.put("first")
+    inbox.put("second")
+    assert inbox.take(0.0) == "second"
+    assert inbox.take(-1.0) is None
 
 
 def test_however_short_the_time_is_it_ends() -> None:
     begun = time.monotonic()
-    event = Event()
-    for _ in range(1000):
-        event.set()
-        assert event.wait(1e-6)
-        assert not event.wait(1e-6)
+    inbox = Inbox()
+    for number in range(1000):
+        inbox.put(number)
+        assert inbox.take(1e-6) == number
+        assert inbox.take(1e-6) is None
     assert time.monotonic() - begun < 60.0
 
 
 def test_a_long_wait_is_cut_and_lasts_as_long_all_the_same() -> None:
     begun = time.monotonic()
-    event = Event()
-    assert not event.wait(1.2)
+    inbox = Inbox()
+    assert inbox.take(1.2) is None
     assert 1.2 <= time.monotonic() - begun < 60.0
-    threading.Timer(0.7, event.set).start()
-    assert event.wait(60.0)
+    threading.Timer(0.7, inbox.put, ["late"]).start()
+    assert inbox.take(60.0) == "late"

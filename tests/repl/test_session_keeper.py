@@ -9,9 +9,10 @@ from unittest.mock import Mock
 
 import pytest
 
+from dqshell import interrupts
 from dqshell.errors import Cancelled
 from dqshell.repl.background import SessionKeeper
-from tests.interrupt import Interrupt
+from tests.interrupt import Interrupt, listening
 
 
 @pytest.mark.parametrize("times", [1, 2])
@@ -29,3 +30,17 @@ def test_wherever_an_interrupt_comes_the_session_can_be_used_again(times: int) -
         assert session.call_count > 0, "nobody uses it any more"
         if not interrupt.came:
             return
+
+
+def test_an_interrupt_ends_the_wait_for_the_session() -> None:
+    keeper = SessionKeeper(Mock(), print)
+    told = []
+
+    def waiting(message: str) -> None:
+        told.append(message)
+        if message:
+            interrupts.note()
+
+    with listening(), keeper.using(), pytest.raises(Cancelled), keeper.using(waiting):
+        pytest.fail("the session has two users")
+    assert told == ["connecting", ""]
