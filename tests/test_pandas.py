@@ -10,6 +10,7 @@ import pytest
 import sqlalchemy as sa
 
 from dqshell import driver
+from dqshell.errors import Outcome
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -88,3 +89,19 @@ def test_a_row_that_does_not_fit_leaves_nothing(place: object) -> None:
     with pytest.raises((pd.errors.DatabaseError, driver.IntegrityError, sa.exc.IntegrityError), match="UNIQUE"):
         pd.DataFrame({"a": [*range(500), 0]}).to_sql("t", place, if_exists="append", index=False)
     assert pd.read_sql("SELECT count(*) AS n FROM t", place)["n"].tolist() == [0]
+
+
+@pytest.mark.parametrize("place", ["engine"], indirect=True)
+def test_a_transaction_of_the_caller_tells_that_a_lost_frame_was_not_applied(place: sa.Engine) -> None:
+    pd.DataFrame({"a": [1]}).to_sql("t", place, index=False)
+
+    @sa.event.listens_for(place, "before_cursor_execute")
+    def lose_the_leader(connection, _cursor, sql, *_):
+        if sql.startswith("INSERT"):
+            connection.connection.driver_connection.session._state.link.connection.close()
+
+    with pytest.raises((pd.errors.DatabaseError, sa.exc.OperationalError)) as raised, place.begin() as connection:
+        pd.DataFrame({"a": [2, 3]}).to_sql("t", connection, if_exists="replace", index=False)
+    error = raised.value.__cause__ if isinstance(raised.value, pd.errors.DatabaseError) else raised.value
+    assert error.orig.outcome is Outcome.NOT_APPLIED
+    assert pd.read_sql("SELECT a FROM t", place)["a"].tolist() == [1]
