@@ -227,6 +227,7 @@ class Interpreter(Executor):
             goes_on = self._ended(cancelled.doubt or self._interrupted(), Place(*where), behind) and not cancelled.doubt
         except Error as error:
             if lines := self._translated(item, error):
+                self.recent.forget(item.text)
                 goes_on = self._run_instead(lines)
             else:
                 place = self.whole.failed_at if self.whole else None

@@ -81,6 +81,11 @@ class Recent:
             self._undecided = True
         self._done.append(done)
 
+    def forget(self, sql: str) -> None:
+        """Remove the latest statement if it is this one, because its translation is run instead."""
+        if self._done and self._done[-1].statement.sql == sql:
+            self._done.pop()
+
     def last(self, count: int, transaction: Transaction) -> list[RecentStatement]:
         """The latest statements, oldest first. Their transaction may have been lost in the meantime."""
         if not transaction.is_open:

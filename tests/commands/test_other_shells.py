@@ -64,6 +64,12 @@ def test_what_others_type_does_what_they_mean(typed: str, shown: str, tables: Sh
     assert tables.errors == ""
 
 
+def test_a_translated_phrase_is_not_listed_as_a_statement_that_failed(tables: Shell) -> None:
+    tables.run("SELEKT 1;\n")
+    tables.run("SHOW TABLES;\n")
+    assert tables.run(".last 1\n") == Facts("not applied", "SELEKT 1")
+
+
 def test_databases_are_listed_and_changed(tables: Shell) -> None:
     database = tables.interpreter.session.database
     assert tables.run("SHOW DATABASES;\n\\l\n") == f"main: {database} r/w\n" * 2
