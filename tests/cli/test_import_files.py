@@ -338,6 +338,16 @@ def test_a_table_drawn_for_a_terminal_is_refused(table: str, into: Into) -> None
     assert "drawn with lines" in done.first
 
 
+def test_a_network_path_that_is_read_as_escapes_is_named_with_the_option_that_keeps_it(into: Into) -> None:
+    data = "id\tpath\n1\t\\\\nas\\backup\n"
+    assert into.run(data, "-H", name="a.tsv").stderr == Facts("\\\\nas\\b", "--quote")
+    assert into.run(data, "-H", "--quote", '"', name="a.tsv").code == 0
+    assert into.sql("SELECT hex(path) FROM t") == "".join(
+        f"'{path.hex().upper()}'\n" for path in (b"\\nas\backup", rb"\\nas\backup")
+    )
+    assert "--quote" not in into.run("id\tpath\n1\t\\\\\\\\nas\\\\backup\n", "-H", name="a.tsv").stderr
+
+
 def test_backslashes_that_are_no_escapes_stay(into: Into) -> None:
     assert into.run("id,path\n1,C:\\new\n2,\\\\server\\share\n", "-H", name="a.txt").code == 0
     assert into.sql("SELECT path FROM t") == "'C:\\new'\n'\\\\server\\share'\n"
