@@ -7,8 +7,9 @@ from ..commands.declared import COMMANDS as DECLARED
 from ..commands.declared import LATENCY
 from ..commands.options import SQL, parse
 from ..config.sandbox import default_directory
-from ..driver import ROLE_NAMES
+from ..driver import ROLE_NAMES, Session
 from ..errors import InterfaceError
+from ..interpreter import Interpreter
 from ..sandbox.local import Sandbox
 from ..shell_command import shell_command
 from . import sql
@@ -42,8 +43,6 @@ def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool)
       dqshell sandbox --nodes 5 --tls
     """
     from ..commands.dot_commands import COMMANDS
-    from ..driver import Session
-    from ..interpreter import Interpreter
 
     values, _ = parse([], SQL)
     console = sql.console(call.environment, values, [])

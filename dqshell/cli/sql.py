@@ -5,10 +5,15 @@ from __future__ import annotations
 import os
 
 from ..commands.call import Call, Quit, open_console
+from ..commands.declared import COMMANDS
 from ..commands.options import ORDER, is_address, is_to_be_run
+from ..driver import Search, Session
 from ..driver.statement import names
 from ..errors import Cancelled, ConfigurationError, Error, ExitCode
+from ..interpreter import Interpreter
 from ..output.report import shortened
+from ..shell_command import shell_command
+from ..sql.script_file import check_script
 from .main import collect_garbage
 
 TYPE_CHECKING = False
@@ -17,9 +22,7 @@ if TYPE_CHECKING:
 
     from ..commands.command import Command
     from ..commands.options import Values
-    from ..driver import Session
     from ..environment import Environment
-    from ..interpreter import Interpreter
     from ..output.console import Console
 
 _BEGIN = """To begin:
@@ -97,9 +100,6 @@ def _is_server(call: Call, words: Sequence[str]) -> bool:
 
 def _check_behind_server(words: Sequence[str]) -> None:
     """Raise ConfigurationError if a command, rather than a database, follows the servers at the beginning."""
-    from ..commands.declared import COMMANDS
-    from ..shell_command import shell_command
-
     if words[1:] and words[1] in COMMANDS:
         raise ConfigurationError(
             f"a command begins with its name, not with {words[0]!r}",
@@ -182,8 +182,6 @@ def _interpreter(
     """The interpreter for these options. Raises ConfigurationError."""
     if values["transaction"] and values["keep_going"]:
         raise ConfigurationError("--transaction and --keep-going exclude each other: all is applied, or nothing")
-    from ..interpreter import Interpreter
-
     return Interpreter(
         session,
         output,
@@ -206,7 +204,6 @@ def _check_that_it_is_meant(session: Session) -> None:
 def _exists(session: Session) -> bool:
     """Whether the cluster has the session's database, as far as this can be checked. Does not create it."""
     from ..driver.databases import exists
-    from ..driver.leader import Search
 
     try:
         with Search(session.addresses, session.network).run(session.limits.wait) as leader:
@@ -217,8 +214,6 @@ def _exists(session: Session) -> bool:
 
 def feed(interpreter: Interpreter, values: Values, statements: Sequence[str]) -> int:
     """Run the input selected by the options."""
-    from ..sql.script_file import check_script
-
     environment = interpreter.console.environment
     for name, value in values["param"]:
         interpreter.parameters.give(name, value)

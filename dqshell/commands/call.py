@@ -7,7 +7,9 @@ from functools import cached_property
 from ..config import settings
 from ..config.schema import CLUSTER as KEYS
 from ..errors import ConfigurationError, InterfaceError, Refused
+from ..render.settings import Settings
 from ..shell_command import shell_command
+from .options import choose
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -286,7 +288,6 @@ def verbosity(values: Values) -> Verbosity:
 def early_console(environment: Environment, values: Values) -> Console:
     """A console for messages and questions before there are results, whose format may not be known yet."""
     from ..output.console import Console
-    from ..render.settings import Settings
 
     return Console(environment, Settings(), verbosity=verbosity(values))
 
@@ -300,8 +301,6 @@ def open_console(
     `kind`: a subclass for the prompt. `is_sql`: results are those of statements.
     """
     from ..output.console import Console
-    from ..render.settings import Settings
-    from .options import choose
 
     result = Settings()
     output = (kind or Console)(environment, result, assume_yes=bool(values.get("yes")), verbosity=verbosity(values))

@@ -5,7 +5,9 @@ from __future__ import annotations
 import os
 from functools import partial
 
+from ..cluster.target import Target
 from ..errors import InterfaceError
+from ..render.settings import Settings
 from .call import AtPrompt
 from .command import check_free, dot_command, on_off
 from .options import OF_MODES
@@ -128,8 +130,6 @@ def _dump(shell: Shell, *words: str, **options: object) -> None:
     from .copies import dump_files, is_node_address
 
     if len(words) in (1, 2) and is_node_address(words[0]):
-        from ..cluster.target import Target
-
         console, database = shell.console, _chosen(shell, *words[1:])
         files = dump_files(console, Target.of(shell.session), database, words[0], replace="force" in options)
         for line in files if console.is_for_a_person else ["OK"]:
@@ -236,7 +236,6 @@ def _excel(shell: Shell, path: str = "") -> None:
         os.close(descriptor)
         shell.console.notice(f"the next result goes to {path}")
     from ..output.output_file import OutputFile
-    from ..render.settings import Settings
 
     shell.console.send_to(None)
     settings = Settings("csv")

@@ -5,9 +5,13 @@ from __future__ import annotations
 from functools import partial
 from time import localtime, strftime
 
+from ..cluster.target import Target
+from ..config import servers
 from ..config.schema import FLAG, SHELL
+from ..driver.statement import names
 from ..errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted, counted
 from ..interrupts import sleep
+from ..output.report import shortened
 from .command import check_free, dot_command
 from .options import choose
 
@@ -52,7 +56,6 @@ def _quoted(text: str) -> str:
 @_command("cluster", offline=True)
 def _cluster(shell: Shell) -> None:
     """The members, as go-dqlite's shell prints them."""
-    from ..cluster.target import Target
     from .nodes import cluster
 
     cluster(shell.console, Target.of(shell.session))
@@ -65,8 +68,6 @@ def _last(shell: Shell, number: str = "10") -> None:
     Applied, not applied or unknown, on which node, and when. Statements inside an open transaction are pending: their
     outcome is that of the COMMIT.
     """
-    from ..output.report import shortened
-
     if not number.isdecimal():
         raise InterfaceError(f"{number!r}: expected a number")
     console = shell.console
@@ -108,8 +109,6 @@ def _connect(shell: Shell, where: str | None = None, database: str | None = None
       .connect 10.0.0.1:9001,10.0.0.2:9001 library
     """
     if where is not None:
-        from ..config import servers
-
         check_free(shell)
         given = servers.read_dsn(where, ".connect") if where.startswith(servers.SCHEME) else {"servers": where}
         if others := given.keys() - {"servers", "database"}:
@@ -216,7 +215,6 @@ def _run(shell: Shell, query: str | None = None, *arguments: str) -> bool | None
       .run
       .run old 2024-01-01
     """
-    from ..driver.statement import names
     from ..sql.parameters import argument
     from . import queries
 
