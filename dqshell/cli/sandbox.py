@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ..commands.call import AtPrompt, Call
+from ..commands.call import Call
 from ..commands.declared import COMMANDS as DECLARED
 from ..commands.declared import LATENCY
 from ..commands.options import SQL, parse
@@ -44,8 +44,8 @@ def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool)
     """
     from ..commands.dot_commands import COMMANDS
 
-    values, _ = parse([], SQL)
-    console = sql.console(call.environment, values, [])
+    sql_call = Call(call.environment, parse([], SQL)[0])  # as `dqshell sql` without options
+    console = sql.console(sql_call, [])
     console.notice(f"starting {nodes + spares} dqlite nodes on this machine ...")
     with Sandbox.private(nodes, port=port, latency_ms=LATENCY, spares=spares, tls=tls) as cluster:
         session = Session(cluster.addresses, DATABASE, network=cluster.network, listener=console, create=True)
@@ -56,7 +56,7 @@ def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool)
         )
         if tls:
             console.notice(f"from elsewhere: {_words_that_connect(cluster)}")
-        return sql.feed(interpreter, values, [])
+        return sql.feed(interpreter, sql_call, [])
 
 
 def _words_that_connect(cluster: Sandbox) -> str:
@@ -135,7 +135,7 @@ def _do(call: Call, name: str, number: str, directory: str | None, *more: str) -
         raise InterfaceError(f"{number!r} is not the number of a node: .status shows them")
     sandbox, node = _open(directory), int(number)
     getattr(sandbox, name)(node, *more)
-    if isinstance(call, AtPrompt):  # on the command line, what works is silent
+    if call.at_prompt:  # on the command line, what works is silent
         call.console.notice(f"node {node} ({sandbox.addresses[node - 1]}) {_DONE[name]}")
 
 

@@ -21,8 +21,6 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from ..commands.command import Command
-    from ..commands.options import Values
-    from ..environment import Environment
     from ..output.console import Console
 
 _BEGIN = """To begin:
@@ -33,17 +31,17 @@ _BEGIN = """To begin:
 DQSHELL_SERVERS and DQSHELL_DATABASE set the defaults."""
 
 
-def console(environment: Environment, values: Values, statements: Sequence[str]) -> Console:
-    """The console for these options. `statements`: the SQL on the command line."""
-    if not _is_prompt(environment, values, statements):
-        return open_console(environment, values, is_sql=True)
+def console(call: Call, statements: Sequence[str]) -> Console:
+    """The console for the options of `call`. `statements`: the SQL on the command line."""
+    if not _is_prompt(call, statements):
+        return open_console(call.environment, call.values, is_sql=True)
     from ..repl.console import PromptConsole
 
-    return open_console(environment, values, PromptConsole, is_sql=True)
+    return open_console(call.environment, call.values, PromptConsole, is_sql=True)
 
 
-def _is_prompt(environment: Environment, values: Values, statements: Sequence[str]) -> bool:
-    return environment.stdin_is_terminal and not (statements or values["execute"] or values["read"])
+def _is_prompt(call: Call, statements: Sequence[str]) -> bool:
+    return call.environment.stdin_is_terminal and not (statements or call.values["execute"] or call.values["read"])
 
 
 def sql(call: Call, *words: str) -> int:
@@ -63,25 +61,25 @@ def sql(call: Call, *words: str) -> int:
     if words and not call.named and _is_server(call, words):
         _check_behind_server(words)
         call.values["servers"], words = words[0], words[1:]
-    environment, values, chosen = call.environment, call.values, call.chosen
+    chosen = call.chosen
     if words and is_to_be_run(words[0]) and call.database:
         words = (call.database, *words)
     database = words[0] if words else call.database
     _check_words(call, database, words)
-    call.console = output = console(environment, values, words[1:])
+    statements = words[1:]
+    call.console = output = console(call, statements)
     output.cluster = chosen.name or ""
     output.prompt_color = chosen.text("prompt_color") or "none"
     if call.database != database:
         output.usual_database = call.database or ""
     session = call.session(database)
-    interpreter = _interpreter(environment, values, words[1:], session, output)
+    interpreter = _interpreter(call, statements, session)
     by_default = bool(words) and not call.named  # then the first word may be a mistyped command
-    is_prompt = _is_prompt(environment, values, words[1:])
-    is_alone = (is_prompt or words[1:]) and not any(map(is_to_be_run, words[1:]))
+    is_alone = (_is_prompt(call, statements) or statements) and not any(map(is_to_be_run, statements))
     if by_default and is_alone:
         _check_that_it_is_meant(session)
     try:
-        code = feed(interpreter, values, words[1:])
+        code = feed(interpreter, call, statements)
     except OSError:  # the output is closed, or the disk is full
         interpreter.session.close()
         raise
@@ -109,7 +107,7 @@ def _check_behind_server(words: Sequence[str]) -> None:
 
 def _check_words(call: Call, database: str | None, words: Sequence[str]) -> None:
     """Raise ConfigurationError if there is no database, or if the words cannot be a database and SQL."""
-    needs_none = bool(call.chosen["servers"]) and _is_prompt(call.environment, call.values, words)  # .use opens one
+    needs_none = bool(call.chosen["servers"]) and _is_prompt(call, words)  # .use opens one
     if database is None and not needs_none:
         raise ConfigurationError("no database given", advice=_BEGIN)
     if database is not None and is_to_be_run(database):
@@ -146,7 +144,7 @@ def _run_offline(call: Call, words: Sequence[str]) -> int:
     from ..commands.offline import OFFLINE_COMMANDS, Offline
     from ..past.opened import session_on
 
-    environment, values = call.environment, call.values
+    values = call.values
     values["servers"] = values["servers"] or "none"
     database = words[0] if words and not is_to_be_run(words[0]) else ""
     statements = words[1:] if database else words
@@ -154,14 +152,13 @@ def _run_offline(call: Call, words: Sequence[str]) -> int:
     path = values["directory"] or database
     if values["at"] is not None and values["directory"] is None:
         path = call.data_directories()[0]
-    output = console(environment, values, statements)
+    call.console = output = console(call, statements)
     output.prompt_color = call.chosen.text("prompt_color") or "none"
     with Offline(output, path, database, values["at"]) as data:
-        readonly = bool(data.readonly) or _is_prompt(environment, values, statements) or call.readonly
+        readonly = bool(data.readonly) or _is_prompt(call, statements) or call.readonly
         with session_on(data.node, database or os.path.basename(path), output, readonly=readonly) as session:
-            environment.in_flight = session.in_flight
-            interpreter = _interpreter(environment, values, statements, session, output, OFFLINE_COMMANDS)
-            code = feed(interpreter, values, statements)
+            call.environment.in_flight = session.in_flight
+            code = feed(_interpreter(call, statements, session, OFFLINE_COMMANDS), call, statements)
         if code == ExitCode.OK:
             data.write_changes(may_shrink=values["unsafe"])
         elif code == ExitCode.REFUSED and data.readonly:
@@ -172,24 +169,20 @@ def _run_offline(call: Call, words: Sequence[str]) -> int:
 
 
 def _interpreter(
-    environment: Environment,
-    values: Values,
-    statements: Sequence[str],
-    session: Session,
-    output: Console,
-    commands: Mapping[str, Command] | None = None,
+    call: Call, statements: Sequence[str], session: Session, commands: Mapping[str, Command] | None = None
 ) -> Interpreter:
-    """The interpreter for these options. Raises ConfigurationError."""
+    """The interpreter for the options of `call`. Raises ConfigurationError."""
+    values = call.values
     if values["transaction"] and values["keep_going"]:
         raise ConfigurationError("--transaction and --keep-going exclude each other: all is applied, or nothing")
     return Interpreter(
         session,
-        output,
+        call.console,
         commands=commands,
         keep_going=values["keep_going"],
         one_transaction=values["transaction"],
         first=values["resume_from"],
-        in_script=not _is_prompt(environment, values, statements),
+        in_script=not _is_prompt(call, statements),
     )
 
 
@@ -212,9 +205,9 @@ def _exists(session: Session) -> bool:
         return False
 
 
-def feed(interpreter: Interpreter, values: Values, statements: Sequence[str]) -> int:
+def feed(interpreter: Interpreter, call: Call, statements: Sequence[str]) -> int:
     """Run the input selected by the options."""
-    environment = interpreter.console.environment
+    values = call.values
     for name, value in values["param"]:
         interpreter.parameters.give(name, value)
     texts = [*statements, *values["execute"]]
@@ -222,7 +215,7 @@ def feed(interpreter: Interpreter, values: Values, statements: Sequence[str]) ->
         interpreter.parameters.check(texts)
     for name in values["read"]:
         check_script(name)
-    if _is_prompt(environment, values, statements):
+    if _is_prompt(call, statements):
         for option, is_given in ("--transaction", values["transaction"]), ("--resume-from", values["resume_from"] != 1):
             if is_given:
                 raise ConfigurationError(f"{option} is only for scripts")
@@ -238,7 +231,7 @@ def feed(interpreter: Interpreter, values: Values, statements: Sequence[str]) ->
         if inputs:
             all((interpreter.run if option == "execute" else interpreter.run_file)(text) for option, text in inputs)
         else:
-            interpreter.run_lines(environment.stdin)
+            interpreter.run_lines(call.environment.stdin)
     except Quit:
         pass
     return interpreter.finish()
