@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from contextlib import ExitStack, closing
+from contextlib import closing
 from functools import partial
 
 from ..cluster.data_places import find_data
@@ -38,14 +38,10 @@ def compare(
       dqshell compare --directory node1 --directory node2 --directory node3
     """
     console = call.console
-    with ExitStack() as stack:
-        if directory:
-            places = stack.enter_context(find_data(directory))
-            if len(places) < 2:
-                raise InterfaceError(f"{directory[0]} is the data of one node", advice="Name another one, too.")
-            results = compare_directories(places, database, console.progress)
-        else:
-            results = _compare_nodes(call, database)
+    with find_data(directory) as places:  # none without --directory
+        if len(places) == 1:
+            raise InterfaceError(f"{directory[0]} is the data of one node", advice="Name another one, too.")
+        results = compare_directories(places, database, console.progress) if places else _compare_nodes(call, database)
         found = []
         for one in results:
             found.append(one)

@@ -7,10 +7,9 @@ from contextlib import nullcontext
 from functools import partial
 
 from ..cluster.dump import dump as copy_files
-from ..cluster.probe import look, once_heard
 from ..driver.transport.dial import check_address
 from ..errors import ConfigurationError, ExitCode, InterfaceError, NotLeader
-from .nodes import connect_to_leader
+from .nodes import connect_to_leader, find_node
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -19,7 +18,6 @@ if TYPE_CHECKING:
 
     from ..cluster.backup import Manifest
     from ..cluster.data_places import DataPlace
-    from ..cluster.node import Node
     from ..cluster.target import Target
     from ..driver import Connection
     from ..output.console import Console
@@ -59,7 +57,7 @@ def dump_files(
     if node is None:
         files = _from_leader(console, target, partial(copy, leader_of=target))
     else:
-        address = node if is_node_address(node) else _find(console, target, node).address
+        address = node if is_node_address(node) else find_node(console, target, node).address
         with target.network.connect(address) as connection:
             files = copy(connection)
     return [f"{path} {size}" for path, size in files]
@@ -72,10 +70,6 @@ def is_node_address(text: str) -> bool:
     except ConfigurationError:
         return False
     return True
-
-
-def _find(console: Console, target: Target, node: str) -> Node:
-    return look(target.addresses, target.network, listener=console, wait_rule=once_heard(node)).find(node)
 
 
 def _from_leader(console: Console, target: Target, copy: Callable[[Connection], Copied]) -> Copied:
@@ -132,7 +126,7 @@ def backup(
     if node is None:
         manifest = _from_leader(console, target, partial(copy, role="leader", leader_of=target))
     else:
-        found = _find(console, target, node)
+        found = find_node(console, target, node)
         with target.network.connect(found.address) as connection:
             manifest = copy(connection, role="leader" if found.is_leader else found.role_name or "unknown")
     console.line(f"{path}: {_described(manifest)}")

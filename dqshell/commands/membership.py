@@ -5,12 +5,13 @@ from __future__ import annotations
 from ..cluster import drains
 from ..cluster import plan as plans
 from ..cluster import transfer as moving
-from ..cluster.probe import look, once_heard
+from ..cluster.probe import look
 from ..cluster.quorum import DRAINED_WEIGHT, Member
 from ..driver import ROLE_NAMES, SPARE, VOTER
 from ..driver.transport.dial import check_address
 from ..errors import ConfigurationError, InterfaceError, Refused
 from .declared import PLANNABLE
+from .nodes import find_node
 from .operator import Operator, member
 
 TYPE_CHECKING = False
@@ -202,8 +203,7 @@ def describe(call: Call, node: str) -> None:
 
 
 def _answering(call: Call, wanted: str) -> Node:
-    target = call.target
-    node = look(target.addresses, target.network, listener=call.console, wait_rule=once_heard(wanted)).find(wanted)
+    node = find_node(call.console, call.target, wanted)
     if node.error is not None:
         raise node.error
     return node

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 
 from ..cluster.health import GREEN, Health, disagreements, outdated
-from ..cluster.probe import Poller, look, once_led
+from ..cluster.probe import Poller, look, once_heard, once_led
 from ..cluster.quorum import DRAINED_WEIGHT, Standing
 from ..driver import ROLE_NAMES, Connection, Search
 from ..driver.leader import search_with_others
@@ -190,6 +190,11 @@ def leader(call: Call, *, id: bool, fresh: bool, wait: float | None) -> None:
     if not view.leader_is_confirmed:
         console.notice(_unconfirmed(view.leader))
     console.line(str(view.leader.id) if id else view.leader.address)
+
+
+def find_node(console: Console, target: Target, wanted: str) -> Node:
+    """The node with this address, id, or unique prefix, without waiting for others. Raises as View.find does."""
+    return look(target.addresses, target.network, listener=console, wait_rule=once_heard(wanted)).find(wanted)
 
 
 def connect_to_leader(console: Console, target: Target, patient: bool = False) -> Connection:
