@@ -120,23 +120,20 @@ def _split(line: str) -> list[str]:
     has_begun = False
     letters = iter(line)
     for letter in letters:
-        if letter == quote:
+        is_space = letter.isspace() and not quote
+        if is_space:
+            if has_begun:
+                words.append("")
+        elif letter == quote:
             quote = ""
         elif letter == "\\" and quote != "'":
             escaped = next(letters, "")
             words[-1] += escaped if not quote or escaped in '"\\' else letter + escaped
-            has_begun = True
-        elif quote:
-            words[-1] += letter
-        elif letter in "'\"":
+        elif letter in "'\"" and not quote:
             quote = letter
-            has_begun = True
-        elif not letter.isspace():
+        else:
             words[-1] += letter
-            has_begun = True
-        elif has_begun:
-            words.append("")
-            has_begun = False
+        has_begun = not is_space
     return words
 
 

@@ -251,10 +251,7 @@ def _cluster(call: Call) -> Finding:
     health = Health(view, target.listed, None)
     if health.state == GREEN:
         return OK, health.summary, ""
-    advice = next((node.error.advice for node in view.nodes if node.error and node.error.advice), "")
-    is_reached = any(node.is_online for node in view.nodes)
-    return (
-        WARNING if is_reached else BAD,
-        str(health),
-        "`dqshell health` tells more." if is_reached or not advice else advice,
-    )
+    more = "`dqshell health` tells more."
+    if any(node.is_online for node in view.nodes):
+        return WARNING, str(health), more
+    return BAD, str(health), next((node.error.advice for node in view.nodes if node.error and node.error.advice), more)

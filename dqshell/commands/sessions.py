@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from ..driver.exactly_once.journal import Doubt
     from ..output.console import Cell
 
+_COLUMNS = ("id", "client", "sequence", "applied", "begun", "used")
 _EXIT_CODES = {Fate.APPLIED: ExitCode.OK, Fate.NOT_APPLIED: ExitCode.NOT_APPLIED, Fate.UNTOLD: ExitCode.UNKNOWN}
 
 
@@ -30,34 +31,23 @@ def sessions(call: Call, database: str, *, expire: float | None, remove: str | N
     """
     if expire is not None and remove is not None:
         raise InterfaceError("--expire and --remove exclude each other")
-    if remove is not None and (not remove or set(remove) - set("0123456789abcdef")):
-        raise ConfigurationError(f"{remove!r} is not the beginning of a session's id")
-    if expire is not None or remove is not None:
-        call.changes = "sessions"
     which = ""
     if expire is not None:
         which = f"WHERE used < CAST(strftime('%s', 'now') AS INTEGER) - {round(expire * 86400)}"
     elif remove is not None:
+        if not remove or set(remove) - set("0123456789abcdef"):
+            raise ConfigurationError(f"{remove!r} is not the beginning of a session's id")
         which = f"WHERE id GLOB '{remove}*'"
+    if which:
+        call.changes = "sessions"
     console = call.console
     with call.target.session(database, console, readonly=call.readonly, databases=call.known_databases()) as session:
         rows = []
         if session.run(TABLE_EXISTS).fetchall():
-            columns = "id, client, sequence, applied, begun, used"
-            rows = session.run(f"SELECT {columns} FROM main.{TABLE} {which} ORDER BY used DESC, id").fetchall()
+            sql = f"SELECT {', '.join(_COLUMNS)} FROM main.{TABLE} {which} ORDER BY used DESC, id"
+            rows = session.run(sql).fetchall()
         if not which:
-            shown: list[list[Cell]] = [
-                [
-                    str(id),
-                    str(client),
-                    int(str(sequence)),
-                    None if applied is None else bool(applied),
-                    _time(begun),
-                    _time(used),
-                ]
-                for id, client, sequence, applied, begun, used in rows
-            ]
-            console.show(["id", "client", "sequence", "applied", "begun", "used"], shown)
+            console.show(_COLUMNS, [_row(*row) for row in rows])
             return
         if remove is not None and len(rows) != 1:
             raise ConfigurationError(f"{len(rows)} sessions have an id that begins with {remove!r}")
@@ -68,6 +58,11 @@ def sessions(call: Call, database: str, *, expire: float | None, remove: str | N
             )
             session.run(f"DELETE FROM main.{TABLE} {which}")
         console.line(f"{len(rows)} removed")
+
+
+def _row(id: object, client: object, sequence: object, applied: object, begun: object, used: object) -> list[Cell]:
+    was_applied = None if applied is None else bool(applied)
+    return [str(id), str(client), int(str(sequence)), was_applied, _time(begun), _time(used)]
 
 
 def _time(seconds: object) -> str:
