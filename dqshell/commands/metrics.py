@@ -38,30 +38,20 @@ def metrics(call: Call, directory: str | None, view: View, health: Health) -> It
     nodes = nodes or [({"node": node.address}, node) for node in view.nodes]
     latencies = [(labels, node.latency / 1000) for labels, node in nodes if node.latency is not None]
     days = [(labels, node.certificate_days) for labels, node in nodes if node.certificate_days is not None]
+    expiries = [(labels, round(time() + left * 86400)) for labels, left in days]
+    sizes, election = _sizes(call, view), _last_election(call, directory)
     found: Sequence[tuple[str, str, Samples]] = (
         ("healthy", "Whether dqshell health is green.", [({}, health.state == GREEN)]),
         ("has_leader", "Whether a majority of the voters names the leader.", [({}, health.is_confirmed)]),
         ("voters", "Members that vote.", [({}, standing.voters)]),
         ("voters_online", "Voters that answer.", [({}, standing.online)]),
-        (
-            "failures_tolerated",
-            "Voters that may still fail; negative without a majority.",
-            [({}, standing.tolerates)],
-        ),
+        ("failures_tolerated", "Voters that may still fail; negative without a majority.", [({}, standing.tolerates)]),
         ("node_up", "Whether the node answers.", [(labels, node.is_online) for labels, node in nodes]),
         ("node_leads", "Whether it leads.", [(labels, node.is_leader) for labels, node in nodes]),
         ("node_latency_seconds", "Time of one round trip.", latencies),
-        (
-            "node_certificate_expiry_timestamp_seconds",
-            "When the node's certificate expires.",
-            [(labels, round(time() + left * 86400)) for labels, left in days],
-        ),
-        ("database_size_bytes", "Size of the database.", _sizes(call, view)),
-        (
-            "last_election_timestamp_seconds",
-            "When the node on this machine voted last.",
-            _last_election(call, directory),
-        ),
+        ("node_certificate_expiry_timestamp_seconds", "When the node's certificate expires.", expiries),
+        ("database_size_bytes", "Size of the database.", sizes),
+        ("last_election_timestamp_seconds", "When the node on this machine voted last.", election),
     )
     for name, help, samples in found:
         if samples:
