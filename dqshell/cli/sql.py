@@ -141,7 +141,7 @@ def _is_offline(call: Call, words: Sequence[str]) -> bool:
 
 def _run_offline(call: Call, words: Sequence[str]) -> int:
     """Run SQL on files instead of a cluster."""
-    from ..commands.offline import OFFLINE_COMMANDS, Offline
+    from ..commands.offline import OFFLINE_COMMANDS, open_offline
     from ..past.opened import session_on
 
     values = call.values
@@ -154,13 +154,13 @@ def _run_offline(call: Call, words: Sequence[str]) -> int:
         path = call.data_directories()[0]
     call.console = output = console(call, statements)
     output.prompt_color = call.chosen.text("prompt_color") or "none"
-    with Offline(output, path, database, values["at"]) as data:
+    with open_offline(output, path, database, values["at"]) as data:
         readonly = bool(data.readonly) or _is_prompt(call, statements) or call.readonly
         with session_on(data.node, database or os.path.basename(path), output, readonly=readonly) as session:
             call.environment.in_flight = session.in_flight
             code = feed(_interpreter(call, statements, session, OFFLINE_COMMANDS), call, statements)
         if code == ExitCode.OK:
-            data.write_changes(may_shrink=values["unsafe"])
+            data.write_changes(output, may_shrink=values["unsafe"])
         elif code == ExitCode.REFUSED and data.readonly:
             output.notice(f"nothing can be changed: {data.readonly}")
         elif data.node.has_changed():

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import os
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
 from time import localtime, strftime
 
 from ..cluster.data_owner import why_running
@@ -11,7 +12,7 @@ from ..cluster.data_places import find_data
 from ..cluster.packed import PackedFolder
 from ..errors import ConfigurationError, InterfaceError, Refused
 from ..past.log import Log, open_newest
-from ..past.opened import is_sqlite_file, open_file, open_moment
+from ..past.opened import FileNode, is_sqlite_file, open_file, open_moment
 from ..past.selection import ESTIMATE, during, entry_of
 from .command import Command
 from .dot_commands import COMMANDS
@@ -19,7 +20,7 @@ from .history import lines_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
 
     from ..output.console import Console
     from .command import Shell
@@ -49,69 +50,64 @@ OFFLINE_COMMANDS = {
 }
 
 
-class Offline(ExitStack):
-    """An open database, which `node` answers for. `path`: a data directory, or an SQLite file. `at`: an entry or a
-    time.
-
-    `readonly`: why it cannot be changed, or "". Use it as a context manager. Raises Error.
-    """
-
-    def __init__(self, console: Console, path: str, database: str, at: str | None) -> None:
-        super().__init__()
-        self._console = console
-        self._path = path
-        self._database = database
-        self._log: Log | None = None
-        try:
-            if not is_sqlite_file(path):
-                self._open(at)
-            elif at is not None:
-                raise ConfigurationError(f"--at needs a node's data directory, and {path} is an SQLite file")
-            else:
-                self.node = self.enter_context(open_file(path, "file"))
-                self.readonly = f"{path} is an SQLite file: use sqlite3 for changes"
-        except BaseException:
-            self.close()
-            raise
-
-    def _open(self, at: str | None) -> None:
-        if not self._database:
-            raise ConfigurationError("no database given", advice="Put its name before the SQL.")
-        places = self.enter_context(find_data([self._path]))
+@contextmanager
+def open_offline(console: Console, path: str, database: str, at: str | None) -> Iterator[Offline]:
+    """Open a database. `path`: a data directory, or an SQLite file. `at`: an entry or a time. Raises Error."""
+    if is_sqlite_file(path):
+        if at is not None:
+            raise ConfigurationError(f"--at needs a node's data directory, and {path} is an SQLite file")
+        with open_file(path, "file") as node:
+            yield Offline(node, database, None, f"{path} is an SQLite file: use sqlite3 for changes")
+        return
+    if not database:
+        raise ConfigurationError("no database given", advice="Put its name before the SQL.")
+    with ExitStack() as stack:
+        places = stack.enter_context(find_data([path]))
         if at is not None:
             places = during(places, at, at)
-        self._console.progress(f"reading {self._path}")
-        self._log = log = self.enter_context(open_newest(places))
+        console.progress(f"reading {path}")
+        log = stack.enter_context(open_newest(places))
         index = log.last if at is None else entry_of(log, at)
         name = os.path.basename(log.place.shown.rstrip("/"))
         address = name if at is None else f"entry-{index}"
-        self.node = self.enter_context(open_moment(log, self._database, index, address))
-        self._console.progress("")
+        node = stack.enter_context(open_moment(log, database, index, address))
+        console.progress("")
         if log.loss:
-            self._console.notice(f"lost because of damage: {log.loss.described(self._database)}")
-        self.readonly = ""
+            console.notice(f"lost because of damage: {log.loss.described(database)}")
+        readonly = ""
         if at is not None:
             when = strftime("%Y-%m-%d %H:%M:%S", localtime(log.bounds(index)[1]))
-            self._console.notice(f"{self._database} as it was after entry {index}, written by {when}")
+            console.notice(f"{database} as it was after entry {index}, written by {when}")
             if not at.isdecimal():
-                self._console.notice(ESTIMATE)
-            self.readonly = "the past cannot be changed"
+                console.notice(ESTIMATE)
+            readonly = "the past cannot be changed"
         elif isinstance(log.files, PackedFolder):
-            self.readonly = f"{log.place.shown} is an archive; `dqshell recover` makes a node's data of a copy"
+            readonly = f"{log.place.shown} is an archive; `dqshell recover` makes a node's data of a copy"
         elif not log.place.path:
-            self.readonly = f"{log.place.shown} is in an archive"
+            readonly = f"{log.place.shown} is in an archive"
         elif why := why_running(log.place.path, ()):
-            self.readonly = f"the node runs: {why}"
+            readonly = f"the node runs: {why}"
+        yield Offline(node, database, log, readonly)
 
-    def write_changes(self, *, may_shrink: bool = False) -> None:
+
+@dataclass
+class Offline:
+    """An open database, which `node` answers for."""
+
+    node: FileNode
+    database: str
+    log: Log | None  # None for an SQLite file
+    readonly: str  # why it cannot be changed, or ""
+
+    def write_changes(self, console: Console, *, may_shrink: bool = False) -> None:
         """If the database was changed, add that to the node's log as a transaction. Show it and ask first. Raises
         Refused, and otherwise as Amendment.write does."""
-        log, console = self._log, self._console
+        log = self.log
         if log is None or self.readonly or not self.node.has_changed():
             return
         from ..past.amendment import Amendment
 
-        amendment = Amendment(log, self._database, self.node.file)
+        amendment = Amendment(log, self.database, self.node.file)
         if not amendment.pages:
             return
         shown = log.place.shown
