@@ -236,8 +236,8 @@ class _Queries:
                 found.append(pending := Source(item.name, item.name))
                 expected = False
             elif upper == "." and pending is not None:  # it was the name of a schema
-                found.remove(pending)
-                expected = True
+                found.pop()
+                expected, pending = True, None
             elif pending is not None and item.is_name and upper not in _JOINS:
                 pending.alias = item.name
                 pending = None

@@ -161,3 +161,8 @@ def test_what_begins_as_typed_comes_before_what_has_it_inside() -> None:
 )
 def test_nonsense_is_no_error(text: str) -> None:
     offered(text)
+
+
+@pytest.mark.parametrize("table", ["main.people", "main..people"])
+def test_a_table_may_follow_its_schema_also_with_a_dot_too_many(table: str) -> None:
+    assert offered(f"SELECT | FROM {table}")[:2] == ["id", "name"]
