@@ -88,7 +88,7 @@ def _qualified(offers: _Offers, context: Context, catalog: Catalog) -> None:
     qualifier = context.qualifier.lower()
     for source in context.sources(catalog.columns_of):
         if qualifier in (source.alias.lower(), source.name.lower(), "excluded"):
-            offers.names(source.columns or [], 0, "column")
+            offers.names(source.columns, 0, "column")
             return
     if qualifier in ("main", "temp"):
         offers.sorted_names(catalog.relations, 0, "table")
@@ -139,13 +139,13 @@ def _relations(offers: _Offers, context: Context, catalog: Catalog) -> None:
 
 def _columns(offers: _Offers, sources: list[Source]) -> None:
     for source in sources:
-        offers.names(source.columns or [], 0, "column")
+        offers.names(source.columns, 0, "column")
 
 
 def _expression(offers: _Offers, context: Context, catalog: Catalog) -> None:
     sources = context.sources(catalog.columns_of)
     if context.before[-2:] == ["USING", "("]:  # columns that the last two relations have in common
-        first, second = [source.columns or [] for source in sources[-2:]] if len(sources) > 1 else ([], [])
+        first, second = [source.columns for source in sources[-2:]] if len(sources) > 1 else ([], [])
         offers.names([name for name in first if name in second], 0, "column")
         return
     offers.words(followers(context.before), -1)

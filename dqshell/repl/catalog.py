@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_left
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from ..driver import Limits, Session
@@ -43,12 +44,9 @@ class Catalog:
         self.triggers = _sorted(triggers)
         self.columns = _sorted({column for columns in self._columns.values() for column in columns})
 
-    def columns_of(self, relation: str) -> list[str] | None:
-        """The columns in order; None if there is no such table or view."""
-        found = self._columns.get(relation.lower())
-        if found is None and matching(self.relations, relation.lower(), exact=True):
-            return []
-        return found
+    def columns_of(self, relation: str) -> list[str]:
+        """The columns in order; none if they are unknown, or there is no such table or view."""
+        return self._columns.get(relation.lower(), [])
 
 
 def _sorted(names: Iterable[str]) -> Names:
@@ -71,11 +69,7 @@ def fetch(session: Session) -> Catalog:
         readonly=True,
         databases=session.databases,
     ) as another:
-        for kinds in ("'table', 'view'", "'table'", ""):  # a broken view makes the whole query fail
-            try:
-                sql = _OBJECTS + (_COLUMNS.format(kinds) if kinds else "")
-                return Catalog(another.run(sql).fetchall())
-            except ProgrammingError:
-                if not kinds:
-                    raise
-        raise AssertionError("not reached")
+        for kinds in ("'table', 'view'", "'table'"):  # a broken view makes the whole query fail
+            with suppress(ProgrammingError):
+                return Catalog(another.run(_OBJECTS + _COLUMNS.format(kinds)).fetchall())
+        return Catalog(another.run(_OBJECTS).fetchall())

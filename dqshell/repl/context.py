@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from bisect import bisect_left
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from ..driver.statement import spans, unquoted
@@ -12,7 +13,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
     from typing import TypeAlias
 
-    ColumnsOf = Callable[[str], list[str] | None]
+    ColumnsOf = Callable[[str], list[str]]
     Level: TypeAlias = "list[InputToken | Level]"  # the tokens of a query; a list is what stands in parentheses
 
 _BEFORE_RELATION = frozenset("FROM JOIN INTO UPDATE TABLE VIEW REFERENCES".split())
@@ -60,7 +61,11 @@ class Scanner:
 
     def tokens(self, text: str) -> list[InputToken]:
         before, tokens = self._last
-        tokens = tokens[: bisect_left(tokens, _common_length(before, text), key=lambda token: token.end)]
+
+        def may_differ(token: InputToken) -> bool:  # it depends on the text up to the character behind it
+            return token.end >= len(before) or not text.startswith(before[: token.end + 1])
+
+        tokens = tokens[: bisect_left(tokens, True, key=may_differ)]
         last = next((token for token in reversed(tokens) if not token.is_comment), None)
         is_between = last is None or last.ends_statement  # statements, so a dot may begin a command
         at = tokens[-1].end if tokens else 0
@@ -81,30 +86,16 @@ class Scanner:
         return tokens
 
 
-def _common_length(one: str, other: str) -> int:
-    least, most = 0, min(len(one), len(other))
-    while least < most:
-        middle = (least + most + 1) // 2
-        if one[least:middle] == other[least:middle]:
-            least = middle
-        else:
-            most = middle - 1
-    return least
-
-
 scanner = Scanner()
 
 
+@dataclass
 class Source:
-    """An item of a FROM clause: a relation by `name`, or a subquery with its own `columns`. `alias`: how the statement
-    refers to it."""
+    """An item of a FROM clause: a relation by `name`, or a subquery. `alias`: how the statement refers to it."""
 
-    __slots__ = ("alias", "columns", "name")
-
-    def __init__(self, name: str, alias: str, columns: list[str] | None = None) -> None:
-        self.name = name
-        self.alias = alias
-        self.columns = columns
+    name: str
+    alias: str
+    columns: list[str]
 
 
 class Context:
@@ -208,8 +199,7 @@ class _Queries:
                 self._common[name.name.lower()] = columns or self._output(item)
 
     def columns(self, name: str) -> list[str]:
-        common = self._common.get(name.lower())
-        return common if common is not None else self._columns_of(name) or []
+        return self._common.get(name.lower(), self._columns_of(name))
 
     def sources(self, level: Level) -> list[Source]:
         """The relations in the FROM clause of one query."""
@@ -233,7 +223,7 @@ class _Queries:
             elif isinstance(item, list):
                 pending = None
             elif expected and item.is_name:
-                found.append(pending := Source(item.name, item.name))
+                found.append(pending := Source(item.name, item.name, self.columns(item.name)))
                 expected = False
             elif upper == "." and pending is not None:  # it was the name of a schema
                 found.pop()
@@ -243,9 +233,6 @@ class _Queries:
                 pending = None
             elif upper != "AS":
                 pending = None
-        for source in found:
-            if source.columns is None:
-                source.columns = self.columns(source.name)
         return found
 
     def _output(self, level: Level) -> list[str]:
@@ -265,7 +252,7 @@ class _Queries:
                 qualifier = level[place - 2] if words[place - 1] == "." else None
                 for source in self.sources(level):
                     if not isinstance(qualifier, InputToken) or qualifier.name.lower() == source.alias.lower():
-                        names += source.columns or []
+                        names += source.columns
             elif item.is_name:
                 names.append(item.name)
         return names

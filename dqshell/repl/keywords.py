@@ -90,7 +90,6 @@ _BEHIND = {
     "VALUES": ("(",),
 }
 _TAIL = ("GROUP BY", "ORDER BY", "LIMIT")
-_JOINED = ("AND", "OR", *_TAIL)
 _COMPARISONS = ("=", "IN", "LIKE", "IS", "BETWEEN", "NOT")
 # After a name, a value or a parenthesis, by clause.
 _IN_CLAUSE = {
@@ -99,7 +98,7 @@ _IN_CLAUSE = {
     "JOIN": ("ON", "USING", "AS", "WHERE", "JOIN", *_TAIL),
     "USING": ("WHERE", "JOIN", "LEFT JOIN", *_TAIL),
     "ON": ("AND", "OR", "WHERE", "JOIN", "LEFT JOIN", *_TAIL),
-    "WHERE": _JOINED,
+    "WHERE": ("AND", "OR", *_TAIL),
     "HAVING": ("AND", "OR", "ORDER BY", "LIMIT"),
     "GROUP": ("HAVING", "ORDER BY", "LIMIT"),
     "ORDER": ("ASC", "DESC", "LIMIT", "NULLS LAST", "COLLATE"),

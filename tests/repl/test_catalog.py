@@ -36,7 +36,7 @@ def test_it_knows_tables_views_indexes_triggers_and_columns(session: Session) ->
     assert names(catalog.triggers) == ["t"]
     assert catalog.columns_of("PEOPLE") == ["id", "name", "loud"]
     assert catalog.columns_of("names") == ["name"]
-    assert catalog.columns_of("nothing") is None
+    assert catalog.columns_of("nothing") == []
 
 
 def test_a_view_that_does_not_work_any_more_spoils_only_itself(session: Session) -> None:
