@@ -55,35 +55,32 @@ class ShellCompleter(Completer):
         """The possible completions at the cursor, best first."""
         borrowed = _BORROWED.match(text[:cursor])
         if borrowed and (name := command_for(borrowed[1])):
-            found = self._shifted(self._command(f".{name} {borrowed[2]}"), cursor - len(f".{name} {borrowed[2]}"))
+            found = self._command(f".{name} {borrowed[2]}", cursor)
         elif text.lstrip().startswith("."):
-            found = self._command(text[:cursor])
+            found = self._command(text[:cursor], cursor)
         elif text[:cursor].rstrip(ascii_letters).endswith("\\"):  # the name of one of psql's commands
             return []
         else:
             found = candidates(text, cursor, self._catalog(), requested)
-        typed = [text[one.begin : cursor] for one in found[:1]]
-        return [] if len(found) == 1 and typed == [found[0].text] else found
+        return [] if len(found) == 1 and found[0].text == text[found[0].begin : cursor] else found
 
-    @staticmethod
-    def _shifted(found: list[Candidate], by: int) -> list[Candidate]:
-        return [one._replace(begin=one.begin + by) for one in found]
-
-    def _command(self, line: str) -> list[Candidate]:
+    def _command(self, line: str, cursor: int) -> list[Candidate]:
+        """The completions for a dot-command that ends at the cursor."""
         name, space, rest = line.lstrip()[1:].partition(" ")
         known = [command for command in sorted(self._commands) if command.startswith(name)]
         if not space:
-            return [Candidate(command, "command", len(line) - len(name)) for command in known]
+            return [Candidate(command, "command", cursor - len(name)) for command in known]
         if not known:
             return []
         command = self._commands[name if name in known else known[0]]
         words = rest.split()
         word = "" if not rest or rest[-1].isspace() else words.pop()
-        begin = len(line) - len(word)
+        begin = cursor - len(word)
         before = len(command.kinds) - 1
         if command.kinds[-1:] == ["STATEMENT"] and len(words) >= before:
             sql = "".join(rest.split(maxsplit=before)[before:])
-            return self._shifted(candidates(sql, len(sql), self._catalog()), len(line) - len(sql))
+            shift = cursor - len(sql)
+            return [one._replace(begin=one.begin + shift) for one in candidates(sql, len(sql), self._catalog())]
         arguments: list[str] = []
         given = []
         for _, _, option, text in scan(words, command.options, at_prompt=True):
