@@ -11,8 +11,12 @@ from ...interrupts import look, wait
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable
+    from typing import TypeVar
 
     from .certificate import Certificate
+
+    A = TypeVar("A")
+    R = TypeVar("R")
 
 # Servers do not disable Nagle's algorithm. If an answer ends with a small frame, the kernel's delayed acknowledgement
 # costs 40 ms, which this option prevents. The kernel resets the option, so we set it before each receive, except the
@@ -84,13 +88,12 @@ class Stream:
                 look()
         return self._when_ready(self._socket.recv_into, buffer, POLLIN, timeout, moment)
 
-    def _when_ready(
-        self, do: Callable[[memoryview], int], data: memoryview, events: int, timeout: float, moment: float = 0.0
-    ) -> int:
+    def _when_ready(self, do: Callable[[A], R], argument: A, events: int, timeout: float, moment: float = 0.0) -> R:
+        """Call `do(argument)`, and again after waiting for the socket if it would block."""
         end = 0.0
         while True:
             try:
-                return do(data)
+                return do(argument)
             except OSError as error:
                 events = self._awaited(error, events)
                 if not events:

@@ -11,12 +11,11 @@ import os
 import re
 import socket
 import ssl
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from select import POLLIN, POLLOUT
 from time import monotonic
 
 from ...errors import ConfigurationError, NodeUnreachable, reason_of
-from ...interrupts import wait
 from . import certificate
 from .certificate import Certificate, is_pem, sha256, text_of, where_from
 from .dial import connect, split_address
@@ -47,18 +46,23 @@ _VERSIONS = frozenset("PROTOCOL_VERSION UNSUPPORTED_PROTOCOL NO_PROTOCOLS_AVAILA
 
 
 class TlsStream(Stream):
-    """Bytes to and from one peer through TLS. TLS errors are raised as OSError, as in a plain stream."""
+    """Bytes to and from one peer through TLS. The handshake must end before `deadline`, and may raise SSLError.
+
+    Later TLS errors are raised as OSError, as in a plain stream. `fingerprint`: the SHA-256 of the peer's certificate.
+    """
 
     _answers_later = False  # judging by the socket; TLS may have read the data already
 
-    def __init__(self, sock: ssl.SSLSocket, address: str, client: Client) -> None:
+    def __init__(self, sock: ssl.SSLSocket, address: str, client: Client, deadline: float) -> None:
         super().__init__(sock)
+        self._when_ready(ssl.SSLSocket.do_handshake, sock, POLLIN, deadline - monotonic())
         self.if_ended = f"It may have rejected our certificate: {client.ours}." if client.own else _NO_CERT
         self.if_silent = _NO_UPGRADE
         self._tls = sock
         self._address = address
         self._client = client
         self._peer = sock.getpeercert(binary_form=True) or b""
+        self.fingerprint = sha256(self._peer)
         self._heard = False
 
     def send(self, data: memoryview, timeout: float) -> int:
@@ -74,8 +78,8 @@ class TlsStream(Stream):
         try:
             received = super().receive_into(buffer, timeout, moment)
         except OSError as error:
-            if not self._heard and isinstance(error, ssl.SSLError):
-                self._client.check_refusal(error, self._address, self.peer)
+            if not self._heard and _alert(error) in _REFUSALS:
+                raise self._client.refusal(_alert(error), self._address, self.peer) from error
             raise _plain(error) from error
         self._heard = self._heard or received > 0
         return received
@@ -93,7 +97,9 @@ class TlsStream(Stream):
         return False
 
     def _awaited(self, error: OSError, events: int) -> int:
-        return _awaited(error)
+        if isinstance(error, ssl.SSLWantReadError):
+            return POLLIN
+        return POLLOUT if isinstance(error, ssl.SSLWantWriteError) else 0
 
     @property
     def peer(self) -> Certificate | None:
@@ -102,11 +108,6 @@ class TlsStream(Stream):
             return Certificate(self._peer)
         except ValueError:
             return None
-
-    @property
-    def fingerprint(self) -> str:
-        """The SHA-256 of the peer's certificate."""
-        return sha256(self._peer)
 
 
 class Client:
@@ -126,7 +127,6 @@ class Client:
             raise ConfigurationError("a key without a certificate", advice="Name the certificate, too: --cert.")
         self._where = where_from(tls.cert or "")
         self.own = certificate.read(tls.cert)[0] if tls.cert else None
-        self._own_sha256 = self.own.sha256 if self.own else ""
         self._context = context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.minimum_version = ssl.TLSVersion.TLSv1_3 if newest_only else ssl.TLSVersion.TLSv1_2
         context.options |= ssl.OP_NO_TICKET  # resumption fails between versions of go-dqlite (go-dqlite#234)
@@ -210,10 +210,9 @@ class Client:
         ConfigurationError."""
         begun = monotonic()
         try:
-            sock = self._connect(address, deadline)
+            stream = self._connect(address, deadline)
         except OSError as error:
             raise self._failure(error, address, deadline - begun) from None
-        stream = TlsStream(sock, address, self)
         if self._pin is not None and stream.fingerprint != self._pin:
             stream.close()
             raise NodeUnreachable(
@@ -223,7 +222,7 @@ class Client:
             )
         return stream
 
-    def _connect(self, address: str, deadline: float) -> ssl.SSLSocket:
+    def _connect(self, address: str, deadline: float) -> TlsStream:
         """Connect to a node whose certificate has one of the names. Raises NodeUnreachable, ConfigurationError,
         OSError."""
         host = None if address.startswith("unix:") else split_address(address)[0]
@@ -236,25 +235,36 @@ class Client:
         first: tuple[ssl.SSLCertVerificationError, str | None] | None = None
         for name in [*names, self._shared] if self._shared else names or [None]:
             try:
-                sock = _shake_hands(self._context, address, name, deadline)
+                stream = self._shake_hands(self._context, address, name, deadline)
             except ssl.SSLCertVerificationError as error:
                 first = first or (error, name)
                 if not _is_mismatch(error):
                     break
                 continue
-            if name in names or not names or sha256(sock.getpeercert(binary_form=True) or b"") == self._own_sha256:
-                return sock
-            sock.close()
+            if name in names or not names or (self.own and stream.fingerprint == self.own.sha256):
+                return stream
+            stream.close()
         assert first is not None
         raise self._untrusted(*first, address, deadline)
 
-    def check_refusal(self, error: ssl.SSLError, address: str, peer: Certificate | None = None) -> None:
-        """Raise NodeUnreachable if the error says that the node rejected our certificate."""
-        alert = _alert(error)
-        if alert not in _REFUSALS:
-            return
+    def _shake_hands(self, context: ssl.SSLContext, address: str, name: str | None, deadline: float) -> TlsStream:
+        with socket.socket(fileno=connect(address, deadline).detach()) as sock:  # wrapping takes its descriptor
+            sock.setblocking(False)
+            try:
+                secured = context.wrap_socket(sock, server_hostname=name, do_handshake_on_connect=False)
+            except ValueError:  # raised by IDNA
+                advice = "Use --server-name with a name in its certificate."
+                raise ConfigurationError(f"{name!r} cannot be the name of a server", advice=advice) from None
+        try:
+            return TlsStream(secured, address, self, deadline)
+        except BaseException:
+            secured.close()
+            raise
+
+    def refusal(self, alert: str, address: str, peer: Certificate | None = None) -> NodeUnreachable:
+        """The error for an alert by which the node rejected our certificate."""
         if self.own is None:
-            raise NodeUnreachable(
+            return NodeUnreachable(
                 "TLS: the node requires a certificate, and none was given",
                 node=address,
                 advice="Name yours: --cert and --key.",
@@ -262,7 +272,7 @@ class Client:
         theirs = [f"The node's own is {peer}."] if peer and peer.sha256 != self.own.sha256 else []
         if alert == "CERTIFICATE_EXPIRED" or not self.own.is_current:  # also if it is not valid yet
             theirs.append(f"Check the clocks of both machines: here it is {certificate.today()}.")
-        raise NodeUnreachable(
+        return NodeUnreachable(
             f"TLS: the node rejected our certificate ({alert.replace('_', ' ').lower()})",
             node=address,
             advice=_lines(f"Ours is {self.ours}.", *theirs, "The nodes of a cluster accept the pair that they share."),
@@ -274,19 +284,15 @@ class Client:
             problem, advice = f"no end of the handshake within {seconds:.3g} s", None  # probably frozen
         elif isinstance(error, (ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError)):
             problem = "the node closed the connection during the handshake"
+        elif _alert(error) in _REFUSALS:
+            return self.refusal(_alert(error), address)
+        elif _alert(error) in _STRANGERS:
+            problem = "the server does not speak TLS"
+        elif _alert(error) in _VERSIONS:
+            least = "TLS 1.3" if self._context.minimum_version == ssl.TLSVersion.TLSv1_3 else "TLS 1.2 or 1.3"
+            problem, advice = f"the node and we have no version in common ({_words(error)})", f"We speak {least}."
         elif isinstance(error, ssl.SSLError):
-            try:
-                self.check_refusal(error, address)
-            except NodeUnreachable as refusal:
-                return refusal
-            problem = f"the handshake failed: {_words(error)}"
-            if error.reason in _STRANGERS:
-                problem = "the server does not speak TLS"
-            elif _alert(error) in _VERSIONS:
-                least = "TLS 1.3" if self._context.minimum_version == ssl.TLSVersion.TLSv1_3 else "TLS 1.2 or 1.3"
-                problem, advice = f"the node and we have no version in common ({_words(error)})", f"We speak {least}."
-            else:
-                advice = None
+            problem, advice = f"the handshake failed: {_words(error)}", None
         else:
             problem = reason_of(error)
         return NodeUnreachable(f"TLS: {problem}", node=address, advice=advice)
@@ -300,8 +306,9 @@ class Client:
         bare.check_hostname = False
         bare.verify_mode = ssl.CERT_NONE
         theirs = "It could not be looked at."
-        with suppress(OSError, ValueError, NodeUnreachable), _shake_hands(bare, address, name, deadline) as sock:
-            theirs = f"The node's is {Certificate(sock.getpeercert(binary_form=True) or b'')}."
+        with suppress(OSError, NodeUnreachable), closing(self._shake_hands(bare, address, name, deadline)) as stream:
+            if peer := stream.peer:
+                theirs = f"The node's is {peer}."
         ours = [f"Ours is {self.ours}."] if self.own else []
         reason = error.verify_message
         remedy = "If this is the right node, name its certificate (or its authority's) with --ca or --pin."
@@ -317,49 +324,14 @@ class Client:
         )
 
 
-def _shake_hands(context: ssl.SSLContext, address: str, name: str | None, deadline: float) -> ssl.SSLSocket:
-    sock = socket.socket(fileno=connect(address, deadline).detach())
-    sock.setblocking(False)
-    try:
-        secured = context.wrap_socket(sock, server_hostname=name, do_handshake_on_connect=False)
-    except BaseException as error:
-        sock.close()
-        if isinstance(error, ValueError):  # raised by IDNA
-            raise ConfigurationError(
-                f"{name!r} cannot be the name of a server", advice="Use --server-name with a name in its certificate."
-            ) from None
-        raise
-    try:
-        while True:
-            try:
-                secured.do_handshake()
-                return secured
-            except OSError as error:
-                events = _awaited(error)
-                if not events:
-                    raise
-            if not wait(secured.fileno(), events, deadline - monotonic()):
-                raise TimeoutError
-    except BaseException:
-        secured.close()
-        raise
-
-
-def _awaited(error: OSError) -> int:
-    """The socket events that TLS needs to go on, for select.poll; 0 if the error has another cause."""
-    if isinstance(error, ssl.SSLWantReadError):
-        return POLLIN
-    return POLLOUT if isinstance(error, ssl.SSLWantWriteError) else 0
-
-
 def _is_mismatch(error: ssl.SSLCertVerificationError) -> bool:
     """Whether the certificate is trusted, but lacks the expected name."""
     return error.verify_message.startswith(("Hostname mismatch", "IP address mismatch"))
 
 
-def _alert(error: ssl.SSLError) -> str:
-    """The alert in an error: "UNKNOWN_CA" for TLSV1_ALERT_UNKNOWN_CA; otherwise the whole reason."""
-    reason = error.reason or ""
+def _alert(error: OSError) -> str:
+    """The alert in a TLS error: "UNKNOWN_CA" for TLSV1_ALERT_UNKNOWN_CA; otherwise the whole reason, if it has one."""
+    reason = getattr(error, "reason", None) or ""
     return reason.partition("ALERT_")[2] or reason
 
 
