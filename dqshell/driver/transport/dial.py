@@ -69,17 +69,17 @@ def split_address(address: str) -> tuple[str, int]:
     """Host and port of `host:port` or `[ipv6]:port`. Raises ConfigurationError."""
     if "://" in address:
         raise ConfigurationError(f"{address!r} is a URL: expected host:port, and --transport")
-    host, colon, port = address.rpartition(":")
+    host, _, port = address.rpartition(":")
     if host.startswith("[") and host.endswith("]"):
         host = host[1:-1]
     elif any(map(str.isspace, address)):
         raise ConfigurationError(f"{address!r} is not an address: separate addresses by commas, without blanks")
     elif ":" in host:
         raise ConfigurationError(f"{address!r}: write an IPv6 address in brackets, like [::1]:9001")
-    if host and port.isascii() and port.isdigit() and not 0 < int(port) < 65536:
-        raise ConfigurationError(f"{address!r}: ports are numbers from 1 to 65535")
-    if not colon or not host or not port.isascii() or not port.isdigit():
+    if not (host and port.isascii() and port.isdigit()):
         raise ConfigurationError(f"{address!r} is not an address: expected host:port, [ipv6]:port or unix:/path")
+    if not 0 < int(port) < 65536:
+        raise ConfigurationError(f"{address!r}: ports are numbers from 1 to 65535")
     return host, int(port)
 
 
@@ -104,17 +104,25 @@ def dial(address: str, deadline: float) -> Stream:
 def connect(address: str, deadline: float) -> socket.socket:
     """Connect a socket to `address` before `deadline`.
 
+    If a name has several addresses, the first that answers is used. Each gets its share of the remaining time.
     Raises NodeUnreachable, which names the failed step, or ConfigurationError.
     """
     check_address(address)
-    if address.startswith("unix:"):
-        return _connect(address, [(socket.AF_UNIX, address[5:])], deadline)
-    host, port = split_address(address)
-    return _connect(address, _resolve(address, host, port, deadline), deadline)
+    candidates = [(socket.AF_UNIX, address[5:])] if address.startswith("unix:") else _resolve(address, deadline)
+    reason = "no address"
+    for left, (family, sockaddr) in zip(range(len(candidates), 0, -1), candidates, strict=True):
+        try:
+            return _connected(family, sockaddr, max((deadline - monotonic()) / left, 0.001))
+        except TimeoutError:
+            reason = "timed out"
+        except OSError as error:
+            reason = reason_of(error)
+    raise NodeUnreachable(f"cannot connect: {reason}", node=address)
 
 
-def _resolve(address: str, host: str, port: int, deadline: float) -> list[tuple[int, Any]]:
+def _resolve(address: str, deadline: float) -> list[tuple[int, Any]]:
     """Look up a name in a thread that can be abandoned, because the resolver has no time limit."""
+    host, port = split_address(address)
     name = host.encode() if host.isascii() else host  # bytes avoid importing Python's IDNA codec
 
     def look_up(flags: int) -> list[tuple[int, Any]] | str:
@@ -133,19 +141,6 @@ def _resolve(address: str, host: str, port: int, deadline: float) -> list[tuple[
     if isinstance(found, str):
         raise NodeUnreachable(f"cannot resolve the host name {host!r}: {found}", node=address)
     return found
-
-
-def _connect(address: str, candidates: list[tuple[int, Any]], deadline: float) -> socket.socket:
-    """Connect to the first candidate that answers. Each gets its share of the remaining time."""
-    reason = "no address"
-    for left, (family, sockaddr) in zip(range(len(candidates), 0, -1), candidates, strict=True):
-        try:
-            return _connected(family, sockaddr, max((deadline - monotonic()) / left, 0.001))
-        except TimeoutError:
-            reason = "timed out"
-        except OSError as error:
-            reason = reason_of(error)
-    raise NodeUnreachable(f"cannot connect: {reason}", node=address)
 
 
 def _connected(family: int, sockaddr: Any, timeout: float) -> socket.socket:
