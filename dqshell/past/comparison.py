@@ -35,7 +35,7 @@ from .schema import ROOT
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from ..cluster.data_places import DataPlace
     from ..cluster.dump import Progress
@@ -181,7 +181,10 @@ class Comparison:
             is_over = left <= 0 and not (is_current and lasting)
             is_idle = leader.hashes == first  # then nothing can tell whether the node lags
             if follows and lasting and (confirmed >= _LOOKS or (is_over and is_idle)):
-                _describe(result, node, leader, lasting)
+                if node.hashes:
+                    _describe(result, lasting, node, RowChanges(leader))
+                else:
+                    result.state, result.problem = DIFFERS, "it has no such database"
                 return
             if is_over and (odd or not follows):
                 result.state = BEHIND
@@ -235,28 +238,17 @@ def _without_free(odd: dict[int, int | None], leader: _NodeCopy) -> dict[int, in
     return {number: page for number, page in odd.items() if number not in free}
 
 
-def _describe(result: Compared, node: _NodeCopy, leader: _NodeCopy, numbers: Sequence[int]) -> None:
-    """Add the rows on these pages to the result."""
-    result.state = DIFFERS
-    if not node.hashes:
-        result.problem = "it has no such database"
-        return
-    result.pages = len(numbers)
-    pages = {number: node.read(number) or b"" for number in numbers[:_MOST]}
-    result.places, result.changes = _rows(RowChanges(leader), pages)
-
-
-def _rows(rows: RowChanges, pages: Mapping[int, bytes]) -> tuple[list[str], list[Change]]:
-    """The tables and indexes that these pages belong to, and the rows that differ if they replace those in `rows`."""
-    with closing(rows):
-        roots = dict.fromkeys(rows.trees.root_of(number) for number in pages)
-        found = [rows.schema.by_root.get(root) for root in roots if root not in (0, ROOT)]
+def _describe(result: Compared, numbers: Sequence[int], own: Pages, other: RowChanges) -> None:
+    """Add to the result that these pages differ, which tables and indexes they belong to, and which rows differ."""
+    result.state, result.pages = DIFFERS, len(numbers)
+    pages = {number: own.read(number) for number in numbers[:_MOST]}
+    with closing(other):
+        roots = dict.fromkeys(other.trees.root_of(number) for number in pages)
+        found = [other.schema.by_root.get(root) for root in roots if root not in (0, ROOT)]
         places = [f"{one.kind} {one.name}" for one in found if one is not None]
-        places += ["the schema"] * (ROOT in roots) + ["long values"] * (0 in roots)
-        try:
-            return places, rows.take({number: page for number, page in pages.items() if page})
-        except (Error, IndexError, ValueError, struct_error):  # the page is damaged
-            return places, []
+        result.places = places + ["the schema"] * (ROOT in roots) + ["long values"] * (0 in roots)
+        with suppress(Error, IndexError, ValueError, struct_error):  # the page is damaged
+            result.changes = other.take({number: page for number, page in pages.items() if page})
 
 
 def compare_directories(places: Sequence[DataPlace], database: str | None, progress: Progress) -> Iterator[Compared]:
@@ -285,18 +277,10 @@ def _compare_logs(log: Log, newest: Log, database: str) -> Compared:
             result.state, result.problem = UNKNOWN, "the two have no entry in common at which both are complete"
             return result
         own, other = here.of(database), there.of(database)
-        pages = {}
-        for number in range(1, max(own.last, other.last) + 1):
-            page = own.read(number)
-            if page != other.read(number):
-                pages[number] = page or b""
-        if pages:
-            for number in free_pages(other.read):
-                pages.pop(number, None)
-        if pages:
-            result.state, result.pages = DIFFERS, len(pages)
-            some = dict(list(pages.items())[:_MOST])
-            result.places, result.changes = _rows(rows_at(there, database), some)
+        odd = [number for number in range(1, max(own.last, other.last) + 1) if own.read(number) != other.read(number)]
+        free = set(free_pages(other.read)) if odd else ()
+        if used := [number for number in odd if number not in free]:
+            _describe(result, used, own, rows_at(there, database))
     return result
 
 
