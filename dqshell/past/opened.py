@@ -6,7 +6,7 @@ import os
 import sqlite3
 from collections import deque
 from contextlib import closing, contextmanager
-from struct import pack
+from struct import Struct, pack
 
 from ..cluster.page_file import open_database, scratch_database
 from ..driver import Limits, Listener, Network, Session, Value
@@ -24,8 +24,8 @@ from .schema import ROOT
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-    from typing import BinaryIO
+    from collections.abc import Callable, Iterator, Sequence
+    from typing import Any, BinaryIO
 
     from .log import Log
 
@@ -117,6 +117,12 @@ class FileNode:
         self.address = address
         self.file = file
         self._first_counter = self._counter()
+        self._responses: dict[type, messages.Response] = {
+            messages.Leader: messages.Server(1, address),
+            messages.Cluster: messages.Servers([messages.ServerInfo(1, address, messages.VOTER)]),
+            messages.Describe: messages.Metadata(0, 0),
+            messages.Open: messages.Db(0),
+        }
         connection.set_progress_handler(_is_interrupted, _STEPS)
 
     def has_changed(self) -> bool:
@@ -137,32 +143,19 @@ class FileNode:
             return
         try:
             request = messages.decode_request(frame)
-        except RemoteProtocolError as error:
-            yield messages.encode(messages.Failure(1005, error.message))
-            return
-        try:
             if isinstance(request, messages.QuerySql):
                 yield from self._query(request.sql, request.params)  # type: ignore[arg-type]  # decoded, so a tuple
             elif isinstance(request, messages.Dump):
                 yield from self._dump(request.name)
+            elif isinstance(request, messages.ExecSql):
+                cursor = self.connection.execute(request.sql, request.params)  # type: ignore[arg-type]
+                yield messages.encode(messages.Result(cursor.lastrowid or 0, max(cursor.rowcount, 0)))
             else:
-                yield messages.encode(self._respond(request))
+                yield messages.encode(self._responses.get(type(request), _NOT_RUNNING))
+        except RemoteProtocolError as error:
+            yield messages.encode(messages.Failure(1005, error.message))
         except sqlite3.Error as error:
             yield messages.encode(_failure(error))
-
-    def _respond(self, request: messages.Request) -> messages.Response:
-        if isinstance(request, messages.Leader):
-            return messages.Server(1, self.address)
-        if isinstance(request, messages.Cluster):
-            return messages.Servers([messages.ServerInfo(1, self.address, messages.VOTER)])
-        if isinstance(request, messages.Describe):
-            return messages.Metadata(0, 0)
-        if isinstance(request, messages.Open):
-            return messages.Db(0)
-        if isinstance(request, messages.ExecSql):
-            cursor = self.connection.execute(request.sql, request.params)  # type: ignore[arg-type]
-            return messages.Result(cursor.lastrowid or 0, max(cursor.rowcount, 0))
-        return _NOT_RUNNING
 
     def _query(self, sql: str, params: Sequence[Value]) -> Iterator[bytes]:
         cursor = self.connection.execute(sql, params)
@@ -170,7 +163,7 @@ class FileNode:
             yield messages.encode(messages.Failure(1, "not an error"))
             return
         names = [column[0] for column in cursor.description]
-        head = len(names).to_bytes(8, "little") + b"".join([encode_text(_until_nul(name)) for name in names])
+        head = len(names).to_bytes(8, "little") + b"".join(map(_text, names))
         rows = cursor.fetchmany(_FIRST_ROWS)
         while True:
             more = cursor.fetchmany(_ROWS)
@@ -194,8 +187,6 @@ class FileNode:
 
 class _FileStream(Stream):
     """Passes requests to a FileNode when its answers are read."""
-
-    __slots__ = ("_answers", "_has_begun", "_has_opened", "_node", "_rest", "_sent", "_waiting")
 
     def __init__(self, node: FileNode) -> None:
         self.if_ended = self.if_silent = ""
@@ -244,29 +235,27 @@ class _FileStream(Stream):
             self._node.connection.rollback()
 
 
-_PACKED = {int: INTEGER, float: FLOAT, str: TEXT, bytes: BLOB, type(None): NULL}
+def _text(text: str) -> bytes:
+    """Encode a text up to its first NUL, because the protocol has no text with one."""
+    return encode_text(text.partition("\0")[0])
+
+
+_CODES = {int: INTEGER, float: FLOAT, str: TEXT, bytes: BLOB, type(None): NULL}
+_ENCODERS: dict[int, Callable[[Any], bytes]] = {
+    INTEGER: Struct("<q").pack,
+    FLOAT: Struct("<d").pack,
+    TEXT: _text,
+    BLOB: encode_blob,
+    NULL: lambda _: bytes(8),
+}
 
 
 def _row(row: Sequence[Value]) -> bytes:
     """A row as in wire/rows.py."""
-    types = [_PACKED[type(value)] for value in row]
+    types = [_CODES[type(value)] for value in row]
+    values = [_ENCODERS[code](value) for code, value in zip(types, row, strict=True)]
     types += [0] * (-len(types) % 16)
-    parts = [bytes([low | high << 4 for low, high in zip(types[::2], types[1::2], strict=True)])]
-    for value in row:
-        if value is None:
-            parts.append(bytes(8))
-        elif isinstance(value, str):
-            parts.append(encode_text(_until_nul(value)))
-        elif isinstance(value, bytes):
-            parts.append(encode_blob(value))
-        else:
-            parts.append(pack("<d" if isinstance(value, float) else "<q", value))
-    return b"".join(parts)
-
-
-def _until_nul(text: str) -> str:
-    """The protocol has no text with a NUL."""
-    return text.partition("\0")[0]
+    return bytes([low | high << 4 for low, high in zip(types[::2], types[1::2], strict=True)]) + b"".join(values)
 
 
 def _is_interrupted() -> bool:
