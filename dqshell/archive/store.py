@@ -109,7 +109,8 @@ class Store:
         head = encode_head([(one.term, one.type, one.size) for one in entries], crc)
         size = len(head) + sum(one.size for one in entries)
         name = f"{entries[0].index:016}-{last.index:016}"
-        self.write(name, size, chain([head], _data(source, entries)), [*marks, mark])
+        data = (piece for one in entries for piece in source.pieces(one.at, one.at + one.size))
+        self.write(name, size, chain([head], data), [*marks, mark])
         self.last = mark
 
     def write_term(self, term: int, time: float) -> None:
@@ -207,8 +208,3 @@ class Store:
     def _remove_snapshot(self, snapshot: SnapshotName) -> None:
         os.unlink(self._path_of(snapshot.file))
         os.unlink(self._path_of(snapshot.file + META))
-
-
-def _data(source: ByteSource, entries: Iterable[Entry]) -> Iterator[bytes]:
-    for one in entries:
-        yield from source.pieces(one.at, one.at + one.size)

@@ -11,7 +11,7 @@ ROWID is stored as an index.
 
 from __future__ import annotations
 
-from struct import unpack_from
+from struct import pack, unpack_from
 from typing import NamedTuple
 
 from ..storage.header import FREE_LIST
@@ -55,9 +55,7 @@ def children(page: bytes, number: int) -> list[int]:
     at = 100 if number == 1 else 0
     if page[at] not in _INNER:
         return []
-    found = [unpack_from(">I", page, cell)[0] for cell in _offsets(page, at)]
-    found.append(unpack_from(">I", page, at + 8)[0])
-    return found
+    return [unpack_from(">I", page, offset)[0] for offset in (*_offsets(page, at), at + 8)]
 
 
 def cells(page: bytes, number: int) -> list[Cell]:
@@ -117,10 +115,9 @@ def leaf(cells: list[Cell], size: int) -> tuple[bytes, int]:
         offsets.append(begin)
         end = begin
     count = len(offsets)
-    header = bytes([kind, 0, 0, *count.to_bytes(2, "big"), *(end % 65536).to_bytes(2, "big"), 0])
-    pointers = b"".join([offset.to_bytes(2, "big") for offset in offsets])
+    head = pack(f">BxxHHx{count}H", kind, count, end % 65536, *offsets)
     body = b"".join([cell.data.ljust(4, b"\0") for cell in reversed(cells[:count])])
-    return header + pointers + bytes(end - 8 - 2 * count) + body, count
+    return head.ljust(end, b"\0") + body, count
 
 
 def varint(data: bytes, at: int) -> tuple[int, int]:

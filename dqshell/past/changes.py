@@ -13,7 +13,7 @@ from ..interrupts import look
 from ..storage.header import ENCODING, page_count
 from .btree import LEAVES, cells, chain, free_pages, type_of
 from .moment import Moment, Pages, earlier_places
-from .schema import OBJECTS, ROOT, Definition, Schema, TableDecoder, read_schema, version
+from .schema import OBJECTS, ROOT, Definition, Schema, TableDecoder, read_table, version
 from .trees import Holders, Trees
 
 TYPE_CHECKING = False
@@ -77,14 +77,13 @@ class RowChanges:
     def read_schema(self, read: Read) -> Schema:
         """Read the definitions of tables, indexes, views and triggers."""
         first = read(ROOT)
-        if version(first) is None:
+        if first is None or version(first) is None:
             return Schema()
-        assert first is not None
         form = len(first), first[ENCODING] or 1
         if form != self.form:
             self.close()
             self.form = form
-        return read_schema(read, self._table("objects", OBJECTS))
+        return Schema(*read_table(read, ROOT, self.table("objects", OBJECTS)))
 
     def take(self, written: dict[int, bytes]) -> list[Change]:
         """The rows that a transaction has changed by writing these pages. Moves `pages` to the state after it."""
@@ -103,12 +102,9 @@ class RowChanges:
                 self.trees.add(new.roots, before)
         found = _Found(old, new, written)
         found.has_strangers = is_first
-        owners = {number: self.trees.root_of(number) for number in written}
-        exchanged = found.exchanged()
-        whole = (
-            [number for number in self.trees.pages() if self.trees.root_of(number) in exchanged] if exchanged else []
-        )
-        owners.update({number: self.trees.root_of(number) for number in whole})
+        roots = found.exchanged()
+        whole = [number for number in self.trees.pages() if self.trees.root_of(number) in roots] if roots else []
+        owners = {number: self.trees.root_of(number) for number in [*written, *whole]}
         left = self.trees.change(written, old.roots, new.roots, before)
         for number, root in {**owners, **left}.items():
             found.add_before(root, before(number), number)
@@ -198,11 +194,8 @@ class RowChanges:
         if not (has_all_before and has_all_after):
             yield Change(name, UNKNOWN, None, None, None)
 
-    def table(self, definition: Definition) -> TableDecoder:
-        """The decoder for a table."""
-        return self._table(definition.name, definition.sql)
-
-    def _table(self, name: str, sql: str) -> TableDecoder:
+    def table(self, name: str, sql: str) -> TableDecoder:
+        """The decoder for a table with this CREATE statement."""
         if sql not in self.tables:
             self.tables[sql] = TableDecoder(name, sql, *self.form)
         return self.tables[sql]
@@ -210,7 +203,7 @@ class RowChanges:
     def _decoded(self, side: _Side, same: set[int | bytes], read: Read) -> tuple[dict[Key, _Row], bool]:
         """The rows of a table, except those that stayed the `same`, by what tells them apart. Also returns whether
         these are all: a part of a long value may be unknown."""
-        table = self.table(side.definition)
+        table = self.table(side.definition.name, side.definition.sql)
         wanted = [cell for key, cell in side.cells.items() if key not in same]
         known = wanted if self.is_complete else [cell for cell in wanted if None not in map(read, chain(cell, read))]
         rows: dict[Key, _Row] = {}
@@ -253,12 +246,10 @@ class _Found:
 
     def exchanged(self) -> set[int]:
         """The roots that belong to another table than before. All their rows count, whether written or not."""
-        pairs = (
-            [] if self._old is self._new else [(one, self._new.by_root.get(one.root)) for one in self._old.all.values()]
-        )
-        return {
-            was.root for was, now in pairs if now and was.has_rows and now.name != self.renamed.get(was.name, was.name)
-        }
+        if self._old is self._new:
+            return set()
+        pairs = [(one, self._new.by_root.get(one.root)) for one in self._old.all.values() if one.has_rows]
+        return {was.root for was, now in pairs if now and now.name != self.renamed.get(was.name, was.name)}
 
     def add_before(self, root: int, page: bytes | None, number: int) -> None:
         definition = self._old.by_root.get(root)
@@ -281,9 +272,7 @@ class _Found:
 
 def _add(sides: dict[str, _Side], name: str, definition: Definition, page: bytes, number: int) -> None:
     look()
-    side = sides.get(name)
-    if side is None:
-        side = sides[name] = _Side(definition)
+    side = sides.setdefault(name, _Side(definition))
     for cell in cells(page, number):
         side.cells[_identity(cell)] = cell
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_left
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from functools import cached_property
 
@@ -201,18 +201,14 @@ def open_log(place: DataPlace) -> Iterator[Log]:
         yield log
 
 
-@contextmanager
-def open_newest(places: Sequence[DataPlace]) -> Iterator[Log]:
+def open_newest(places: Sequence[DataPlace]) -> AbstractContextManager[Log]:
     """The same for the directory with the newest log."""
-    newest = places[0]
-    if len(places) > 1:
-        found = []
-        for place in places:
-            with open_log(place) as log:
-                found.append((log.term, log.last))
-        newest = places[found.index(max(found))]
-    with open_log(newest) as log:
-        yield log
+    return open_log(max(places, key=_last_entry) if len(places) > 1 else places[0])
+
+
+def _last_entry(place: DataPlace) -> tuple[int, int]:
+    with open_log(place) as log:
+        return log.term, log.last
 
 
 def elections(files: Folder) -> dict[int, float]:

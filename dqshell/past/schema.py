@@ -63,7 +63,6 @@ class TableDecoder:
         self.sql = sql
         self.page_size = page_size
         self._file, self._connection = scratch_database("mode=rw")
-        self._descriptor = self._file.fileno()
         self._counter = 1 << 31
         self._end = 0  # the last page with overflow
         self._lacks: list[str] = []  # functions
@@ -133,7 +132,7 @@ class TableDecoder:
             page, count = leaf([self._complete(cell, read) for cell in cells[at : at + _TOGETHER]], self.page_size)
             self._write(self._root, page)
             self._counter = (self._counter + 1) % (1 << 32)
-            os.pwrite(self._descriptor, self._counter.to_bytes(4, "big"), COUNTER)
+            os.pwrite(self._file.fileno(), self._counter.to_bytes(4, "big"), COUNTER)
             rows = self._run(self._select)
             if len(rows) != count:
                 raise Unreadable(f"{self.name}: {len(rows)} rows instead of {count}")
@@ -162,7 +161,7 @@ class TableDecoder:
         return Cell(cell.rowid, cell.data[:-4] + first.to_bytes(4, "big"), first)
 
     def _write(self, number: int, page: bytes) -> None:
-        os.pwrite(self._descriptor, page, (number - 1) * self.page_size)
+        os.pwrite(self._file.fileno(), page, (number - 1) * self.page_size)
 
 
 @dataclass(frozen=True)
@@ -191,9 +190,13 @@ class Definition:
 
 
 class Schema:
-    """All definitions of a database, by kind and name, and by root. `is_whole`: none is on an unknown page."""
+    """The definitions in `rows` of sqlite_schema, by kind and name, and by root. `is_whole`: none is unknown."""
 
-    def __init__(self, definitions: Iterable[Definition] = (), is_whole: bool = True) -> None:
+    def __init__(self, rows: Iterable[Row] = (), is_whole: bool = True) -> None:
+        definitions = [
+            Definition(str(kind), str(name), str(table), int(root or 0), str(sql or ""))
+            for kind, name, table, root, sql in rows
+        ]
         self.is_whole = is_whole
         self.all = {(one.kind, one.name): one for one in definitions}
         self.by_root = {one.root: one for one in self.all.values() if one.root}
@@ -220,16 +223,6 @@ class Schema:
 def version(first_page: bytes | None) -> bytes | None:
     """Changes with each change of the schema."""
     return first_page[SCHEMA_VERSION : SCHEMA_VERSION + 4] if first_page and page_count(first_page) else None
-
-
-def read_schema(read: Read, objects: TableDecoder) -> Schema:
-    """Read the schema. `objects`: decodes its rows."""
-    rows, is_whole = read_table(read, ROOT, objects)
-    definitions = [
-        Definition(str(kind), str(name), str(table), int(root or 0), str(sql or ""))
-        for kind, name, table, root, sql in rows
-    ]
-    return Schema(definitions, is_whole)
 
 
 def read_table(read: Read, root: int, table: TableDecoder) -> tuple[list[Row], bool]:

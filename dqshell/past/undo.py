@@ -8,7 +8,6 @@ taken back by itself is then found as it was before.
 from __future__ import annotations
 
 from contextlib import closing
-from dataclasses import replace
 from graphlib import CycleError, TopologicalSorter
 
 from ..driver.statement import fold
@@ -69,7 +68,7 @@ def _counters(rows: RowChanges) -> list[Row]:
     found = rows.schema.all.get(("table", "sqlite_sequence"))
     if found is None:
         return []
-    table = rows.table(replace(found, name="counters", sql="CREATE TABLE counters(name, seq)"))
+    table = rows.table("counters", "CREATE TABLE counters(name, seq)")
     return read_table(rows.pages.read, found.root, table)[0]
 
 
@@ -78,7 +77,8 @@ def _lost(rows: RowChanges, old: Schema, changes: Sequence[Change]) -> Iterator[
     yield from [f"the virtual table {name}" for name in sorted(old.virtual - rows.schema.virtual)]
     for name, before in {one.table: one.before for one in changes if one.change != SCHEMA and one.before}.items():
         if now := rows.schema.all.get(("table", name)):
-            yield from [f"the column {one} of {name}" for one in before if one not in rows.table(now).columns]
+            columns = rows.table(name, now.sql).columns
+            yield from [f"the column {one} of {name}" for one in before if one not in columns]
 
 
 class _Undo:
@@ -87,9 +87,8 @@ class _Undo:
     def __init__(self, rows: RowChanges, old: Schema) -> None:
         self._old = old
         self._new = rows.schema
-        self._tables = {
-            one.name: rows.table(one) for schema in (old, self._new) for one in schema.all.values() if one.has_rows
-        }
+        both = [*old.all.values(), *self._new.all.values()]
+        self._tables = {one.name: rows.table(one.name, one.sql) for one in both if one.has_rows}
         self._triggers: dict[str, list[str]] = {}  # their SQL by table, both folded
         for one in self._new.all.values():
             if one.kind == "trigger":
