@@ -225,7 +225,7 @@ def _run(shell: Shell, query: str | None = None, *arguments: str) -> bool | None
     sql = queries.find(query, shell.console.preferences)
     expected, given = len(names(sql)), len(arguments)
     if expected != given and (given or not shell.parameters):
-        raise InterfaceError(f"{query} needs {counted(expected, 'argument')}, and {given} were given")
+        raise InterfaceError(f"{query} needs {counted(expected, 'argument')}, but got {given}")
     if not given:
         return shell.run(sql)
     values = [None if text.upper() == "NULL" else argument(text) for text in arguments]

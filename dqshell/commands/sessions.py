@@ -6,7 +6,7 @@ from time import localtime, strftime
 
 from ..driver.exactly_once.doubts import describe, settle_later
 from ..driver.exactly_once.token import TABLE, TABLE_EXISTS, Fate
-from ..errors import ConfigurationError, Error, ExitCode, InterfaceError, Interrupted
+from ..errors import ConfigurationError, Error, ExitCode, InterfaceError, Interrupted, counted
 from ..shell_command import shell_command
 from .call import Call
 from .doubts import journal, words_of
@@ -53,8 +53,8 @@ def sessions(call: Call, database: str, *, expire: float | None, remove: str | N
             raise ConfigurationError(f"{len(rows)} sessions have an id that begins with {remove!r}")
         if rows:
             console.confirm(
-                f"{len(rows)} sessions are removed from {TABLE}; if one of their transactions is in doubt, nobody can "
-                "settle it any more"
+                f"this removes {counted(len(rows), 'session')} from {TABLE}; a transaction in doubt cannot be settled "
+                "without its session"
             )
             session.run(f"DELETE FROM main.{TABLE} {which}")
         console.line(f"{len(rows)} removed")

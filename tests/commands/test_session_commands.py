@@ -169,7 +169,7 @@ def test_an_argument_that_is_missing_is_not_null(shell: Shell, data: Path) -> No
     shell.run("CREATE TABLE t (a); INSERT INTO t VALUES (1);\n.save set UPDATE t SET a = ?2 WHERE a = ?1;\n")
     for given in ("", "1", "1 2 3"):
         shell.run(f".run set {given}\n")
-        assert f"set needs 2 arguments, and {len(given.split())} were given" in shell.errors
+        assert shell.errors == Facts("set", "2 arguments", len(given.split()))
     assert shell.run("SELECT a FROM t;") == "1\n"
     assert shell.run(".parameter set ?2 5\n.parameter set ?1 1\n.run set\nSELECT a FROM t;") == "5\n"
 
