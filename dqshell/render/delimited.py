@@ -21,6 +21,7 @@ class List(Renderer):
     """
 
     is_reusable = True
+    _format = "list"  # its name in the compiled module; "" if that cannot write it
 
     def __init__(self, settings: Settings, write: Write) -> None:
         super().__init__(settings, write)
@@ -42,15 +43,14 @@ class List(Renderer):
         super().rows(page)
 
     def form(self) -> Form | None:
-        return self._form("list", self._settings.nullvalue)
-
-    def _form(self, name: str, null: str, separator: int = 0) -> Form | None:
         settings = self._settings
-        if settings.for_terminal or settings.blobs or settings.big_integers_as_text or settings.formulas_as_text:
+        has_options = settings.blobs or settings.big_integers_as_text or settings.formulas_as_text
+        if not self._format or settings.for_terminal or has_options:
             return None
-        between = [_encoded(self._separator)] * (len(self._names) - 1)
-        blob = None if self._settings.lossless else lambda blob: self._blobs([blob])[0]
-        return name, (b"", *between, _encoded(self._row_separator)), b"", _encoded(null), separator, blob
+        ends = (b"", *[_encoded(self._separator)] * (len(self._names) - 1), _encoded(self._row_separator))
+        quoted = ord(self._separator) if self._format == "csv" else 0
+        blob = None if settings.lossless else lambda blob: self._blobs([blob])[0]
+        return self._format, ends, b"", _encoded(self._nulls([None])[0]), quoted, blob
 
     def _head(self) -> str:
         if not self._settings.headers:
@@ -78,6 +78,7 @@ class Csv(List):
     """csv as in sqlite3. Quotes empty cells, and cells that contain a blank, a quote, a control character, a non-ASCII
     character or the separator. NULL is never quoted, but the text \\N is, which means NULL to others."""
 
+    _format = "csv"
     _shortens_blobs = False
 
     def __init__(self, settings: Settings, write: Write) -> None:
@@ -94,7 +95,7 @@ class Csv(List):
         separator = self._separator
         if len(separator) != 1 or not separator.isascii() or separator in _IN_NUMBERS or self._has_one_column:
             return None
-        return self._form("csv", self._settings.nullvalue, ord(separator))
+        return super().form()
 
     def _texts(self, column: Sequence[str]) -> Sequence[str]:
         texts = self._quoted(_no_formulas(column) if self._settings.formulas_as_text else column)
@@ -127,10 +128,8 @@ def _no_formulas(column: Sequence[str]) -> Sequence[str]:
 class Tcl(List):
     """tcl: every cell in double quotes, escaped as in C, so that only printable ASCII remains."""
 
+    _format = ""
     _sanitizes = False
-
-    def form(self) -> Form | None:
-        return None
 
     def _blobs(self, column: Sequence[bytes]) -> Sequence[str]:
         return super()._blobs(column) if self._settings.blobs else list(map(_c_literal, column))
@@ -163,6 +162,7 @@ class Tsv(List):
     r"""tsv: always separated by tabs. In text, \t \n \r \\ replace characters that would break the line. NULL is \N,
     and a blob is \\x and its hex digits. PostgreSQL's COPY uses the same text format."""
 
+    _format = "tsv"
     _nul = ""
     _null = "\\N"
     _shortens_blobs = False
@@ -177,7 +177,7 @@ class Tsv(List):
         return self._has_one_column and (self._is_first or not self._is_marked)
 
     def form(self) -> Form | None:
-        return None if self._is_ambiguous else self._form("tsv", "\\N")
+        return None if self._is_ambiguous else super().form()
 
     def _texts(self, column: Sequence[str]) -> Sequence[str]:
         if self._settings.formulas_as_text:
@@ -210,15 +210,14 @@ class Html(Renderer):
 
     _shortens_blobs = False
 
+    def _prepare(self) -> None:
+        self._row = "<TR>" + "<TD>%s</TD>\n" * len(self._names) + "</TR>\n"
+
     def _head(self) -> str:
         if not self._settings.headers:
             return ""
         names = self._texts(self._names)
         return "<TR>" + "".join(f"<TH>{name}</TH>\n" for name in names) + "</TR>\n"
-
-    def _page(self, page: Page) -> str:
-        row = "<TR>" + "<TD>%s</TD>\n" * len(self._names) + "</TR>\n"
-        return "".join(map(row.__mod__, zip(*self._cells(page), strict=True)))
 
     def _texts(self, column: Sequence[str]) -> Sequence[str]:
         return escaped(column, _ENTITIES)

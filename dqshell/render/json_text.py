@@ -36,9 +36,8 @@ class Json(Renderer):
     keeps_nul = True
     _sanitizes = False
     _format = "json"
-    _first, _last = "[", "]\n"
-    _between = _between_rows = ",\n"
-    _behind = ""  # each page
+    _first, _between, _last = "[", ",\n", "]\n"
+    _end = "}"  # of a row
 
     def __init__(self, settings: Settings, write: Write) -> None:
         super().__init__(settings, write)
@@ -46,15 +45,14 @@ class Json(Renderer):
 
     def _prepare(self) -> None:
         self._keys = list(map(_string, self._names))
-        self._row = "{" + ",".join([key.replace("%", "%%") + ":%s" for key in self._keys]) + "}"
+        self._row = "{" + ",".join([key.replace("%", "%%") + ":%s" for key in self._keys]) + self._end
 
     def form(self) -> Form | None:
         if self._settings.for_terminal or self._settings.big_integers_as_text:
             return None
         keys = [_valid(key).encode() + b":" for key in self._keys]
-        ends = (b"{" + keys[0], *[b"," + key for key in keys[1:]], b"}" + self._behind.encode())
-        between = b"" if self._behind else self._between_rows.encode()
-        return self._format, ends, between, b"null", 0, lambda blob: self._blobs([blob])[0]
+        ends = (b"{" + keys[0], *[b"," + key for key in keys[1:]], self._end.encode())
+        return self._format, ends, self._between.encode(), b"null", 0, lambda blob: self._blobs([blob])[0]
 
     def finish(self) -> None:
         if self._settings.always_json and not (self._started or self._settings.lossless) and self._last:
@@ -62,7 +60,7 @@ class Json(Renderer):
         super().finish()
 
     def _page(self, page: Page) -> str:
-        text = self._between_rows.join(map(self._row.__mod__, zip(*self._cells(page), strict=True))) + self._behind
+        text = super()._page(page)
         if not text.isascii():
             text = _valid(text)
         if self._settings.for_terminal and not text.isprintable():
@@ -92,7 +90,7 @@ class JsonLines(Json):
     _nul = ""
     _format = "jsonl"
     _first = _last = _between = ""
-    _between_rows = _behind = "\n"
+    _end = "}\n"
 
     def _blob(self, blob: bytes) -> str:
         return super()._blob(blob) if self._settings.blobs or self._settings.lossless else blob.hex()

@@ -14,6 +14,12 @@ if TYPE_CHECKING:
     from .settings import Settings
 
 
+def _template(names: Sequence[str], sizes: Sequence[int], width: int, rest: str) -> str:
+    """A row with a line for each column: its name, right-aligned in `width`, and the `rest`."""
+    lines = [" " * (width - size) + name.replace("%", "%%") + rest for name, size in zip(names, sizes, strict=True)]
+    return "".join(lines)
+
+
 class Line(Renderer):
     """line: `name = value`, with right-aligned names and an empty line between rows."""
 
@@ -21,15 +27,7 @@ class Line(Renderer):
         self._between = self._settings.row_separator
         # sqlite3 pads names by their number of bytes.
         sizes = [len(name.encode("utf-8", "surrogateescape")) for name in self._names]
-        width = max([5, *sizes])
-        end = self._settings.row_separator.replace("%", "%%")
-        self._row = "".join(
-            " " * (width - size) + name.replace("%", "%%") + " = %s" + end
-            for name, size in zip(self._names, sizes, strict=True)
-        )
-
-    def _page(self, page: Page) -> str:
-        return self._between.join(map(self._row.__mod__, zip(*self._cells(page), strict=True)))
+        self._row = _template(self._names, sizes, max([5, *sizes]), " = %s" + self._between.replace("%", "%%"))
 
 
 class Vertical(Renderer):
@@ -42,10 +40,7 @@ class Vertical(Renderer):
         sizes = [self._settings.cell_width(name) for name in self._names]
         width = max(sizes, default=0)
         self._indent = "\n" + " " * (width + 2)
-        self._row = "".join(
-            " " * (width - size) + name.replace("%", "%%") + ": %s\n"
-            for name, size in zip(self._names, sizes, strict=True)
-        )
+        self._row = _template(self._names, sizes, width, ": %s\n")
 
     def _page(self, page: Page) -> str:
         blocks = []

@@ -28,14 +28,12 @@ _SCALE = 2.0**-512
 class Quote(List):
     """quote: a row is a line of SQL literals."""
 
+    _format = ""
     _null = "NULL"
     keeps_nul = True
     _shortens_blobs = False
     keeps_line_breaks = True  # otherwise a text that has some becomes an expression on one line
     _integers = Renderer._integers  # whatever the settings for spreadsheets, as SQL reads any integer
-
-    def form(self) -> Form | None:
-        return None
 
     def _reals(self, column: Sequence[float]) -> Sequence[str]:
         return list(map(_real_literal, column))

@@ -42,8 +42,10 @@ class Renderer:
     _sanitizes = True
     # Whether a terminal shows only the beginning of a blob.
     _shortens_blobs = True
-    # Text before the first page, between two pages, and after the last one.
+    # Text before the first row, between two rows, and after the last one.
     _first = _between = _last = ""
+    # The text of a row with %s for each cell, unless the format has its own `_page`.
+    _row: str
     # Stands for NULL; None for the text in the settings.
     _null: str | None = None
 
@@ -112,7 +114,7 @@ class Renderer:
 
     def _page(self, page: Page) -> str:
         """The text of some rows."""
-        raise NotImplementedError
+        return self._between.join(map(self._row.__mod__, zip(*self._cells(page), strict=True)))
 
     def _tail(self) -> str:
         return self._last

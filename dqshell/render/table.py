@@ -293,9 +293,6 @@ class Markdown(Table):
         self._wraps = [0] * len(self._names)
         self._heading = list(map(markdown_cell, self._names))
 
-    def _rule(self) -> str:
-        return ""
-
     def _texts(self, column: Sequence[str]) -> Sequence[str]:
         return list(map(markdown_cell, super()._texts(column)))
 
