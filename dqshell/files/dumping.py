@@ -6,6 +6,8 @@ later.
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 from ..driver.exactly_once.token import TABLE
 from ..driver.statement import quoted
 from ..errors import Error, InterfaceError, ProgrammingError
@@ -51,8 +53,11 @@ class SqlDump:
                     self._write("ROLLBACK; -- the dump is incomplete\n")
                 raise
         finally:
-            if self._session.transaction.is_open or self._session.transaction.is_lost:
-                self._end()
+            with suppress(Error):  # the transaction only read
+                if self._session.transaction.is_open:
+                    self._session.run(f"RELEASE {_SAVEPOINT}")
+                elif self._session.transaction.is_lost:
+                    self._session.run("ROLLBACK")
 
     def _check(self) -> None:
         """Refuse a mistyped database name, because its empty dump would look like a backup. Raises InterfaceError.
@@ -65,12 +70,6 @@ class SqlDump:
         for pattern in self._patterns:
             if not self._fetch(f"SELECT 1 FROM sqlite_schema AS o WHERE {_like(pattern)} LIMIT 1"):
                 self._console.notice(f"nothing matches {pattern!r}, so the dump does not contain it")
-
-    def _end(self) -> None:
-        try:
-            self._session.run(f"RELEASE {_SAVEPOINT}" if self._session.transaction.is_open else "ROLLBACK")
-        except Error:
-            pass  # the transaction only read
 
     def _run(self) -> None:
         if not self._data_only:

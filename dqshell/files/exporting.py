@@ -7,7 +7,7 @@ import os
 from contextlib import suppress
 from io import BufferedWriter, TextIOWrapper
 
-from ..cluster.draft import Draft, cannot
+from ..cluster.draft import Draft, explained
 from ..driver.statement import Statement, quoted
 from ..environment import Writer
 from ..errors import Cancelled, InterfaceError, Interrupted
@@ -133,19 +133,15 @@ def export_to_file(
     directly, and have no size.
     """
     if os.path.exists(path) and (path.startswith(_OURS) or not os.path.isfile(path)):
-        try:
+        with explained("write", path):
             with BufferedWriter(Writer(path, "a"), 1 << 16) as device:
                 settings.for_terminal = device.isatty()
                 _fill(device, export, path)
             check()
-        except OSError as error:
-            raise cannot("write", path, error) from None
         return None
     with Draft(os.path.realpath(path), replace=True) as draft:
-        try:
+        with explained("write", path):
             _fill(draft.file, export, path)
-        except OSError as error:
-            raise cannot("write", path, error) from None
         check()
         size = draft.file.tell()
         draft.publish()
