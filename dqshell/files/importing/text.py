@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import re
 from codecs import BOM_UTF8, getincrementaldecoder, lookup
+from importlib import import_module
 
 from ...errors import InterfaceError
 from ...sql.script_file import wide_encoding
@@ -34,6 +35,8 @@ _KINDS = (
     (b"7z\xbc\xaf\x27\x1c", "an archive of 7-Zip", "Unpack it first."),
     (b"Rar!", "an archive of RAR", "Unpack it first."),
 )
+# The first bytes of compressed files, and the modules that open them.
+_COMPRESSED = ((b"\x1f\x8b", "gzip"), (b"BZh", "bz2"), (b"\xfd7zXZ\0", "lzma"))
 _WEB_PAGES = (b"<!doctype html", b"<html", b"<?xml", b"<table")
 _MOST = 1 << 18  # bytes that are read at once
 
@@ -89,22 +92,10 @@ def unpacked(source: ImportSource) -> Peeked:
             raise InterfaceError(f"{name} is {what}, not a text", advice=advice)
     if head[:1000].lstrip(b"\xef\xbb\xbf \t\r\n").lower().startswith(_WEB_PAGES):
         raise InterfaceError(f"{name} is a web page or XML, not a table", advice="Export the table as csv.")
-    inside: BufferedIOBase | None = None
-    if head.startswith(b"\x1f\x8b"):
-        from gzip import GzipFile
-
-        inside = GzipFile(fileobj=peeked)  # type: ignore[call-overload]
-    elif head.startswith(b"BZh"):
-        from bz2 import BZ2File
-
-        inside = BZ2File(peeked)  # type: ignore[call-overload]
-    elif head.startswith(b"\xfd7zXZ\0"):
-        from lzma import LZMAFile
-
-        inside = LZMAFile(peeked)  # type: ignore[arg-type]  # noqa: SIM115
-    elif head.startswith(b"PK\x03\x04"):
-        inside = _only_member(source)
-    return peeked if inside is None else Peeked(_Unpacked(name, inside))
+    for beginning, module in _COMPRESSED:
+        if head.startswith(beginning):
+            return Peeked(_Unpacked(name, import_module(module).open(peeked)))
+    return Peeked(_Unpacked(name, _only_member(source))) if head.startswith(b"PK\x03\x04") else peeked
 
 
 def _only_member(source: ImportSource) -> BufferedIOBase:
