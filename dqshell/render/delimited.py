@@ -132,13 +132,13 @@ class Tcl(List):
     _sanitizes = False
 
     def _blobs(self, column: Sequence[bytes]) -> Sequence[str]:
-        return super()._blobs(column) if self._settings.blobs else list(map(_c_literal, column))
+        return super()._blobs(column) if self._settings.blobs else list(map(c_literal, column))
 
     def _texts(self, column: Sequence[str]) -> Sequence[str]:
         together = "".join(column)
         if together.isascii() and together.isprintable() and '"' not in together and "\\" not in together:
             return [f'"{cell}"' for cell in column]
-        return [_c_literal(_encoded(cell.partition("\0")[0])) for cell in column]
+        return [c_literal(_encoded(cell.partition("\0")[0])) for cell in column]
 
     def _integers(self, column: Sequence[int]) -> Sequence[str]:
         return [f'"{value}"' for value in column]
@@ -150,7 +150,8 @@ class Tcl(List):
         return self._texts(super()._nulls(column))
 
 
-def _c_literal(data: bytes) -> str:
+def c_literal(data: bytes) -> str:
+    """The bytes as a string in C, with only printable ASCII."""
     return '"' + data.decode("latin-1").translate(_C_ESCAPES) + '"'
 
 

@@ -11,6 +11,7 @@ from ...driver.pack import JoinedPack, Pack
 from ...driver.servers.fitting import needs_fitting
 from ...driver.statement import quoted
 from ...errors import Cancelled, Error, InterfaceError, Interrupted, interrupted_behind
+from ...render.delimited import c_literal
 from .delimited import ASCII, CSV, DelimitedRecords, OpenFields, Separators
 from .loading import Loading
 from .rows import RowMaker
@@ -74,7 +75,7 @@ class DotImport:
     def _run(self, source: ImportSource) -> None:
         self._file = source.name
         if self._verbose >= 2 or (self._verbose and self._is_by_mode):
-            row, column = _shown(self._separators.row), _shown(self._separators.column)
+            row, column = c_literal(self._separators.row.encode()), c_literal(self._separators.column.encode())
             self._console.line(f"Column separator {column}, row separator {row}")
         is_common = self._separators.row == "\n" or not self._separators.quote
         found = (DelimitedRecords if is_common else _OtherRows)(source, self._separators)
@@ -204,10 +205,3 @@ class _TextRowMaker(RowMaker):
 
     def _values(self, fields: Sequence[str | None]) -> Sequence[Value]:
         return self._converted([field and field.partition("\0")[0] for field in fields])
-
-
-def _shown(separator: str) -> str:
-    """A separator as a C literal."""
-    escapes = {"\n": "\\n", "\t": "\\t", "\r": "\\r", '"': '\\"', "\\": "\\\\"}
-    plain = separator if separator.isprintable() else f"\\{ord(separator):03o}"
-    return f'"{escapes.get(separator, plain)}"'
