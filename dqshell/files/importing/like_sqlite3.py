@@ -36,7 +36,7 @@ def _of_the_mode(settings: Settings) -> Separators:
     if settings.mode == "csv" and settings.row_separator == "\r\n":
         settings.row_separator = "\n"
     for separator, what in ((settings.separator, "column"), (settings.row_separator, "row")):
-        if len(separator.encode("utf-8", "surrogateescape")) != 1:
+        if len(separator) != 1 or not separator.isascii():
             raise InterfaceError(f"the {what} separator must be one character for .import, and is {separator!r}")
     if settings.separator in "\r\n" or settings.separator == settings.row_separator:
         raise InterfaceError(f"the column separator cannot be {settings.separator!r} for .import")

@@ -127,6 +127,13 @@ def test_a_separator_of_several_characters_is_refused(shell: Shell, here: Path) 
     assert said(shell.interpreter.console.environment.stdout) == ""
 
 
+@pytest.mark.parametrize(("setting", "what"), [("separator", "column"), ("row_separator", "row")])
+def test_a_separator_that_is_not_utf_8_is_refused(setting: str, what: str, shell: Shell, here: Path) -> None:
+    setattr(shell.interpreter.console.settings, setting, "\udcfe")  # as from an argument on the command line
+    shell.run(".import people.csv t\n")
+    assert f"the {what} separator must be one character" in shell.errors
+
+
 @pytest.mark.parametrize("batches", [0, 2])
 def test_what_is_there_is_not_made_again_by_the_advice(
     batches: int, shell: Shell, here: Path, monkeypatch: pytest.MonkeyPatch
