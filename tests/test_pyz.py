@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import subprocess
+import sys
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -38,9 +39,10 @@ def python(request: pytest.FixtureRequest) -> str:
 
 @pytest.fixture(scope="module")
 def archive(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Built once, and not in the way of any other."""
+    """Built once. Not by `./dev pyz`, which may set up the environment anew while tests run in it."""
     path = tmp_path_factory.mktemp("pyz") / "dqshell.pyz"
-    done = subprocess.run([ROOT / "dev", "pyz", path], capture_output=True, text=True, check=False)
+    words = [sys.executable, ROOT / "pyz" / "build.py", path, *pythons()]
+    done = subprocess.run(words, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     return path
 
