@@ -15,7 +15,7 @@ import errno
 import os
 import shutil
 import socket
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field
 from sqlite3 import Connection, connect
 from sqlite3 import Error as SqliteError
@@ -206,18 +206,14 @@ def _is_locked(path: str) -> bool:
 
 
 def _writer_of(directory: str) -> int | None:
-    """The pid of a process that has one of the directory's open segments open. Only root can see other users'
+    """The pid of another process that has one of the directory's open segments open. Only root can see other users'
     processes."""
-    for entry in os.listdir("/proc"):
-        if not entry.isdigit():
-            continue
-        descriptors = f"/proc/{entry}/fd"
-        try:
-            for one in os.listdir(descriptors):
-                if os.readlink(f"{descriptors}/{one}").startswith(f"{directory}/open-"):
-                    return int(entry)
-        except OSError:
-            continue
+    for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
+        with suppress(OSError):
+            for one in os.listdir(f"/proc/{pid}/fd"):
+                with suppress(FileNotFoundError):  # it was closed in the meantime
+                    if os.readlink(f"/proc/{pid}/fd/{one}").startswith(f"{directory}/open-") and pid != os.getpid():
+                        return pid
     return None
 
 
