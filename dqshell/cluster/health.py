@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER, ServerInfo
-from ..driver.leader import ELECTION, nobody_elected
+from ..driver.leader import ELECTION, nobody_elected, shared
 from ..shell_command import shell_command
 from .node import Node, View, leads_its_own
 from .quorum import Standing
@@ -23,8 +23,6 @@ class Health:
 
     `leader`: the address of a node that says it leads. `is_confirmed`: whether a majority of the voters agrees.
     """
-
-    __slots__ = ("_members", "is_confirmed", "leader", "problems", "standing", "state", "warnings")
 
     def __init__(
         self,
@@ -153,8 +151,7 @@ def leaders(view: View) -> list[Node]:
     If there are several, each leads its own cluster: a node names only one leader, and any two majorities of one
     cluster have a node in common. So a deposed leader that does not know it yet is not included.
     """
-    named = {node.address: node.named_leader for node in view.nodes}
-    return [node for node in view.nodes if leads_its_own(node, named)]
+    return [node for node in view.nodes if leads_its_own(node, view.nodes)]
 
 
 def several_clusters(view: View) -> str:
@@ -214,7 +211,7 @@ def _about_the_members(node: Node, authority: Node, view: View) -> str:
         if not node.members:
             return f"{node.address} belongs to no cluster"
         # Ids are not enough, because the first node of every cluster has the same one.
-        if not {(one.id, one.address) for one in node.members} & {(one.id, one.address) for one in authority.members}:
+        if not shared(node.members, authority.members):
             others = ", ".join(member.address for member in node.members)
             return f"{node.address} belongs to another cluster: {others}"
         if any(member.address == node.address for member in node.members):

@@ -33,7 +33,7 @@ class Node:
     certificate_days  how long its certificate is valid; None without one
     """
 
-    def __init__(self, address: str, id: int | None = None) -> None:
+    def __init__(self, address: str, id: int | None = None, error: Error | None = None) -> None:
         self.address = address
         self.id = id
         self.role: int | None = None
@@ -47,7 +47,7 @@ class Node:
         self.listed_as: str | None = None
         self.members: list[ServerInfo] = []
         self.certificate_days: float | None = None
-        self.error: Error | None = None
+        self.error = error
 
     @property
     def claims_to_lead(self) -> bool:
@@ -181,11 +181,8 @@ def moved_leader(leader: Node) -> ServerInfo | None:
     return own if own is not None and own.address != leader.address else None
 
 
-def mistaken(node: Node, member: ServerInfo, leader: Node | None, named: Mapping[str, str | None]) -> str:
-    """Why `node`, which answers at the address of `member`, is not that member; "" if it seems to be.
-
-    `named`: the leader that each node names, by the node's address.
-    """
+def mistaken(node: Node, member: ServerInfo, leader: Node | None, nodes: Sequence[Node]) -> str:
+    """Why `node`, one of `nodes`, is not the `member` at whose address it answers; "" if it seems to be."""
     if node is leader:
         return ""
     if not node.members:
@@ -194,15 +191,16 @@ def mistaken(node: Node, member: ServerInfo, leader: Node | None, named: Mapping
     other = next((own.id for own in node.members if own.address == node.address and own.id != member.id), None)
     if other is not None and member.role != SPARE:
         return f"another node runs at its address, with the id {other:x}"
-    return "it leads a cluster of its own" if leader is not None and leads_its_own(node, named) else ""
+    return "it leads a cluster of its own" if leader is not None and leads_its_own(node, nodes) else ""
 
 
-def leads_its_own(node: Node, named: Mapping[str, str | None]) -> bool:
-    """Whether a majority of the voters that `node` lists names it as the leader."""
+def leads_its_own(node: Node, nodes: Sequence[Node]) -> bool:
+    """Whether a majority of the voters that `node` lists names it as the leader, by the answers of `nodes`."""
     if not node.claims_to_lead:
         return False
     voters = [member for member in node.members if member.role == VOTER]
-    following = sum(member.id == node.named_id or named.get(member.address) == node.address for member in voters)
+    followers = {one.address for one in nodes if one.named_leader == node.address}
+    following = sum(member.id == node.named_id or member.address in followers for member in voters)
     return following >= majority(len(voters))
 
 

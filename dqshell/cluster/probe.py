@@ -116,7 +116,7 @@ def _answers(
                 questions[address] = Question(address, network, timeout, done)
             else:
                 silence[address] = error, question or Question(address, network, timeout, Inbox())
-                nodes[address] = _silent(address, error)
+                nodes[address] = Node(address, error=error)
 
     ask(addresses)
     end: float | None = None
@@ -139,14 +139,8 @@ def _answers(
         waited = monotonic() - questions[node.address].begun
         error = NodeUnreachable(f"no answer within {waited:.1f} s", node=node.address)
         silence[node.address] = error, questions[node.address]
-        nodes[node.address] = _silent(node.address, error)  # a late answer changes only the question's node
+        nodes[node.address] = Node(node.address, error=error)  # a late answer changes only the question's node
     return [node for node in nodes.values() if node is not None]
-
-
-def _silent(address: str, error: Error) -> Node:
-    node = Node(address)
-    node.error = error
-    return node
 
 
 def once_led(more: float = 0.0) -> WaitRule:
@@ -154,8 +148,7 @@ def once_led(more: float = 0.0) -> WaitRule:
 
     def wait_rule(heard: Sequence[Node], waiting: Sequence[Node]) -> float | None:
         leader = leader_of(heard)
-        named = {node.address: node.named_leader for node in heard}
-        return more if leader is not None and leads_its_own(leader, named) else None
+        return more if leader is not None and leads_its_own(leader, heard) else None
 
     return wait_rule
 
@@ -181,7 +174,6 @@ def _merged(nodes: Sequence[Node]) -> View:
     source = believed({node.address: node.members for node in nodes if node.members})
     authority = leader or (None if source is None else by_address[source])
     moved = moved_leader(leader) if leader else None
-    named = {node.address: node.named_leader for node in nodes}
     merged = []
     for member in authority.members if authority else []:
         node = by_address.pop(member.address)
@@ -190,7 +182,7 @@ def _merged(nodes: Sequence[Node]) -> View:
             node, leader.listed_as = leader, member.address
         node.id, node.role = member.id, member.role
         node.is_leader = node is leader
-        if node.is_online and (why := mistaken(node, member, leader, named)):
+        if node.is_online and (why := mistaken(node, member, leader, nodes)):
             node.error, node.is_replaced = NodeUnreachable(why, node=node.address), True
         merged.append(node)
     return View(merged + [node for node in by_address.values() if not _is_alias(node, merged)], authority)
