@@ -147,8 +147,7 @@ class Plan:
     @property
     def meanwhile(self) -> list[Member]:
         """The members after that, while the leaving node and the drained ones are down."""
-        members = _without_drained(self.after)
-        return [member.changed(online=False) if member.id == self.leaves else member for member in members]
+        return _without_drained(self.after, self.leaves)
 
     @property
     def dangers(self) -> list[str]:
@@ -336,9 +335,9 @@ def _hand_over(members: Members, node: Member) -> list[Step]:
     return [] if heir is None else [TransferStep(heir.id, heir.address, node.id)]
 
 
-def _without_drained(members: Members) -> list[Member]:
-    """The members without those that are drained, which may go down at any time."""
-    return [member.changed(online=False) if member.drained else member for member in members]
+def _without_drained(members: Members, leaves: int | None = None) -> list[Member]:
+    """The members while the node `leaves` is down, and the drained ones, which may go down at any time."""
+    return [one.changed(online=False) if one.drained or one.id == leaves else one for one in members]
 
 
 def _while_down(members: Members, leaves: int | None = None) -> str:
