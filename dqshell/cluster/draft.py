@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 
 from ..errors import Error, Refused, reason_of
 
@@ -30,35 +30,26 @@ class Draft:
         self._replace = replace
         self.partial = path + ".partial"
         self._published = False
-        self.file: BinaryIO = self._open()
-
-    def _open(self) -> BinaryIO:
-        with explained("write", self.partial):
-            file = open(self.partial, "r+b", opener=_private)  # noqa: SIM115
-        descriptor = file.fileno()
-        try:
-            lock(descriptor)
-            ours = os.path.samestat(os.fstat(descriptor), os.stat(self.partial))
-        except (BlockingIOError, FileNotFoundError):  # another process holds it, or has just published it
-            ours = False
-        except OSError as error:
-            file.close()
-            raise cannot("lock", self.partial, error) from None
-        if not ours:
-            file.close()
-            raise Refused(f"{self.partial} is being written by another process", advice="Wait until it is done.")
-        try:
-            if not self._replace and os.path.lexists(self.path):
+        with ExitStack() as on_failure:
+            with explained("write", self.partial):
+                self.file: BinaryIO = on_failure.enter_context(open(self.partial, "r+b", opener=_private))
+            if not self._lock():
+                raise Refused(f"{self.partial} is being written by another process", advice="Wait until it is done.")
+            on_failure.callback(os.unlink, self.partial)
+            if not replace and os.path.lexists(path):
                 raise Refused(
-                    f"{self.path} already exists, and is not replaced", advice="Choose another name, or remove it."
+                    f"{path} already exists, and is not replaced", advice="Choose another name, or remove it."
                 )
-            file.truncate()
-            os.fchmod(descriptor, 0o600)
-        except BaseException:
-            os.unlink(self.partial)
-            file.close()
-            raise
-        return file
+            self.file.truncate()
+            os.fchmod(self.file.fileno(), 0o600)
+            on_failure.pop_all()
+
+    def _lock(self) -> bool:
+        """Lock the file. Returns False if another process holds it, or has just published it."""
+        with explained("lock", self.partial), suppress(BlockingIOError, FileNotFoundError):
+            lock(self.file.fileno())
+            return os.path.samestat(os.fstat(self.file.fileno()), os.stat(self.partial))
+        return False
 
     def __enter__(self) -> Draft:
         return self
