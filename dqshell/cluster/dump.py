@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from contextlib import closing
 from time import monotonic
 
 from ..driver.current import Voters
@@ -112,13 +113,11 @@ def _doubt(connection: Connection, cluster: Target) -> str:
         if leader.address != connection.address:
             connection.close()
             return "it does not lead any more"
-        voters = Voters(leader, connection.cluster(), cluster.network)
+        members = connection.cluster()
     except DatabaseError as error:
         return error.message
-    try:
+    with closing(Voters(leader, members, cluster.network)) as voters:
         return voters.ask().doubt()
-    finally:
-        voters.close()
 
 
 def _not_leading(connection: Connection, doubt: str) -> NotLeader:

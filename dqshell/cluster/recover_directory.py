@@ -17,7 +17,7 @@ import os
 import re
 import shutil
 import stat
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from time import gmtime, strftime
 
 from ..errors import Cancelled, Error, Interrupted, Outcome, Refused, reason_of
@@ -85,15 +85,13 @@ def put_back(directory: str) -> None:
 
 def _clean_up(directory: str) -> None:
     """Remove incomplete directories, and the mark of a completed one. Failures do no harm."""
-    try:
+    with suppress(OSError):
         for path in _beside(directory, BEFORE):
             if os.path.exists(os.path.join(path, UNFINISHED)):
                 os.rename(path, _unused_name(directory, NEW))
         for path in _beside(directory, NEW):
             shutil.rmtree(path, ignore_errors=True)
         os.unlink(os.path.join(directory, UNFINISHED))
-    except OSError:
-        pass
 
 
 def _explained(error: BaseException, directory: str, before: str, done: bool) -> BaseException:
@@ -177,16 +175,11 @@ def exchange(one: str, other: str) -> None:
     """Exchange the names of two directories. Raises OSError."""
     import ctypes
 
-    library = ctypes.CDLL(None, use_errno=True)
-    try:
-        failed = library.renameat2(_HERE, os.fsencode(one), _HERE, os.fsencode(other), _EXCHANGE)
-    except AttributeError:  # not glibc
-        failed, code = -1, errno.ENOSYS
-    else:
-        code = ctypes.get_errno()
-    if failed and code not in _NOT_SUPPORTED:
-        raise OSError(code, os.strerror(code), one)
-    if failed:
+    renameat2 = getattr(ctypes.CDLL(None, use_errno=True), "renameat2", None)  # glibc has it
+    if renameat2 is None or renameat2(_HERE, os.fsencode(one), _HERE, os.fsencode(other), _EXCHANGE) != 0:
+        code = errno.ENOSYS if renameat2 is None else ctypes.get_errno()
+        if code not in _NOT_SUPPORTED:
+            raise OSError(code, os.strerror(code), one)
         _exchange_in_steps(one, other)
     sync_directory(os.path.dirname(one))
 

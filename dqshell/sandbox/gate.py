@@ -13,6 +13,7 @@ import socket
 import ssl
 import threading
 from contextlib import suppress
+from functools import partial
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -57,15 +58,12 @@ class Gate:
         while True:
             wire, _ = listener.accept()
             inner = socket.socket(socket.AF_UNIX)
-            _begin(self._enter, wire, inner)
+            _begin(_join, wire, partial(self._enter, inner), inner)
 
-    def _enter(self, wire: socket.socket, inner: socket.socket) -> None:
-        def shake_hands(bare: socket.socket) -> ssl.SSLSocket:
-            secured = self._ours.wrap_socket(bare, server_side=True)
-            inner.connect(f"\0{self._inside}")
-            return secured
-
-        _join(wire, shake_hands, inner)
+    def _enter(self, inner: socket.socket, wire: socket.socket) -> ssl.SSLSocket:
+        secured = self._ours.wrap_socket(wire, server_side=True)
+        inner.connect(f"\0{self._inside}")
+        return secured
 
 
 def _begin(work: Callable[..., None], *arguments: object) -> None:
@@ -74,14 +72,11 @@ def _begin(work: Callable[..., None], *arguments: object) -> None:
 
 def _join(wire: socket.socket, shake_hands: Callable[[socket.socket], ssl.SSLSocket], inner: socket.socket) -> None:
     """Pass bytes between a node and its peer until one of them ends."""
-    with inner, wire:
-        try:
-            wire.settimeout(_HANDSHAKE)
-            wire.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            with shake_hands(wire) as secured:
-                _pass_on(secured, inner)
-        except OSError:
-            pass  # when one side ends, so does the other
+    with inner, wire, suppress(OSError):  # when one side ends, so does the other
+        wire.settimeout(_HANDSHAKE)
+        wire.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        with shake_hands(wire) as secured:
+            _pass_on(secured, inner)
 
 
 def _pass_on(secured: ssl.SSLSocket, inner: socket.socket) -> None:
