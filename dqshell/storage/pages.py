@@ -8,6 +8,8 @@ WAL       SQLite's own, with the newer pages: a header of 32 bytes; for each pag
 
 from __future__ import annotations
 
+from io import BytesIO
+
 from . import lz4
 from .damage import CutOff, Damaged
 from .header import MAGIC, database_size, page_size
@@ -108,7 +110,7 @@ def read_content(pieces: Iterator[bytes], collector: Collector, together: int = 
             if collector.wants(database, number):
                 collector.take(database, number, page)
         has_wal = has_wal or wal > 0
-    if next(stream.pieces, b"") or stream.at < len(stream.piece):
+    if next(stream.pieces, b"") or stream.piece.read(1):
         raise Damaged("something follows the last database", stream.position)
     return has_wal
 
@@ -123,31 +125,22 @@ class _Stream:
 
     def __init__(self, pieces: Iterator[bytes]) -> None:
         self.pieces = pieces
-        self.piece = b""
-        self.at = 0  # offset in the piece
-        self.before = 0  # number of bytes in earlier pieces
+        self.piece = BytesIO()
+        self.position = 0
 
     def take(self, size: int) -> bytes:
         """Exactly `size` bytes, which must be few. Raises CutOff."""
-        stop = self.at + size
-        if stop > len(self.piece):
-            self.fill(size)
-            stop = size
-        data = self.piece[self.at : stop]
-        self.at = stop
-        return data
-
-    def fill(self, size: int) -> None:
-        parts = [self.piece[self.at :]]
+        parts = [self.piece.read(size)]
         have = len(parts[0])
         while have < size:
-            piece = next(self.pieces, b"")
-            if not piece:
-                raise CutOff("the snapshot ends too early", self.before + self.at + have)
-            parts.append(piece)
-            have += len(piece)
-        self.before += self.at
-        self.piece, self.at = b"".join(parts), 0
+            self.piece = BytesIO(next(self.pieces, b""))
+            part = self.piece.read(size - have)
+            if not part:
+                raise CutOff("the snapshot ends too early", self.position + have)
+            parts.append(part)
+            have += len(part)
+        self.position += size
+        return b"".join(parts)
 
     def number(self) -> int:
         return int.from_bytes(self.take(8), "little")
@@ -159,10 +152,6 @@ class _Stream:
                 raise Damaged("the name of a database has no end", self.position)
             data += self.take(8)
         return data[: data.index(0)].decode("utf-8", "surrogateescape")
-
-    @property
-    def position(self) -> int:
-        return self.before + self.at
 
 
 def _pages(stream: _Stream, main: int, wal: int, at: int, together: int) -> Iterator[tuple[int, bytes]]:
