@@ -170,26 +170,20 @@ class _DirectoryReader:
 
     def read_snapshots(self) -> None:
         """Read the snapshots, newest first, and take the pages of the first undamaged one."""
-        found: list[Snapshot] = []
-        is_complete = False
+        found = self.found.snapshots
         for name in reversed(snapshot_names(self.names)):
             if name.file + META not in self.names:
                 self.note(name.file, "unused", f"without its {META}")
                 continue
-            if is_complete:
-                snapshot = self.read_snapshot(name, Collector())
-            else:
-                self.collector.restart()
-                snapshot = self.read_snapshot(name, self.collector)
-            if snapshot:
-                found.append(snapshot)
-                is_complete = is_complete or snapshot.sound
-        found.reverse()
-        self.found.snapshots = found
-        if found and not is_complete:
-            self.collector.restart()
-            self.found.is_whole = self.has_whole_log(found[-1].index)
-        if found and not is_complete and not self.found.is_whole:  # a part of the newest one is better than nothing
+            collector = Collector() if any(one.sound for one in found) else self.collector
+            collector.restart()
+            if snapshot := self.read_snapshot(name, collector):
+                found.insert(0, snapshot)
+        if not found or any(one.sound for one in found):
+            return
+        self.collector.restart()
+        self.found.is_whole = self.has_whole_log(found[-1].index)
+        if not self.found.is_whole:  # a part of the newest one is better than nothing
             with suppress(Damaged, OSError), self.files.source(found[-1].file) as source:
                 read_snapshot(source, self.collector)
 
