@@ -22,7 +22,7 @@ from .damage import CutOff, Damaged
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
-    from typing import Literal
+    from typing import Any, Literal
 
     from .source import ByteSource
 
@@ -42,10 +42,9 @@ class FrameHeader:
 
     def __init__(self, source: ByteSource) -> None:
         flags, size = source.read(4, 2)
-        length = 7 + (8 if flags & _CONTENT_SIZE else 0)
-        self.header = source.read(0, length)
         self.flags = flags
-        self.blocks_at = length
+        self.blocks_at = 7 + (8 if flags & _CONTENT_SIZE else 0)
+        self.header = source.read(0, self.blocks_at)
         self.content_size = int.from_bytes(self.header[6:14], "little") if flags & _CONTENT_SIZE else None
         if flags >> 6 != 1 or flags & (_RESERVED | _DICTIONARY) or not 4 <= size >> 4 <= 7 or size & 0x8F:
             raise Damaged("this is not the header of a compressed snapshot", 4)
@@ -85,22 +84,19 @@ def decompress(source: ByteSource) -> Iterator[bytes]:
 
 @cache
 def _load(name: str) -> ctypes.CDLL | None:
+    size, pointer, text = ctypes.c_size_t, ctypes.c_void_p, ctypes.c_char_p
+    signatures: dict[str, tuple[Any, list[Any]]] = {
+        "LZ4F_createDecompressionContext": (size, [ctypes.POINTER(pointer), ctypes.c_uint]),
+        "LZ4F_freeDecompressionContext": (size, [pointer]),
+        "LZ4F_decompress": (size, [pointer, pointer, ctypes.POINTER(size), text, ctypes.POINTER(size), pointer]),
+        "LZ4F_isError": (ctypes.c_uint, [size]),
+        "LZ4F_getErrorName": (text, [size]),
+    }
     try:
         library = ctypes.CDLL(name)
-        size, pointer = ctypes.c_size_t, ctypes.c_void_p
-        library.LZ4F_createDecompressionContext.argtypes = [ctypes.POINTER(pointer), ctypes.c_uint]
-        library.LZ4F_createDecompressionContext.restype = size
-        library.LZ4F_freeDecompressionContext.argtypes = [pointer]
-        library.LZ4F_freeDecompressionContext.restype = size
-        library.LZ4F_decompress.argtypes = [
-            *(pointer, pointer, ctypes.POINTER(size)),
-            *(ctypes.c_char_p, ctypes.POINTER(size), pointer),
-        ]
-        library.LZ4F_decompress.restype = size
-        library.LZ4F_isError.argtypes = [size]
-        library.LZ4F_isError.restype = ctypes.c_uint
-        library.LZ4F_getErrorName.argtypes = [size]
-        library.LZ4F_getErrorName.restype = ctypes.c_char_p
+        for symbol, signature in signatures.items():
+            function = getattr(library, symbol)
+            function.restype, function.argtypes = signature
     except (OSError, AttributeError):
         return None
     return library
