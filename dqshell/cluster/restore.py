@@ -236,12 +236,11 @@ class Restore:
 
     def _make_tables(self) -> None:
         for table in self.source.tables:  # virtual tables come first, because they create their shadow tables
-            sql = table.sql
             if table.is_shadow:
-                sql = sql.replace("CREATE TABLE", "CREATE TABLE IF NOT EXISTS", 1)
-            self._session.run(sql)
-            if table.is_shadow:
+                self._session.run(table.sql.replace("CREATE TABLE", "CREATE TABLE IF NOT EXISTS", 1))
                 self._session.run(f"DELETE FROM {quoted(table.name)}")
+            else:
+                self._session.run(table.sql)
 
     def _make(self, statements: Sequence[str]) -> None:
         for sql in statements:

@@ -80,9 +80,8 @@ def form(members: Mapping[int, str], network: Network, spares: Collection[int] =
     problem = "they do not agree on a leader"
     while True:
         view = look(members.values(), network, _ANSWER_LIMIT)
-        voters = [node for node in view.nodes if node.role == VOTER]
-        lists = [{member.id: member.role for member in node.members} for node in voters]
-        if lists == [wanted] * (len(members) - len(spares)) and all(node.named_leader for node in voters):
+        lists = [{member.id: member.role for member in node.members} for node in view.voters]
+        if lists == [wanted] * (len(members) - len(spares)) and all(node.named_leader for node in view.voters):
             return
         try:
             if view.leader is not None:

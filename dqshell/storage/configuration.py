@@ -50,8 +50,7 @@ def decode_configuration(data: bytes, index: int = 0) -> Configuration:
     if data[0] != FORMAT:
         raise Damaged(f"a list of members of format {data[0]}", 0, "format")
     count = int.from_bytes(data[1:9], "little")
-    members = []
-    ids = set()
+    members: dict[int, StoredMember] = {}  # by id
     at = 9
     for _ in range(count):  # a wrong count reaches the end of the data
         nul = data.find(0, at + 8)
@@ -59,12 +58,11 @@ def decode_configuration(data: bytes, index: int = 0) -> Configuration:
             raise CutOff("the list of members is cut off", at)
         number = int.from_bytes(data[at : at + 8], "little")
         role = data[nul + 1]
-        if role >= len(_ROLES) or number in ids or not number:
+        if role >= len(_ROLES) or number in members or not number:
             raise Damaged("the list of members makes no sense", at)
-        ids.add(number)
-        members.append(StoredMember(number, data[at + 8 : nul].decode("utf-8", "surrogateescape"), _ROLES[role]))
+        members[number] = StoredMember(number, data[at + 8 : nul].decode("utf-8", "surrogateescape"), _ROLES[role])
         at = nul + 2
-    return Configuration(tuple(members), index)
+    return Configuration(tuple(members.values()), index)
 
 
 def decode_snapshot_meta(data: bytes) -> Configuration:
