@@ -40,7 +40,7 @@ GOALS = {
 def is_met(line: str, goal: tuple[str, str, str, float]) -> bool:
     """Print the line, with the goal, and whether it is met."""
     begin, before, sign, limit = goal
-    figure = re.search(rf"{re.escape(before)}\s+([\d.]+)", line[len(begin) :] if not before else line)
+    figure = re.search(rf"{re.escape(before)}\s*(\d[\d.]*)", line[len(begin) :] if not before else line)
     met = figure is not None and (float(figure[1]) <= limit if sign == "<=" else float(figure[1]) >= limit)
     print(f"{'met   ' if met else 'MISSED'} {sign} {limit:g}: {line.strip()}", flush=True)
     return met
