@@ -2,7 +2,8 @@
 
 Followers apply transactions a little later than the leader, and two copies are never made at the same moment. But nodes
 write whole pages. So a page is right if both copies agree, or if the node writes it again between two copies. A page is
-odd if it stays the same, and the leader never has it: then it differs, unless the node lags behind.
+odd if it stays the same, and the leader never has it: then it differs, unless the node lags behind. But a node that has
+just started writes pages from its own log, which may be wrong. So it is compared again once it has done that.
 
 The node does not lag if it has a page that the leader wrote only after our first look. Recent releases have no other
 sign: their copies do not contain the WAL.
@@ -145,8 +146,11 @@ class Comparison:
                 result.node = self._first
             try:
                 with closing(_NodeCopy()) as node, closing(_NodeCopy()) as leader:
-                    self._compare(result, node, leader, end)
-                return result
+                    was_ready = self._compare(result, node, leader, end)
+                if result.state == SAME and not was_ready and monotonic() >= end:
+                    result.state, result.problem = BEHIND, "it was still catching up"
+                if was_ready or result.state != SAME:
+                    return result
             except _NotCopied as error:
                 result.state, result.problem = UNKNOWN, str(error)
                 return result
@@ -157,8 +161,10 @@ class Comparison:
                     raise
             sleep(_PAUSE)
 
-    def _compare(self, result: Compared, node: _NodeCopy, leader: _NodeCopy, end: float) -> None:
+    def _compare(self, result: Compared, node: _NodeCopy, leader: _NodeCopy, end: float) -> bool:
+        """Fill in the result. Returns whether the node had a leader and the database from the beginning."""
         follows = self._copy_node(result.node, node, leader)
+        was_ready = follows and bool(node.hashes)
         first = leader.hashes
         pages = enumerate(zip_longest(node.hashes, first), 1)
         odd = _without_free({number: page for number, (page, other) in pages if page != other}, leader)
@@ -170,7 +176,7 @@ class Comparison:
                 pages_now = {number: _at(node.hashes, number) for number in odd}
                 odd = {number: page for number, page in pages_now.items() if page in (None, odd[number])}
                 if follows and not odd:
-                    return
+                    return was_ready
             odd = {number: page for number, page in odd.items() if _at(leader.hashes, number) != page}
             odd = _without_free(odd, leader)
             lasting = [number for number in odd if _at(leader.hashes, number) == _at(first, number)]
@@ -185,12 +191,13 @@ class Comparison:
                     _describe(result, lasting, node, RowChanges(leader))
                 else:
                     result.state, result.problem = DIFFERS, "it has no such database"
-                return
+                break
             if is_over and (odd or not follows):
                 result.state = BEHIND
                 result.problem = "it lacks recent transactions" if follows else "it knows no leader"
-                return
+                break
             pause = _PAUSE if is_current else min(2 * pause, max(left / _COPIES, _PAUSE))
+        return was_ready
 
     def _copy_node(self, address: str, node: _NodeCopy, leader: _NodeCopy | None) -> bool:
         """Copy the database from a node, and from the leader at almost the same moment. Returns whether the node knows

@@ -106,6 +106,22 @@ def test_an_altered_page_is_found_with_its_row(fresh_cluster: ClusterFactory, da
     assert f"remove {cluster.directory}" not in stopped.stderr
 
 
+def test_a_node_that_has_not_applied_its_log_yet_is_compared_afterwards(
+    fresh_cluster: ClusterFactory, database: str
+) -> None:
+    """A node that has just started applies nothing before the leader connects to it."""
+    cluster = fresh_cluster()
+    assert within("-s", ",".join(cluster.addresses), database, stdin=SCHEMA).code == 0
+    number = 1 + leader_of(cluster) % 3
+    wait_until(lambda: within("-s", ",".join(cluster.addresses), "compare", database).code == 0, "a node lags")
+    cluster.stop(number)
+    assert alter(Path(cluster.nodes[number - 1].home), b"the title 217", b"The title 217")
+    cluster.start(number)
+    done = within("-s", ",".join(cluster.addresses), "compare", database, "-f", "json")
+    states = {one["node"]: one["state"] for one in json.loads(done.stdout)}
+    assert (done.code, states[cluster.addresses[number - 1]]) == (6, "differs")
+
+
 def test_no_node_is_blamed_without_a_third_one(fresh_cluster: ClusterFactory, database: str) -> None:
     """Here the leader is the wrong one, and the other has the only good data that can be reached."""
     cluster = fresh_cluster()
@@ -119,7 +135,8 @@ def test_no_node_is_blamed_without_a_third_one(fresh_cluster: ClusterFactory, da
 
 
 def test_an_altered_snapshot_is_found(launcher: list[str], database: str) -> None:
-    with running_sandbox(3, LATENCY_MS, with_snapshots(launcher, 50, 100)) as cluster:
+    kept = 100_000  # entries; if the node lagged by more, it would get the leader's snapshot, which repairs it
+    with running_sandbox(3, LATENCY_MS, with_snapshots(launcher, 50, kept)) as cluster:
         servers = ",".join(cluster.addresses)
         assert within("-s", servers, database, stdin=SCHEMA).code == 0
         assert within("-s", servers, database, stdin="UPDATE toggles SET is_on = is_on + 1;\n" * 120).code == 0
