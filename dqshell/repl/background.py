@@ -124,13 +124,14 @@ class SessionKeeper:
     def using(self, waiting: Callable[[str], object] = str) -> Iterator[None]:
         """Reserve the session. `waiting` is called if that takes a moment. Raises Cancelled."""
         look()
-        if not self._lock.acquire(timeout=0.3):
-            waiting("connecting")
-            try:
-                while not self._lock.acquire(timeout=0.05):
-                    look()
-            finally:
-                waiting("")
+        begun = monotonic()
+        try:
+            while not self._lock.acquire(timeout=0.05):  # an interrupt cannot end this wait, so it is short
+                look()
+                if monotonic() - begun > 0.3:
+                    waiting("connecting")
+        finally:
+            waiting("")
         try:
             yield
         finally:

@@ -44,3 +44,11 @@ def test_an_interrupt_ends_the_wait_for_the_session() -> None:
     with listening(), keeper.using(), pytest.raises(Cancelled), keeper.using(waiting):
         pytest.fail("the session has two users")
     assert told == ["connecting", ""]
+
+
+def test_an_interrupt_is_noticed_before_the_wait_is_announced() -> None:
+    keeper = SessionKeeper(Mock(), print)
+    told = []
+    with keeper.using(), pytest.raises(Cancelled), Interrupt(2), keeper.using(told.append):
+        pytest.fail("the session has two users")
+    assert "connecting" not in told
