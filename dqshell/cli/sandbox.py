@@ -7,12 +7,10 @@ from ..commands.declared import COMMANDS as DECLARED
 from ..commands.declared import LATENCY
 from ..commands.options import SQL, parse
 from ..config.sandbox import default_directory
-from ..driver import ROLE_NAMES, Session
+from ..driver import ROLE_NAMES
 from ..errors import InterfaceError
-from ..interpreter import Interpreter
 from ..sandbox.local import Sandbox
 from ..shell_command import shell_command
-from . import sql
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -43,6 +41,9 @@ def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool)
       dqshell sandbox --nodes 5 --tls
     """
     from ..commands.dot_commands import COMMANDS
+    from ..driver import Session
+    from ..interpreter import Interpreter
+    from . import sql
 
     sql_call = Call(call.environment, parse([], SQL)[0])  # as `dqshell sql` without options
     console = sql.console(sql_call, [])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import subprocess
+import sys
 import tty
 from typing import TYPE_CHECKING
 
@@ -74,6 +75,12 @@ def test_few_modules_are_imported_at_all(cluster: Sandbox, database: str) -> Non
 @pytest.mark.parametrize("words", [["nodes"], ["leader"], ["transfer", "--yes"]])
 def test_cluster_commands_do_without_the_prompt(words: list[str], cluster: Sandbox) -> None:
     assert not imported("-s", ",".join(cluster.addresses), *words) & NEVER_IN_A_CLUSTER_COMMAND
+
+
+def test_commands_for_the_nodes_of_a_sandbox_do_without_the_interpreter() -> None:
+    words = [sys.executable, "-c", "import sys, dqshell.cli.sandbox; print(*sys.modules)"]
+    modules = subprocess.run(words, capture_output=True, text=True, check=True).stdout.split()
+    assert "dqshell.interpreter" not in modules
 
 
 def test_the_first_prompt_waits_for_little(cluster: Sandbox, database: str, tmp_path: Path) -> None:
