@@ -2,8 +2,8 @@
 
 Followers apply transactions a little later than the leader, and two copies are never made at the same moment. But nodes
 write whole pages. So a page is right if both copies agree, or if the node writes it again between two copies. A page is
-odd if it stays the same, and the leader never has it: then it differs, unless the node lags behind. But a node that has
-just started writes pages from its own log, which may be wrong. So it is compared again once it has done that.
+odd if it stays the same, and the leader never has it: then it differs, unless the node lags behind. A node that has
+just started writes pages from its own log, which may be damaged. So we compare it again after it has applied that log.
 
 The node does not lag if it has a page that the leader wrote only after our first look. Recent releases have no other
 sign: their copies do not contain the WAL.

@@ -103,7 +103,7 @@ def _escaped(text: Text, form: Form, names_columns: bool, column: str, tell: Tel
         tell("empty fields are empty texts, except in numeric columns (to read them as NULL, use --null '')")
     if re.search(rb'(?m)(?:^|\t)"[^"\t\n]*"(?:\t|\r?$)', text.head):
         tell("quotes around fields belong to the texts (to remove them, use --quote '\"')")
-    # A network path is not refused, because `export` writes the same for \section before a line end.
+    # Do not refuse this: `export` writes the same bytes for a text that begins with \section and a line end.
     if path := re.search(rb"(?m)(?:^|\t)(\\\\[\w.-]+\\[bfnrtv])", text.head):
         tell(f"{path[1].decode()} is read as escapes (if it begins a network path, use --quote '\"')")
     # MySQL escapes a separator or line end by a backslash before it, and a zero byte by `\0` before any character.
