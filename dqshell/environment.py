@@ -5,16 +5,13 @@ from __future__ import annotations
 import errno
 import os
 import stat
+from collections.abc import Callable, Mapping
 from io import BufferedReader, BufferedWriter, FileIO, TextIOWrapper
 from select import POLLIN, POLLOUT, poll
+from typing import Any, BinaryIO, TextIO
 
 from .errors import Error, Interrupted
 from .interrupts import sleep, wait
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-    from typing import Any, BinaryIO, TextIO
 
 _AT_ONCE = 4096  # bytes that a pipe accepts without blocking, if it accepts any (PIPE_BUF)
 

@@ -22,11 +22,8 @@ Codes and their meaning are those of dqlite's src/gateway.c, src/leader.c and sr
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from enum import Enum, IntEnum
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 
 def reason_of(error: OSError) -> str:

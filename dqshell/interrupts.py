@@ -27,21 +27,22 @@ the pages of a result turn it into the same errors; other functions let it pass.
 
 from __future__ import annotations
 
-import _signal as signal  # see start.py
 import errno
 import os
 import select
-from _thread import get_ident, start_new_thread  # threading takes long to import
+import signal
+from collections.abc import Callable
+from threading import Thread, get_ident
 from time import monotonic
 from time import sleep as _sleep
+from types import FrameType
+from typing import TYPE_CHECKING
 
 from .errors import Cancelled
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable
     from subprocess import Popen
-    from types import FrameType
+
 
 MOMENT = 0.5  # seconds for the answer to a statement that commits
 LATE = 2.0  # seconds after which a second Ctrl-C ends the program
@@ -84,7 +85,7 @@ def on_signal(_number: int = 0, _frame: FrameType | None = None) -> None:
         return
     _ear.pressed = now
     if _ear.noted:
-        start_new_thread(_end_if_ignored, (_ear.noted,))
+        Thread(target=_end_if_ignored, args=(_ear.noted,), daemon=True).start()
     else:
         note()
 

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import re
+from shlex import quote
+
 
 def shell_command(*words: str) -> str:
     """A command from its words. Each word reaches the program as it is.
@@ -18,11 +21,7 @@ def shell_command(*words: str) -> str:
 
 def _quoted(word: str) -> str:
     if word.isprintable():
-        from shlex import quote
-
         return quote(word)
-    import re
-
     data = word.encode("utf-8", "surrogateescape")
     escaped = re.sub(rb"[^\w@%+=:,./ -]", lambda found: b"\\%03o" % ord(found[0]), data)
     return f"$'{escaped.decode('ascii')}'"

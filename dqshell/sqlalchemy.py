@@ -6,11 +6,13 @@ This is SQLAlchemy's own dialect for SQLite over `dqshell.driver`. What differs 
 from __future__ import annotations
 
 import gc
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from operator import itemgetter
+from types import ModuleType
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from sqlalchemy import CursorResult
+from sqlalchemy import URL, CursorResult
 from sqlalchemy.dialects.sqlite.base import SQLiteDialect, SQLiteExecutionContext
 from sqlalchemy.exc import ArgumentError
 
@@ -18,10 +20,6 @@ from . import driver
 from .errors import Error
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping, Sequence
-    from types import ModuleType
-
-    from sqlalchemy import URL
     from sqlalchemy.engine.interfaces import IsolationLevel
 
 

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import _signal as signal  # the module around it only adds enums, which take 3 % of a short run
 import gc
 import os
+import signal
 
 
 def main() -> None:
     """Run the program."""
-    gc.disable()  # until everything is imported (see cli/main.py)
+    gc.set_threshold(20_000)  # input and results arrive in pages, which have more objects than the default of 700
     if signal.getsignal(signal.SIGINT) is signal.default_int_handler:  # shells let background jobs ignore SIGINT
         signal.signal(signal.SIGINT, lambda *_: os._exit(130))
     from .cli.main import main

@@ -47,6 +47,7 @@ def copy_sources(target: Path) -> None:
     """The modules of dqshell and its dependencies, and the licences of these."""
     ignored = shutil.ignore_patterns("__pycache__", "*.typed", "*.pyi", "*.c", "*.so")
     shutil.copytree(ROOT / "dqshell", target / "dqshell", ignore=ignored)
+    shutil.copytree(ROOT / "completions", target / "dqshell" / "completions")
     for one in dependencies().values():
         for file in one.files or []:
             path = file.as_posix()

@@ -258,8 +258,8 @@ def hears() -> Iterator[None]:
 @pytest.fixture
 def shell(cluster: Sandbox, database: str) -> Iterator[Shell]:
     """An interpreter on the real cluster, whose input and output are in memory."""
+    from dqshell.commands.sql.interpreter import Interpreter
     from dqshell.driver import Session
-    from dqshell.interpreter import Interpreter
     from tests.memory import Shell, console
 
     output = console()

@@ -10,7 +10,7 @@ from dqshell.output.console import Console
 from dqshell.render.settings import Settings
 
 if TYPE_CHECKING:
-    from dqshell.interpreter import Interpreter
+    from dqshell.commands.sql.interpreter import Interpreter
 
 
 class Terminal(StringIO):

@@ -16,7 +16,7 @@ import pytest
 
 from dqshell.cli import completion
 from dqshell.cli.main import run
-from dqshell.commands.declared import COMMANDS
+from dqshell.commands.framework.catalog import COMMANDS
 from dqshell.environment import Environment
 from dqshell.render.settings import MODE_NAMES
 from tests.facts import Facts
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
 
-SCRIPTS = Path(__file__).parent.parent / "dqshell" / "completions"
+SCRIPTS = Path(__file__).parent.parent / "completions"
 FILES = {"bash": "dqshell.bash", "zsh": "_dqshell", "fish": "dqshell.fish"}
 
 

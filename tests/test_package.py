@@ -82,7 +82,7 @@ def test_the_source_archive_holds_what_it_takes_to_test_it(built: Path) -> None:
         "LICENSE",
         "man/generate.py",
         "tests/conftest.py",
-        "dqshell/completions/_dqshell",
+        "completions/_dqshell",
     } <= names
 
 

@@ -16,12 +16,13 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.cluster import backup, drains
+from dqshell.cluster import drains
 from dqshell.cluster.quorum import Member
-from dqshell.commands import queries
+from dqshell.commands.prompt import queries
 from dqshell.config import file as config_file
 from dqshell.config import sandbox
 from dqshell.config.settings import Preferences
+from dqshell.copies import backup
 from dqshell.driver import SPARE, VOTER, ServerInfo
 from dqshell.driver.exactly_once import token
 from dqshell.driver.exactly_once.journal import Journal

@@ -11,12 +11,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.commands.tables import settings_for
+from dqshell.commands.data.tables import settings_for
+from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.files.exporting import all_rows, export, export_to_file
 from dqshell.files.importing.run import Import, ImportPlan
 from dqshell.files.importing.source import ImportSource
-from dqshell.interpreter import Interpreter
 from tests.cli.program import within
 from tests.memory import Shell, console, said
 

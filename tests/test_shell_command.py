@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.commands.unknown_words import mistaken_database
-from dqshell.commands.words import quoted, split_words
+from dqshell.commands.framework.unknown_words import mistaken_database
+from dqshell.commands.framework.words import quoted, split_words
 from dqshell.shell_command import shell_command
 from tests.cli.program import within
 from tests.storage.build import Configuration, Home, StoredMember, flip

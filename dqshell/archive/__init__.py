@@ -1,7 +1,7 @@
 """Keep the past of a cluster's databases for longer than its nodes do.
 
 An archive is a folder with the files of a data directory, compressed: metadata, snapshots, and segments of the log. So
-the code that reads a node's directory reads an archive, too (see cluster/packed.py).
+the code that reads a node's directory reads an archive, too (see datadir/packed.py).
 
     copying   copies the new entries and snapshots of a node
     store     writes, merges and removes the files of an archive

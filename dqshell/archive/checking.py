@@ -2,19 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from contextlib import closing
 from itertools import pairwise
 
-from ..cluster.inspect import read_and_check
-from ..cluster.page_file import Copies
+from ..cluster.progress import Progress
+from ..datadir.inspect import read_and_check
+from ..datadir.packed import PackedFolder
+from ..datadir.page_file import Copies
 from ..storage.damage import entries
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from ..cluster.dump import Progress
-    from ..cluster.packed import PackedFolder
 
 
 def check_archive(

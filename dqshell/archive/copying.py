@@ -5,9 +5,9 @@ from __future__ import annotations
 from contextlib import closing
 from dataclasses import dataclass, field
 
-from ..cluster.data_places import DataPlace
-from ..cluster.draft import explained
-from ..cluster.packed import LAST, Mark
+from ..datadir.data_places import DataPlace
+from ..datadir.packed import LAST, Mark
+from ..draft import explained
 from ..errors import Error
 from ..past.log import elections, open_log
 from ..storage.configuration import decode_snapshot_meta
@@ -17,14 +17,11 @@ from ..storage.files import Folder, HeldFolder
 from ..storage.log import LogReader
 from ..storage.names import META, Chain, SnapshotName, chain, complete_snapshots
 from ..storage.pages import Collector, read_snapshot
+from ..storage.segments import Entry
+from ..storage.source import ByteSource
+from .store import Store
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ..storage.segments import Entry
-    from ..storage.source import ByteSource
-    from .store import Store
-
-    _Entries = dict[int, tuple[int, int]]  # term and checksum, by index
+_Entries = dict[int, tuple[int, int]]  # term and checksum, by index
 
 _FIRST_IDS = 1, 0x2DC171858C3155BE  # the first node of every cluster has one of these
 

@@ -3,24 +3,20 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from itertools import chain
 from time import time as now
 from zlib import crc32
 
-from ..cluster.draft import Draft, explained, lock
-from ..cluster.packed import SUFFIX, Mark, PackedFolder, is_packed, pack
+from ..datadir.packed import SUFFIX, Mark, PackedFolder, is_packed, pack
+from ..draft import Draft, explained, lock
 from ..errors import Error
 from ..storage.metadata import RaftMetadata, encode_metadata
 from ..storage.names import META, Closed, SnapshotName, closed_segments, snapshot_names
 from ..storage.segments import COMMAND, FIRST_BATCH, Entry, encode_head, read_batches, read_command
 from ..storage.source import ByteSource, checksum
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
-
 
 _MERGED = 64  # small segments that become one
 _LARGE = 1 << 20  # bytes, uncompressed; a segment of this size stays as it is

@@ -27,14 +27,11 @@ from ..errors import (
 from ..shell_command import shell_command
 from . import transfer
 from .health import for_a_majority, leaders, several_clusters
+from .node import Node, View
 from .plan import AddStep, AssignStep, Plan, TransferStep, after_steps, best_leader
 from .probe import Poller, look
 from .quorum import Standing
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from .node import Node, View
-    from .target import Target
+from .target import Target
 
 _TRANSFER = (
     "While the leader waits for a spare to catch up, for up to a minute, it accepts no other change. Transferring the "

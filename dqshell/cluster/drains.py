@@ -9,22 +9,21 @@ from __future__ import annotations
 import hashlib
 import json
 import os
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from math import isfinite
 from time import time
+from typing import TYPE_CHECKING
 
 from .. import directories, small_files
+from ..draft import Draft, explained, lock
 from ..driver import ROLE_NAMES, VOTER
 from ..errors import ConfigurationError, Error
 from ..interrupts import sleep
-from .draft import Draft, explained, lock
+from .quorum import Member
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping, Sequence
     from pathlib import Path
-
-    from .quorum import Member
 
 
 class DrainRecord:

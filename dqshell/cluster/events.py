@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from typing import Any
+from collections.abc import Mapping
+from typing import Any
 
-    from .node import View
+from .node import View
 
 JOINED, LEFT, ROLE = "node_joined", "node_left", "role_changed"
 LOST, BACK = "node_lost", "node_back"

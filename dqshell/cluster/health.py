@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
+
 from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER, ServerInfo
 from ..driver.leader import ELECTION, nobody_elected, shared
 from ..shell_command import shell_command
 from .node import Node, View, leads_its_own
 from .quorum import Standing
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
 
 GREEN, DEGRADED, NO_QUORUM = "green", "degraded", "no quorum"
 SOON = 30.0  # days before its expiry when a certificate causes a warning

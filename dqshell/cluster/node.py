@@ -6,16 +6,17 @@ names itself with its id.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING
+
 from ..driver import ROLE_NAMES, SPARE, VOTER, ServerInfo
 from ..errors import Error, InterfaceError
 from ..shell_command import shell_command
 from .quorum import DRAINED_WEIGHT, Member, majority
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping, Sequence
-
     from ..storage.configuration import StoredMember
+
 
 BLANK = "another node runs at its address, without data"
 

@@ -6,17 +6,15 @@ state. So the plan can be checked at each step in advance, and again before each
 
 from __future__ import annotations
 
+from collections.abc import Callable, Collection, Mapping, Sequence
 from itertools import chain, combinations
+from typing import TYPE_CHECKING
 
 from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER
 from ..errors import Cancelled, Error, ExitCode, Interrupted, PartlyDone
 from .quorum import Member, Standing
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Mapping, Sequence
-
-    Members = Sequence[Member]
+Members = Sequence[Member]
 
 NOTHING_CHANGED = (ExitCode.USAGE, ExitCode.NOT_APPLIED, ExitCode.REFUSED)
 """The exit codes that tell scripts that nothing was changed."""

@@ -3,30 +3,25 @@
 from __future__ import annotations
 
 import socket
+from collections.abc import Callable, Collection, Iterable, Sequence
 from time import monotonic
 
 from ..driver import VOTER, Connection, Listener, Network
 from ..driver.event import Inbox, start_thread
 from ..driver.leader import believed, is_same
-from ..driver.transport.dial import split_address
+from ..driver.transport.dial import Dial, split_address
 from ..errors import Error, InterfaceError, NodeUnreachable, NoLeader
 from ..interrupts import sleep
 from .node import Node, View, find_member, leads_its_own, manager, mistaken, moved_leader
+from .target import Target
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterable, Sequence
+# Nodes that have delayed a command, by address, with the reason. They are still asked in the background, but
+# nothing waits for them until they answer.
+Silence = dict[str, tuple[Error, "Question"]]
 
-    from ..driver.transport.dial import Dial
-    from .target import Target
-
-    # Nodes that have delayed a command, by address, with the reason. They are still asked in the background, but
-    # nothing waits for them until they answer.
-    Silence = dict[str, tuple[Error, "Question"]]
-
-    # Gets the nodes that have answered, and those that have not. Once the answers suffice, it returns how many more
-    # seconds to wait for the rest.
-    WaitRule = Callable[[Sequence[Node], Sequence[Node]], float | None]
+# Gets the nodes that have answered, and those that have not. Once the answers suffice, it returns how many more
+# seconds to wait for the rest.
+WaitRule = Callable[[Sequence[Node], Sequence[Node]], float | None]
 
 # Seconds.
 _PROMPT = 0.5  # a node that fails later than this has delayed us

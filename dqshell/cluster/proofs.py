@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from time import monotonic
 
+from ..driver import Listener, Network, Session
 from ..driver.servers import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, KINDS, MIXES_DATABASES, check_database, identify
 from ..errors import (
     Abandoned,
@@ -20,16 +22,10 @@ from ..errors import (
     TimedOut,
 )
 from ..interrupts import sleep
-from .dump import PREPARING
+from .node import View
 from .probe import Poller
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-
-    from ..driver import Listener, Network, Session
-    from .node import View
-    from .target import Target
+from .progress import PREPARING
+from .target import Target
 
 TABLE = "dqshell_undrain_"  # followed by 128 random bits
 

@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+from typing import Any
+
 from ..driver import VOTER
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-    from typing import Any
-
 
 # The weight of a drained node. It tells every machine that the node may go down. Applications prefer light nodes, so
 # they promote others. A node forgets its weight when it restarts.

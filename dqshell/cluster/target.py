@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
-    from typing import Any
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
 
-    from ..driver import Limits, Listener, Network, Session
+from ..driver import Limits, Listener, Network, Session
 
 
 class Target:
@@ -43,14 +41,10 @@ class Target:
     @property
     def limits(self) -> Limits:
         """The time limits for a session."""
-        from ..driver import Limits
-
         return Limits(step=self.network.timeout, wait=self.wait)
 
     def session(self, database: str, listener: Listener, **options: Any) -> Session:
         """A session on a database of this cluster, and no other. `options` are passed to Session."""
-        from ..driver import Session
-
         return Session(
             self.addresses,
             database,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from time import monotonic
 
+from ..driver import Listener, Network, ServerInfo
 from ..driver.servers import KEEPS_TRANSACTIONS, identify
 from ..errors import (
     Abandoned,
@@ -21,14 +22,10 @@ from ..errors import (
     Unavailable,
 )
 from ..interrupts import sleep
+from .node import Node, View
 from .plan import after_steps, best_leader
 from .probe import Poller, Watcher, once_led
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ..driver import Listener, Network, ServerInfo
-    from .node import Node, View
-    from .target import Target
+from .target import Target
 
 _POLL = 0.002  # seconds between two questions to the same node
 _SETTLED = 0.3  # seconds after which an unchanged answer is final

@@ -5,26 +5,23 @@ from __future__ import annotations
 import os
 import re
 import sys
+from collections.abc import Iterator, Mapping
+from difflib import get_close_matches
 from functools import cached_property
+from typing import Any
 
 from .. import small_files
 from ..errors import ConfigurationError, reason_of
 from ..interrupts import look
-from .schema import CLUSTER, SHELL, from_directory
+from .schema import CLUSTER, SHELL, Key, Setting, from_directory
 
 if sys.version_info >= (3, 11):
     import tomllib
 else:
     import tomli as tomllib
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-    from typing import Any
 
-    from .schema import Key, Setting
-
-    Problem = tuple[str, tuple[str, ...] | int]  # what is wrong, and where: the names that lead there, or the line
+Problem = tuple[str, tuple[str, ...] | int]  # what is wrong, and where: the names that lead there, or the line
 
 # Texts, comments, brackets and line ends in TOML. Up to two more quotes may precede those that end a long text.
 _MARK = (
@@ -167,8 +164,6 @@ def _take_table(
 
 
 def _unknown(what: str, name: str, known: Mapping[str, object] | tuple[str, ...]) -> str:
-    from difflib import get_close_matches
-
     close = get_close_matches(name, list(known), 1)
     return f"unknown {what} {name!r}" + (
         f": did you mean {close[0]}?" if close else f" (there are: {', '.join(known)})"

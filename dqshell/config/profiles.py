@@ -9,20 +9,17 @@ from __future__ import annotations
 
 import os
 import stat
+from collections.abc import Callable, Mapping
+from contextlib import closing
 from functools import partial
 
 from .. import small_files
 from ..errors import ConfigurationError, Error, SandboxError, reason_of
 from ..shell_command import shell_command
+from .schema import Setting
 from .servers import read
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from .schema import Setting
-
-    Look = Callable[[str], dict[str, Setting]]
+Look = Callable[[str], dict[str, Setting]]
 
 
 class Absent(Exception):
@@ -158,7 +155,6 @@ def _member(directory: str) -> dict[str, Setting]:
 def _raft_nodes(path: str) -> list[str]:
     """The members in LXD's local.db, voters first."""
     import sqlite3
-    from contextlib import closing
     from urllib.parse import quote
 
     try:

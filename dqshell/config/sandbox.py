@@ -5,16 +5,18 @@ This module imports little, because every command without a cluster name checks 
 
 from __future__ import annotations
 
+import json
 import os
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 from .. import directories, small_files
 from ..errors import SandboxError
 from ..shell_command import shell_command
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
     from pathlib import Path
+
 
 STATE_FILE = "sandbox.json"
 
@@ -71,8 +73,6 @@ class SandboxRecord:
 
     def write(self, path: str) -> None:
         """Write a new file. If two processes try at the same time, one of them gets FileExistsError."""
-        import json
-
         nodes = list(map(vars, self.nodes))
         state = {"latency_ms": self.latency_ms, "launcher": self.launcher, "tls": self.tls, "nodes": nodes}
         with open(path, "x", encoding="utf-8") as file:

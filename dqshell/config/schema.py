@@ -6,11 +6,10 @@ To add a setting, add a `Key`. Keys in `CLUSTER` can also be given as an option 
 
 from __future__ import annotations
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+import os
+from collections.abc import Mapping, Sequence
 
-    Setting = str | float | bool
+Setting = str | float | bool
 
 
 _LONGEST = 1e6  # seconds that timers can take
@@ -91,7 +90,6 @@ MILLISECONDS = SettingType("a number of milliseconds", float)
 
 def from_directory(base: str, values: Mapping[str, Setting]) -> dict[str, Setting]:
     """The settings of a cluster, with relative paths resolved against the directory `base`."""
-    import os
 
     def absolute(path: str) -> str:
         return path if "-----BEGIN " in path else os.path.join(base, os.path.expanduser(path))

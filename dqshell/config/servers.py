@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+from difflib import get_close_matches
+from typing import Any
+
+from .. import small_files
 from ..errors import ConfigurationError, reason_of
-from .schema import CLUSTER
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-    from typing import Any
-
-    from .schema import Setting
+from .schema import CLUSTER, Setting
 
 SCHEME = "dqlite://"
 
@@ -72,8 +70,6 @@ def _entries(path: str) -> list[dict[str, Any]]:
     """
     import yaml
 
-    from .. import small_files
-
     try:
         entries = yaml.safe_load(small_files.read(path, small_files.YAML))
     except OSError as error:
@@ -118,8 +114,6 @@ def read_dsn(text: str, origin: str) -> dict[str, Setting]:
         name, equals, value = pair.partition("=")
         key = CLUSTER.get(unquote(name).replace("-", "_"))
         if key is None or key.name in ("servers", "database"):
-            from difflib import get_close_matches
-
             close = get_close_matches(name, CLUSTER.keys() - {"servers", "database"}, 1)
             hint = f"Did you mean {close[0]}?" if close else None
             raise ConfigurationError(f"{origin}: unknown parameter {name!r}", advice=hint)

@@ -9,20 +9,20 @@ from __future__ import annotations
 
 import os
 import stat
+from collections.abc import Callable, Mapping
+from difflib import get_close_matches
 from functools import partial
+from typing import TYPE_CHECKING
 
 from .. import directories
 from ..errors import ConfigurationError, InterfaceError
 from . import servers
-from .schema import CLUSTER, SHELL, from_directory
+from .schema import CLUSTER, SHELL, Key, Setting, from_directory
+from .servers import GivenServers
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
     from .file import ConfigFile
-    from .schema import Key, Setting
-    from .servers import GivenServers
+
 
 CONFIG = "DQSHELL_CONFIG"
 NAME = "DQSHELL_CLUSTER"
@@ -191,8 +191,6 @@ def _add_named(chosen: ChosenSettings, name: str, variables: Mapping[str, str], 
                 raise ConfigurationError(f"{profile.title} is not reached from here: {error}", advice=advice) from None
         chosen.add(found, lambda _: f"profile {name}", True)
     elif name not in clusters:
-        from difflib import get_close_matches
-
         known = [*sorted(clusters), *(profile.name for profile in ALL)]
         close = get_close_matches(name, known, 1)
         advice = f"Did you mean {close[0]}?" if close else f"There are: {', '.join(known)}."

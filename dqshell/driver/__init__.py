@@ -32,41 +32,28 @@ from ..wire.messages import ROLE_NAMES, SPARE, STANDBY, VOTER, Metadata, Server,
 from ..wire.rows import Rows
 from ..wire.values import Value
 from .connection import Connection
+from .dbapi import (
+    BINARY,
+    DATETIME,
+    NUMBER,
+    ROWID,
+    STRING,
+    Binary,
+    Date,
+    DateFromTicks,
+    InternalError,
+    Time,
+    TimeFromTicks,
+    Timestamp,
+    TimestampFromTicks,
+    Warning,
+    connect,
+    run_transaction,
+)
 from .leader import Search, Verdict
 from .network import Limits, Listener, Network
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from .dbapi import (
-        BINARY,
-        DATETIME,
-        NUMBER,
-        ROWID,
-        STRING,
-        Binary,
-        Date,
-        DateFromTicks,
-        InternalError,
-        Time,
-        TimeFromTicks,
-        Timestamp,
-        TimestampFromTicks,
-        Warning,
-        connect,
-        run_transaction,
-    )
-    from .reply import Result
-    from .session import Session
-else:
-    _HOMES = {"Result": "reply", "Session": "session"}
-
-    def __getattr__(name: str) -> object:
-        """Import what runs SQL, and the rest of PEP 249, when it is used."""
-        if name not in __all__:
-            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        module = __import__(f"{__name__}.{_HOMES.get(name, 'dbapi')}", fromlist=[name])
-        return getattr(module, name)
-
+from .reply import Result
+from .session import Session
 
 apilevel, threadsafety, paramstyle = "2.0", 1, "qmark"
 

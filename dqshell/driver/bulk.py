@@ -8,7 +8,9 @@ the batch is sent again to the next leader.
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable, Iterator, Sequence
 from itertools import chain, groupby
+from typing import Any, Protocol
 
 from ..errors import (
     Abandoned,
@@ -24,30 +26,25 @@ from ..errors import (
     TransactionLost,
 )
 from ..interrupts import sleep
+from ..wire.values import Value
+from .connection import Connection
+from .exchange import Patience
 from .pack import Pack, size_of
 from .run import BulkWork
+from .session import Session
 from .statement import COMMIT, Statement
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
-    from typing import Any, Protocol
+Row = Sequence[Value]
 
-    from ..wire.values import Value
-    from .connection import Connection
-    from .exchange import Patience
-    from .session import Session
 
-    Row = Sequence[Value]
+class Marker(Protocol):
+    """Commits with a batch, and can tell afterwards whether the batch was applied."""
 
-    class Marker(Protocol):
-        """Commits with a batch, and can tell afterwards whether the batch was applied."""
+    def advance(self) -> None:
+        """Called inside the transaction, before its COMMIT."""
 
-        def advance(self) -> None:
-            """Called inside the transaction, before its COMMIT."""
-
-        def was_applied(self) -> bool:
-            """Whether the transaction was applied, if its COMMIT had no answer. If not, it never will be."""
+    def was_applied(self) -> bool:
+        """Whether the transaction was applied, if its COMMIT had no answer. If not, it never will be."""
 
 
 MAX_PARAMS = 255  # all servers count up to here correctly

@@ -2,27 +2,22 @@
 
 from __future__ import annotations
 
+import os
+from collections.abc import Callable, Mapping, Sequence
+
+from ..config import settings
+from ..config.schema import CLUSTER
+from ..config.servers import GivenServers
+from ..config.settings import ChosenSettings
 from ..errors import ConfigurationError, Refused
-from .transport.dial import check_address
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-
-    from ..config.servers import GivenServers
-    from ..config.settings import ChosenSettings
-    from .transport import Tls
-    from .transport.dial import Dial
+from . import transport
+from .transport import Tls
+from .transport.dial import Dial, check_address
 
 
 def choose(servers: str, options: Mapping[str, object]) -> ChosenSettings:
     """The settings for `servers`: addresses, a DSN, or the name of a cluster. The environment and the configuration
     file add what is missing. Raises ConfigurationError."""
-    import os
-
-    from ..config import settings
-    from ..config.schema import CLUSTER
-
     given: dict[str, object] = {}
     for name, value in options.items():
         key = CLUSTER.get(name)
@@ -75,8 +70,6 @@ def credentials(chosen: ChosenSettings, is_watched: bool = False) -> Tls | None:
             "--insecure trusts any server, so it needs a terminal",
             advice="Name the certificate to trust: --ca or --pin. Or put `insecure = true` into the configuration.",
         )
-    from .transport import Tls
-
     return Tls(**words, insecure=insecure)
 
 
@@ -86,8 +79,6 @@ def dialer(
     """The function that connects to nodes with these addresses; None for plain TCP. Raises ConfigurationError."""
     if tls is None:
         return None
-    from . import transport
-
     host = chosen.text("http_host")
     hosts = dict.fromkeys(addresses, host) if host else None
     return transport.dialer(chosen.text("transport"), tls, passphrase, hosts)

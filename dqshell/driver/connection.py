@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Generator, Sequence
 from functools import partial
 from time import monotonic
+from typing import TYPE_CHECKING
 
 from ..errors import (
     ConnectionLost,
@@ -19,25 +21,19 @@ from ..errors import (
     from_failure,
 )
 from ..wire import messages
-from ..wire.framing import FilesStart
-from ..wire.rows import RowDecoder, Rows
-from .exchange import Exchange
-from .transport.dial import dial
+from ..wire.framing import FilesStart, Frame
+from ..wire.rows import Page, RowDecoder, Rows
+from ..wire.values import Params, Value
+from .exchange import Exchange, Patience
+from .transport.dial import Dial, dial
+from .transport.stream import Stream
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Sequence
-
     from ..wire.files import FileEnd, FileStart
-    from ..wire.framing import Frame
-    from ..wire.rows import Page
-    from ..wire.values import Params, Value
-    from .exchange import Patience
     from .transport.certificate import Certificate
-    from .transport.dial import Dial
-    from .transport.stream import Stream
 
-    Meanwhile = Callable[[], bool]
+
+Meanwhile = Callable[[], bool]
 
 
 class Connection(Exchange):

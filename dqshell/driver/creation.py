@@ -14,25 +14,28 @@ connection is "bare", and statements are handled like this:
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Sequence
+from contextlib import closing
+from difflib import get_close_matches
+from typing import TYPE_CHECKING, Protocol
+
 from ..errors import ProgrammingError, Refused
+from ..wire.messages import ServerInfo
+from .connection import Connection
+from .databases import find
+from .remembered import Databases
 from .reply import Result
 from .servers import MIXES_DATABASES, SEVERAL_DATABASES
+from .state import State
 from .statement import BEGIN, SAVEPOINT, Statement, tokens
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Iterable, Sequence
-    from typing import Protocol
 
-    from ..wire.messages import ServerInfo
-    from .connection import Connection
-    from .remembered import Databases
-    from .state import State
 
-    class Input(Protocol):
-        @property
-        def text(self) -> str: ...
+class Input(Protocol):
+    @property
+    def text(self) -> str: ...
 
 
 _SHOWN = 10  # names of databases in a hint
@@ -71,8 +74,6 @@ class Creation:
             return True
         self._other = ""
         if not self._known.has(self._database, members):
-            from .databases import find
-
             found = find(self._database, leader, members, self._link.network)
             if found:
                 self._known.add(found, members)
@@ -157,8 +158,6 @@ class Creation:
         )
         if not names:
             return ""
-        from difflib import get_close_matches
-
         close = get_close_matches(self._database, names, 1)
         shown = ", ".join(names[:_SHOWN]) + (f" and {len(names) - _SHOWN:,} more" if names[_SHOWN:] else "")
         return (f"Did you mean {close[0]!r}? " if close else "") + f"Databases known here: {shown}."
@@ -184,7 +183,6 @@ def _obstacle(statement: Statement, behind: Iterable[str]) -> str | None:
     Dot-commands among those `behind` are skipped.
     """
     import sqlite3
-    from contextlib import closing
 
     with closing(sqlite3.connect(":memory:", isolation_level=None)) as trial:
         trial.set_progress_handler(lambda: 1, _STEPS)

@@ -8,22 +8,17 @@ sufficient.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from time import monotonic
 
 from ..errors import DatabaseError, Error
 from ..interrupts import sleep
 from ..wire.messages import VOTER, ExecSql, Failure, QuerySql, Server, ServerInfo
+from .connection import Connection
 from .event import Inbox
-from .servers import KEEPS_TRANSACTIONS
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from .connection import Connection
-    from .leader import Search
-    from .network import Network
-    from .servers import Releases
+from .leader import Search
+from .network import Network
+from .servers import KEEPS_TRANSACTIONS, Releases
 
 VOTER_TIMEOUT = 2.0  # seconds to wait for the voters
 BEFORE_READING = 0.5  # seconds to wait for them while a query waits, too, and the time that connecting takes

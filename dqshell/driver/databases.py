@@ -7,15 +7,13 @@ whole database into the server's memory if it does. So we ask a follower, and re
 
 from __future__ import annotations
 
+from binascii import crc32
+from collections.abc import Sequence
+
 from ..errors import ConnectionLost, DatabaseError, NotSent, ProgrammingError
 from ..wire.messages import SPARE, STANDBY, Failure, Open, QuerySql, ServerInfo
+from .connection import Connection
 from .network import Network
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from .connection import Connection
 
 _LARGE = 1 << 24  # bytes; larger databases are not compared
 _IN_NAMES = list(map(chr, range(0x21, 0x7F)))
@@ -84,8 +82,6 @@ class _Copies:
 
         Servers up to 1.18.2 answer with empty files if there is none.
         """
-        from binascii import crc32  # imported only when a name is looked up
-
         content = size = 0
         try:
             for event in self.connect().dump(database):

@@ -9,33 +9,31 @@ A node sends one result at a time. So before the next statement, the unread rows
 
 from __future__ import annotations
 
-from _thread import RLock
 from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import date, datetime, time
 from itertools import chain, islice
 from operator import length_hint
+from threading import RLock
 from time import localtime
+from typing import Any, NoReturn, TypeVar
 
 from .. import errors
 from ..errors import Error, InterfaceError, NotApplied, Outcome, ProgrammingError
 from ..interrupts import sleep
+from ..wire.values import Value
+from .configured import choose, credentials, dialer, usable
 from .many_rows import ManyRows, sql_parameters
+from .network import Limits, Network
+from .reply import Result
 from .servers import LOSES_RETURNING
+from .session import Session
 from .statement import BEGIN, COMMIT, ROLLBACK, Statement, with_few_parameters
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-    from typing import Any, NoReturn, TypeVar
-
-    from ..wire.values import Value
-    from .reply import Result
-    from .session import Session
-
-    Row = tuple[Value, ...]
-    Parameters = Sequence[object] | Mapping[str, object]
-    T = TypeVar("T")
+Row = tuple[Value, ...]
+Parameters = Sequence[object] | Mapping[str, object]
+T = TypeVar("T")
 
 
 class Warning(Exception):
@@ -64,10 +62,6 @@ def connect(
     `servers`: addresses, a DSN, or the name of a cluster, like "prod". `settings`: those of a cluster in the
     configuration file, like `exactly_once=True`. What is not given is looked up as for the command line. Raises Error.
     """
-    from .configured import choose, credentials, dialer, usable
-    from .network import Limits, Network
-    from .session import Session
-
     if database is not None:
         settings["database"] = database
     chosen = choose(servers if isinstance(servers, str) else ",".join(servers), settings)

@@ -3,24 +3,21 @@
 from __future__ import annotations
 
 import os
-from _thread import start_new_thread  # importing threading takes long, and its start() waits
 from collections import deque
+from collections.abc import Callable, Collection, Iterator
 from select import POLLIN
+from threading import Thread
 from time import monotonic
+from typing import Any
 
 from ..errors import OperationalError
 from ..interrupts import wait
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterator
-    from typing import Any
 
 
 def start_thread(function: Callable[..., object], arguments: tuple[Any, ...]) -> None:
     """Run the function in a new thread. Raises OperationalError if the system has no threads left."""
     try:
-        start_new_thread(function, arguments)
+        Thread(target=function, args=arguments, daemon=True).start()
     except RuntimeError:
         raise OperationalError(
             "the system allows no more threads", advice="Raise the limit of processes (ulimit -u), or end some."

@@ -3,20 +3,16 @@
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable
 from time import monotonic
 
 from ..errors import ConnectionLost, Error, InterfaceError, NoAnswer, NotSent, RemoteProtocolError, reason_of
 from ..wire.framing import HANDSHAKE, ROWS, FilesStart, Frame, FrameReader
 from ..wire.rows import DONE
+from .transport.stream import Stream
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from .transport.stream import Stream
-
-    # Called with the seconds of silence so far. Returns how many more to wait, or raises an error.
-    Patience = Callable[[float], float]
+# Called with the seconds of silence so far. Returns how many more to wait, or raises an error.
+Patience = Callable[[float], float]
 
 _BUFFER_SIZE = 1 << 18
 

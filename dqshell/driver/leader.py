@@ -6,20 +6,16 @@ search ends only with a connection to a node that says that it leads itself.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from time import monotonic
 
 from ..errors import DatabaseError, Error, NoLeader, Unavailable
 from ..wire.messages import VOTER, Cluster, Leader, Request, Server, ServerInfo
+from .connection import Connection
 from .event import Inbox, start_thread
 from .network import Network
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping, Sequence
-
-    from .connection import Connection
-
-    Progress = Callable[[float, Sequence["Verdict"]], object]
+Progress = Callable[[float, Sequence["Verdict"]], object]
 
 ELECTION = 12.0  # seconds; with default settings, every election has ended by then
 _HEAD_START = 0.005  # seconds; the first node often leads, and connecting to all of them doubles the cost

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from time import monotonic
 
 from ..errors import (
@@ -20,22 +21,16 @@ from ..errors import (
 )
 from ..interrupts import sleep
 from ..shell_command import shell_command
-from ..wire.messages import ExecSql, Open, QuerySql
+from ..wire.messages import ExecSql, Open, QuerySql, ServerInfo
+from .connection import Connection
 from .current import Vote, Voters
 from .event import ask_all
 from .leader import Search, another_cluster, search_with_others, shared
+from .network import Limits, Listener, Network
 from .servers import KINDS, QUESTIONS, RUNS_ALONE, check_statement, identify
+from .statement import Statement
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from ..wire.messages import ServerInfo
-    from .connection import Connection
-    from .network import Limits, Listener, Network
-    from .statement import Statement
-
-    MayOpen = Callable[[str, Sequence[ServerInfo]], bool]
+MayOpen = Callable[[str, Sequence[ServerInfo]], bool]
 
 _FARTHEST = 0.5  # seconds; what takes longer is not caused by the distance
 _LOOK = 1.0  # seconds to find out whom other nodes follow, before a statement or while it is running

@@ -3,23 +3,18 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import date, datetime
 from itertools import chain, islice
 from operator import index
+from typing import Any
 
 from ..errors import ProgrammingError, counted
+from ..wire.values import Value
 from .bulk import Bulk, most_rows
 from .pack import Pack
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
-    from typing import Any
-
-    from ..wire.values import Value
-    from .session import Session
-    from .statement import Statement
+from .session import Session
+from .statement import Statement
 
 _NAME = r"(?: \"(?:[^\"]|\"\")*\" | `[^`]*` | \[[^]]*\] | [^\W\d][\w$]* )"
 # An INSERT of one row that consists of parameters. With several rows, it does the same as when run for each of them.

@@ -2,17 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from ..errors import Refused
+from ..wire.messages import ServerInfo
 from .connection import Connection
-from .transport.dial import dial
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from ..wire.messages import ServerInfo
-    from .remembered import Remembered
-    from .transport.dial import Dial
+from .remembered import Remembered
+from .transport.dial import Dial, dial
 
 SILENCE = 600.0  # seconds; no honest statement on a database in memory is known to take this long
 

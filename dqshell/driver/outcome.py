@@ -22,10 +22,7 @@ from ..errors import (
     TransactionLost,
 )
 from .state import RUN_AGAIN, Transaction
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from .statement import Statement
+from .statement import Statement
 
 
 def judge(error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> DatabaseError:

@@ -2,22 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from functools import cached_property
 from itertools import chain
 
 from ..errors import DatabaseError, ProgrammingError
 from ..wire.values import FLOAT, HOLE, NULL, TEXT, Encoded, Value
+from .connection import Connection
+from .exchange import Patience
 from .run import BulkWork
+from .statement import Statement
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from .connection import Connection
-    from .exchange import Patience
-    from .statement import Statement
-
-    Origin = Callable[[int], object]
+Origin = Callable[[int], object]
 
 
 class Pack:

@@ -6,13 +6,10 @@ If such a file is lost, its lines are found out again.
 from __future__ import annotations
 
 import os
+from collections.abc import Iterable, Iterator, Sequence
 
 from .. import small_files
 from ..wire.messages import VOTER, ServerInfo
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
 
 # Databases of Kubernetes, LXD and Juju. They always exist, and may be too large to copy.
 _OF_PRODUCTS = frozenset(("k8s", "db.bin", "controller"))

@@ -2,20 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterator
 from time import monotonic
+from typing import Any
 
 from ..errors import GOES_ON, NoAnswer, TimedOut
-from ..wire.rows import compiled
+from ..wire.rows import Form, Page, Rows, compiled
+from .link import Link
+from .network import Listener
 from .servers import CRASHES_ON_LATE_READERS
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from typing import Any
-
-    from ..wire.rows import Form, Page, Rows
-    from .link import Link
-    from .network import Listener
 
 _PAUSE = 0.05  # seconds of silence; the listener is told after each of the first three
 _LONG = 10.0  # seconds of silence after which the listener is told that the node is stuck

@@ -13,9 +13,11 @@ was not is run on the next leader, but only if the cluster caused the failure.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from enum import Enum
 from functools import partial
 from time import monotonic
+from typing import TYPE_CHECKING
 
 from ..errors import (
     Abandoned,
@@ -39,24 +41,20 @@ from ..errors import (
     unforeseen,
 )
 from ..interrupts import MOMENT, look, sleep
-from .connection import Unsent
+from ..wire.rows import Page, Rows
+from ..wire.values import Params, Value
+from .connection import Connection, Unsent
+from .creation import Creation
+from .exchange import Patience
 from .outcome import judge, may_run_again
 from .reply import ReplyTimeout, Result
 from .servers import HANGS_ON_CUT_RESULTS, KEEPS_LOCK_AFTER_FAIL, check_statement, spills
-from .state import GIVEN_UP, RUN_AGAIN
+from .state import GIVEN_UP, RUN_AGAIN, State
 from .statement import BEGIN, COMMIT, ROLLBACK, SAVEPOINT, Statement, bound
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping, Sequence
-
-    from ..wire.rows import Page, Rows
-    from ..wire.values import Params, Value
-    from .connection import Connection
-    from .creation import Creation
     from .exactly_once.writes import ExactlyOnce
-    from .exchange import Patience
-    from .state import State
+
 
 _OPENERS = (BEGIN, SAVEPOINT)
 

@@ -2,32 +2,29 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from time import monotonic
+from typing import TYPE_CHECKING
 
 from ..errors import DatabaseError, Error, Outdated, Refused, interrupted
 from ..interrupts import sleep
+from ..wire.messages import ServerInfo
+from ..wire.values import Params, Value
 from .creation import Creation, is_new
 from .current import VOTER_TIMEOUT, Look
 from .link import Link
 from .network import Limits, Listener, Network
-from .run import Run
+from .remembered import Databases
+from .reply import Result
+from .run import BulkWork, Run
 from .servers import KEEPS_TRANSACTIONS, check_database
-from .state import State
+from .state import State, TemporaryObjects
 from .statement import Statement
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-
-    from ..wire.messages import ServerInfo
-    from ..wire.values import Params, Value
     from .exactly_once.journal import Journal
     from .exactly_once.writes import ExactlyOnce
-    from .remembered import Databases
-    from .reply import Result
-    from .run import BulkWork
-    from .state import TemporaryObjects
 
 
 class Session:

@@ -3,24 +3,20 @@ chance to confirm what was read."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from enum import Enum
 from functools import partial
 from time import monotonic
 
 from ..errors import DatabaseError, NotApplied, TransactionLost
+from ..wire.rows import Rows
+from .connection import Connection
 from .current import BEFORE_READING, QUICK
+from .link import Link
 from .reply import ReplyTimeout
 from .servers import KEEPS_TRANSACTIONS, OURS
 from .servers.declared import FIRST_LOOK, DeclaredTypes
 from .statement import BEGIN, COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, SAVEPOINT, Statement, tokens
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from ..wire.rows import Rows
-    from .connection import Connection
-    from .link import Link
 
 GIVEN_UP = "the rest of a result was given up"
 RUN_AGAIN = "It is safe to run the whole transaction again."

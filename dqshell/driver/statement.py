@@ -6,20 +6,14 @@ A statement counts as a read only if that is certain. In doubt, it may write.
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from functools import lru_cache
 from itertools import pairwise
 from math import isfinite
+from typing import Any
 
 from ..errors import ProgrammingError, counted
-from ..wire.values import MAX_PARAMS, Encoded
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-    from typing import Any
-
-    from ..wire.values import Params, Value
+from ..wire.values import MAX_PARAMS, Encoded, Params, Value
 
 # One token of SQL, as in SQLite's src/tokenize.c. Any character beyond ASCII may be part of a name. The pattern lists
 # the characters that a name cannot contain: that compiles in 1 ms, and the opposite in 8 ms. It is compiled on first

@@ -6,8 +6,10 @@ later.
 
 from __future__ import annotations
 
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 
+from ..driver import Session
 from ..driver.exactly_once.token import TABLE
 from ..driver.statement import quoted
 from ..errors import Error, InterfaceError, ProgrammingError
@@ -17,12 +19,6 @@ from ..render.settings import Settings
 from ..render.values import text_literal
 from ..sql.schema import closed
 from .nul_texts import WholeTexts
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
-
-    from ..driver import Session
 
 _SAVEPOINT = "dqshell_dump"  # begins a transaction, or joins the open one
 

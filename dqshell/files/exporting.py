@@ -4,27 +4,22 @@ complete."""
 from __future__ import annotations
 
 import os
+from collections.abc import Callable
 from contextlib import suppress
 from io import BufferedWriter, TextIOWrapper
+from typing import IO
 
-from ..cluster.draft import Draft, explained
+from ..draft import Draft, explained
+from ..driver import Session
 from ..driver.statement import Statement, quoted
 from ..environment import Writer
 from ..errors import Cancelled, InterfaceError, Interrupted
 from ..interrupts import look
 from ..output.output_file import packer
-from ..render.renderer import open_renderer
+from ..render.renderer import Page, Write, open_renderer
+from ..render.settings import Settings
 from .importing.table import TargetTable
 from .nul_texts import WholeTexts
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from typing import IO
-
-    from ..driver import Session
-    from ..render.renderer import Page, Write
-    from ..render.settings import Settings
 
 _BY_ENDING = {
     "csv": "csv",

@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any
+
+from ..driver import Result, Session, Value
 from ..driver.statement import quoted
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
-    from typing import Any
-
-    from ..driver import Result, Session, Value
 
 _HAS_ONE = "(typeof({0}) = 'text' AND instr({0}, char(0)) > 0)"
 # A third faster, because numbers sort before texts, and blobs after them.

@@ -2,28 +2,30 @@
 
 from __future__ import annotations
 
+import json
 import os
-from time import monotonic
+import stat
+from collections.abc import Mapping, Sequence
+from time import monotonic, strftime
+from typing import TYPE_CHECKING
 
+from ..config.settings import Preferences
 from ..driver import Listener, ServerInfo
+from ..environment import Environment
 from ..errors import Cancelled, ConfigurationError, Error, Refused, reason_of
 from ..interrupts import look, note
 from ..render.renderer import Renderer, open_renderer
+from ..render.settings import Settings
 from ..render.values import sanitize
+from .recent import RecentStatement
 from .report import Place, between_words, explain, explain_as_json, fitted, without_keys
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from ..config.settings import Preferences
-    from ..environment import Environment
-    from ..render.settings import Settings
     from .output_file import OutputFile
-    from .recent import RecentStatement
 
-    Fields = dict[str, str | int | None]  # a nested object
-    Cell = str | int | float | bool | None | list[str] | list[Fields]
+
+Fields = dict[str, str | int | None]  # a nested object
+Cell = str | int | float | bool | None | list[str] | list[Fields]
 
 
 _HELD_BACK = 0.05  # seconds for which rows may be buffered
@@ -76,8 +78,6 @@ class Console(Listener):
     def preferences(self) -> Preferences:
         """The user's settings for the prompt, read on first use. Raises ConfigurationError."""
         if self._preferences is None:
-            from ..config.settings import Preferences
-
             self._preferences = Preferences(self.environment.variables)
         return self._preferences
 
@@ -132,8 +132,6 @@ class Console(Listener):
         """Show a small table of our own. JSON keeps booleans, nulls and lists. Other modes show yes, no, nothing, and
         lists as text."""
         if self.settings.mode in ("json", "jsonl"):
-            import json
-
             objects = [json.dumps(dict(zip(columns, row, strict=True))) for row in rows]
             is_array = self.settings.mode == "json"
             self.write("[" + ",\n".join(objects) + "]\n" if is_array else "".join(f"{text}\n" for text in objects))
@@ -202,8 +200,6 @@ class Console(Listener):
         """Write a line to stderr if it must be `shown`, and to the log in any case."""
         self._log_line(f"{level}: {message}")
         if shown and self._verbosity.as_json:
-            import json
-
             self.say(json.dumps({"level": level, "message": message}))
         elif shown:
             self.say(f"{level}: {message}")
@@ -247,8 +243,6 @@ class Console(Listener):
     def _log_line(self, text: str) -> None:
         path, self._log = self._log, ""  # nothing more is added after a failure
         if path:
-            from time import strftime
-
             text = safe(without_keys(text)).replace("\n", "\n    ")
             try:
                 _add_to_log(path, f"{strftime('%Y-%m-%dT%H:%M:%S%z')} {text}\n")
@@ -350,8 +344,6 @@ def _in_words(cell: Cell) -> str | int | float:
 
 def _add_to_log(path: str, text: str) -> None:
     """Add to a log, which only its owner can read. A group that may read it was chosen on purpose."""
-    import stat
-
     flags = os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NONBLOCK  # a pipe without a reader is an error
     descriptor = os.open(path, flags, 0o600)
     found = os.fstat(descriptor)

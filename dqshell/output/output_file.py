@@ -3,19 +3,17 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Mapping
 from io import BufferedWriter, TextIOWrapper
+from typing import IO, TYPE_CHECKING
 
 from ..environment import Writer
 from ..errors import Error, InterfaceError, reason_of
 from ..interrupts import wait_for_end
+from ..render.settings import Settings
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping
     from subprocess import Popen
-    from typing import IO
-
-    from ..render.settings import Settings
 
 
 def start_command(command: str, variables: Mapping[str, str] | None = None) -> tuple[Popen[bytes], Writer]:

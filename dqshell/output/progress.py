@@ -6,9 +6,7 @@ import os
 from stat import S_ISREG
 from time import monotonic
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from .console import Console
+from .console import Console
 
 _FIRST = 1.0  # seconds; shorter work shows no progress
 _AGAIN = 0.2

@@ -4,16 +4,12 @@ ends."""
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable
 from time import monotonic, time
 
+from ..driver.state import Transaction
 from ..driver.statement import COMMIT, RELEASE, ROLLBACK_TO, SAVEPOINT, Statement
 from ..errors import Error, Outcome
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from ..driver.state import Transaction
 
 KEPT = 50
 _LATER = 0.1  # seconds

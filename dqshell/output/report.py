@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+import json
+import re
+from collections.abc import Sequence
+
 from ..errors import Error, Outcome, TransactionLost, Unavailable
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    Row = tuple[str | int | float, ...]
+Row = tuple[str | int | float, ...]
 
 _BLOB = r"(?i)\bx'[0-9a-f]{17,}'"
 _KEY_MARKS = ("PRIVATE", "MI", "MHcC", "MC4C")  # the last ones begin a base64 key
@@ -73,8 +73,6 @@ def explain(error: Error, place: Place | None = None) -> list[str]:
 
 def explain_as_json(error: Error, place: Place | None = None) -> str:
     """An object with fixed keys. Unknown values are null, as is the outcome if there was no statement."""
-    import json
-
     concerns_none = error.statement is None and error.outcome is Outcome.NOT_APPLIED
     concerns_none = concerns_none or _is_partly_applied(error)
     return json.dumps(
@@ -103,8 +101,6 @@ def _is_partly_applied(error: Error) -> bool:
 
 def shortened(sql: str, width: int = 100) -> str:
     """A statement on one line for a message, without long blobs."""
-    import re
-
     text = " ".join(re.sub(_BLOB, "x'...'", sql).split())
     return text if len(text) <= width else text[: width - 3] + "..."
 
@@ -113,8 +109,6 @@ def without_keys(text: str) -> str:
     """Remove private keys from a text: in PEM, in base64, or encoded for a URL."""
     if not any(mark in text for mark in _KEY_MARKS):
         return text
-    import re
-
     return re.sub(_PRIVATE_KEY, "(a private key)", text)
 
 

@@ -8,11 +8,14 @@ than all that was written before, so this log wins the election (see storage/rec
 from __future__ import annotations
 
 import os
+from collections.abc import Sequence
 from contextlib import closing
+from typing import BinaryIO
 
-from ..cluster.data_owner import why_running
-from ..cluster.draft import scratch_file
-from ..cluster.recover_directory import replace
+from ..datadir.data_owner import why_running
+from ..datadir.data_places import DataPlace
+from ..datadir.recover_directory import replace
+from ..draft import scratch_file
 from ..driver import VOTER
 from ..errors import Refused
 from ..storage.directory import read_directory
@@ -20,17 +23,10 @@ from ..storage.header import JOURNAL_MODE, page_size
 from ..storage.recovery import recover_log
 from ..storage.segments import encode_frames
 from .changes import Change, rows_at
+from .log import Log
 from .moment import Moment
 from .opened import write_moment
 from .schema import ROOT
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-    from typing import BinaryIO
-
-    from ..cluster.data_places import DataPlace
-    from .log import Log
 
 _PIECE = 1 << 20  # bytes; a multiple of each page size
 _MOST = 1 << 28  # bytes in one entry, which nodes pass on in one message

@@ -11,16 +11,13 @@ ROWID is stored as an index.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterator
 from struct import pack, unpack_from
 from typing import NamedTuple
 
 from ..storage.header import FREE_LIST
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    Read = Callable[[int], bytes | None]
+Read = Callable[[int], bytes | None]
 
 INNER_INDEX, INNER_TABLE, LEAF_INDEX, LEAF_TABLE = 2, 5, 10, 13
 

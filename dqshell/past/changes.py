@@ -7,25 +7,20 @@ removed from their tree, because SQLite does not write a page that it frees.
 
 from __future__ import annotations
 
+from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
+from ..driver import Value
 from ..interrupts import look
 from ..storage.header import ENCODING, page_count
-from .btree import LEAVES, cells, chain, free_pages, type_of
+from .btree import LEAVES, Cell, Read, cells, chain, free_pages, type_of
 from .moment import Moment, Pages, earlier_places
 from .schema import OBJECTS, ROOT, Definition, Schema, TableDecoder, read_table, version
 from .trees import Holders, Trees
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Container, Iterable, Iterator, Mapping
-
-    from ..driver import Value
-    from .btree import Cell, Read
-
-    Key = Value | tuple[Value, ...]
-    Fields = Mapping[str, Value]
-    _Row = tuple[Key, Fields | None, int | None]  # with its key and its rowid
+Key = Value | tuple[Value, ...]
+Fields = Mapping[str, Value]
+_Row = tuple[Key, Fields | None, int | None]  # with its key and its rowid
 
 INSERT, UPDATE, DELETE, SCHEMA, UNKNOWN = "insert", "update", "delete", "schema", "unknown"
 

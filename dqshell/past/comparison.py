@@ -13,14 +13,18 @@ from __future__ import annotations
 
 import os
 from array import array
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass
 from itertools import zip_longest
 from struct import error as struct_error
 from time import monotonic
 
-from ..cluster.draft import scratch_file
-from ..cluster.dump import fetch
+from ..cluster.progress import Progress
+from ..cluster.target import Target
+from ..copies.dump import fetch
+from ..datadir.data_places import DataPlace
+from ..draft import scratch_file
 from ..driver import SPARE, Connection
 from ..errors import DatabaseError, Error, Interrupted, NoLeader, ProgrammingError
 from ..interrupts import sleep
@@ -33,14 +37,6 @@ from .changes import Change, RowChanges, rows_at
 from .log import Log, open_log
 from .moment import Moment, Pages
 from .schema import ROOT
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
-
-    from ..cluster.data_places import DataPlace
-    from ..cluster.dump import Progress
-    from ..cluster.target import Target
 
 SAME, DIFFERS, BEHIND, UNKNOWN = "same", "differs", "behind", "unknown"
 

@@ -10,26 +10,22 @@ many rows    hold the time at which they were written
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
 from struct import error as struct_error
 
-from ..cluster.packed import PackedFolder
+from ..datadir.packed import PackedFolder
 from ..driver import ROLE_NAMES, Value
 from ..errors import Error
 from ..interrupts import look
+from ..storage.configuration import StoredMember
 from .changes import Change, RowChanges, rows_at
 from .log import Log, LogEvent, elections
 from .moment import Moment
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
-
-    from ..storage.configuration import StoredMember
-
-    _Column = tuple[str, str]  # table and column
+_Column = tuple[str, str]  # table and column
 
 ELECTION, MEMBERS = "election", "members"
 

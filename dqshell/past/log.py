@@ -3,31 +3,27 @@
 from __future__ import annotations
 
 from bisect import bisect_left
+from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from functools import cached_property
 
-from ..cluster.data_owner import steady
-from ..cluster.draft import explained
-from ..cluster.packed import PackedFolder
+from ..datadir.data_owner import steady
+from ..datadir.data_places import DataPlace
+from ..datadir.packed import PackedFolder
+from ..draft import explained
 from ..driver import VOTER
 from ..errors import InterfaceError
 from ..interrupts import look
 from ..storage.configuration import MOST, StoredMember, decode_configuration, decode_snapshot_meta
 from ..storage.damage import Damaged, Finding
+from ..storage.files import Folder
 from ..storage.log import LogReader
 from ..storage.metadata import decode_metadata
 from ..storage.names import META, chain, complete_snapshots
 from ..storage.pages import Sizes, read_snapshot
 from ..storage.segments import COMMAND, CONFIGURATION, Entry, Frames, read_command
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from ..cluster.data_places import DataPlace
-    from ..storage.files import Folder
-    from ..storage.source import ByteSource
+from ..storage.source import ByteSource
 
 _COPYING = 5.0  # seconds
 

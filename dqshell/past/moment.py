@@ -3,25 +3,21 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Iterator
 from contextlib import ExitStack
+from typing import BinaryIO
 
-from ..cluster.draft import scratch_file
-from ..cluster.page_file import PageFile
+from ..datadir.page_file import PageFile
+from ..draft import scratch_file
 from ..errors import Error, reason_of
 from ..interrupts import look
 from ..storage.damage import Damaged, finding
+from ..storage.names import SnapshotName
 from ..storage.pages import Collector, read_snapshot
+from ..storage.source import ByteSource
 from .btree import cells, children, is_inner
+from .log import Log, LogEvent
 from .schema import ROOT
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from typing import BinaryIO
-
-    from ..storage.names import SnapshotName
-    from ..storage.source import ByteSource
-    from .log import Log, LogEvent
 
 _MOST_SEGMENTS = 50  # that are open at the same time
 _TOGETHER = 64  # pages that are copied at once

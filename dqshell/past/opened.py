@@ -5,10 +5,12 @@ from __future__ import annotations
 import os
 import sqlite3
 from collections import deque
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from struct import Struct, pack
+from typing import Any, BinaryIO
 
-from ..cluster.page_file import open_database, scratch_database
+from ..datadir.page_file import open_database, scratch_database
 from ..driver import Limits, Listener, Network, Session, Value
 from ..driver.transport.stream import Stream
 from ..errors import Error, InterfaceError, ProgrammingError, RemoteProtocolError, reason_of
@@ -19,15 +21,9 @@ from ..wire import messages
 from ..wire.framing import HANDSHAKE, Frame, encode_frame
 from ..wire.rows import DONE, PART
 from ..wire.values import BLOB, FLOAT, INTEGER, NULL, TEXT, encode_blob, encode_text
+from .log import Log
 from .moment import Moment
 from .schema import ROOT
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
-    from typing import Any, BinaryIO
-
-    from .log import Log
 
 _HEADER = 8
 _ROWS = 200  # in a response; the first has fewer, so that it arrives at once

@@ -11,25 +11,20 @@ from __future__ import annotations
 import os
 import re
 import sqlite3
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import groupby
 
-from ..cluster.page_file import scratch_database
+from ..datadir.page_file import scratch_database
+from ..driver import Value
 from ..driver.statement import quoted
 from ..errors import Error
 from ..interrupts import look
 from ..storage.header import COUNTER, SCHEMA_VERSION, page_count
-from .btree import Cell, cells, chain, leaf, next_page
+from .btree import Cell, Read, cells, chain, leaf, next_page
 from .trees import Trees
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
-
-    from ..driver import Value
-    from .btree import Read
-
-    Row = tuple[Value, ...]
+Row = tuple[Value, ...]
 
 ROOT = 1
 """The root page of the schema's own tree."""

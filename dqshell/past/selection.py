@@ -4,25 +4,20 @@ from __future__ import annotations
 
 import re
 from collections import deque
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from time import time as now
 
-from ..cluster.data_places import DataPlace
-from ..cluster.packed import LAST, PackedFolder
+from ..datadir.data_places import DataPlace
+from ..datadir.packed import LAST, PackedFolder
 from ..driver.statement import fold
 from ..errors import InterfaceError
 from ..render.values import text_literal
-from .changes import UNKNOWN
+from .changes import UNKNOWN, Change, Key
 from .history import Step, history
 from .log import Log, open_newest
 from .times import SECONDS, read_time
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from .changes import Change, Key
 
 _PART = re.compile(r"(\s*'(?:[^']|'')*'\s*|[^,]*),")  # of a key
 _MORE = 8  # how much further back to look if too few transactions were found

@@ -3,14 +3,9 @@
 from __future__ import annotations
 
 from array import array
+from collections.abc import Collection, Iterable, Mapping
 
-from .btree import cells, children, is_inner, next_page
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Mapping
-
-    from .btree import Read
+from .btree import Read, cells, children, is_inner, next_page
 
 _MOST_KEPT = 300
 _NONE: frozenset[int] = frozenset()

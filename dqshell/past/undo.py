@@ -7,25 +7,19 @@ taken back by itself is then found as it was before.
 
 from __future__ import annotations
 
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import closing
 from graphlib import CycleError, TopologicalSorter
 
+from ..driver import Value
 from ..driver.statement import fold
 from ..errors import InterfaceError
 from ..render.literals import expression, identifier
 from ..render.values import sanitize, text_literal
-from .changes import DELETE, INSERT, SCHEMA, UNKNOWN, UPDATE, changed_columns, rows_at
+from .changes import DELETE, INSERT, SCHEMA, UNKNOWN, UPDATE, Change, Fields, Key, RowChanges, changed_columns, rows_at
+from .log import Log
 from .moment import Moment
-from .schema import read_table
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator, Sequence
-
-    from ..driver import Value
-    from .changes import Change, Fields, Key, RowChanges
-    from .log import Log
-    from .schema import Row, Schema, TableDecoder
+from .schema import Row, Schema, TableDecoder, read_table
 
 _ORDER = INSERT, UPDATE, DELETE  # so that unique values are free again when they are needed
 _MOST_ANDS = 100  # in a row; SQLite refuses an expression that is more than 1,000 deep

@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-from .renderer import Renderer
+import re
+from collections.abc import Sequence
+
+from .renderer import Form, Page, Renderer, Write
+from .settings import Settings
 from .values import ROUNDED, escaped
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from .renderer import Form, Page, Write
-    from .settings import Settings
 
 
 class List(Renderer):
@@ -83,8 +80,6 @@ class Csv(List):
 
     def __init__(self, settings: Settings, write: Write) -> None:
         super().__init__(settings, write)
-        import re  # list mode does without
-
         self._must_be_quoted = re.compile(rf"[^!#-&(-~]|{re.escape(self._separator)}").search
         # If the separator may occur in a number, numbers must be quoted, too.
         if not set(settings.separator).isdisjoint(_IN_NUMBERS) or not settings.separator:

@@ -3,23 +3,15 @@ UTF-8."""
 
 from __future__ import annotations
 
-from .renderer import Renderer
+import re
+from collections.abc import Sequence
+from json.encoder import encode_basestring as _string
+
+from .renderer import Form, Page, Renderer, Write
 from .settings import Settings
-from .values import sanitize
+from .values import Value, sanitize
 
-try:
-    from _json import encode_basestring as _string  # same as in json.encoder, without importing the package
-except ImportError:
-    from json.encoder import encode_basestring as _string
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from .renderer import Form, Page, Write
-    from .values import Value
-
-    Nested = Value | dict[str, Value] | tuple[Value, ...]
+Nested = Value | dict[str, Value] | tuple[Value, ...]
 
 _EXACT = 2**53
 
@@ -106,7 +98,5 @@ def _valid(text: str) -> str:
     try:
         text.encode()
     except UnicodeEncodeError:
-        import re
-
         return re.sub("[\ud800-\udfff]", "\ufffd", text)
     return text

@@ -3,15 +3,11 @@ only if a table would be too wide."""
 
 from __future__ import annotations
 
-from .renderer import Renderer
+from collections.abc import Sequence
+
+from .renderer import Page, Renderer, Write
+from .settings import Settings
 from .table import Table
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from .renderer import Page, Write
-    from .settings import Settings
 
 
 def _template(names: Sequence[str], sizes: Sequence[int], width: int, rest: str) -> str:

@@ -3,21 +3,14 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable, Sequence
 from decimal import Decimal
 from itertools import chain, count
 from math import isfinite, ulp
 
 from .delimited import List
-from .renderer import Renderer
-from .values import blob_literal, real_text, text_literal
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from .renderer import Form, Page
-    from .values import Value
-
+from .renderer import Form, Page, Renderer
+from .values import Value, blob_literal, real_text, text_literal
 
 _SURROGATES = re.compile("[\ud800-\udfff]")  # invalid UTF-8
 _MOST_NULS = 100  # each makes an expression deeper by 2, and SQLite allows 1,000

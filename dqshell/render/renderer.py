@@ -2,22 +2,18 @@
 
 from __future__ import annotations
 
-from .settings import MODES
-from .values import blob_text, reals, safe_rows, sanitize, without_nul
+from collections.abc import Callable, Sequence
+from importlib import import_module
+from typing import Any, TypeAlias
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-    from typing import Any, TypeAlias
+from .settings import MODES, Settings
+from .values import Value, blob_text, reals, safe_rows, sanitize, without_nul
 
-    from .settings import Settings
-    from .values import Value
-
-    # Tells the compiled module of `wire` how to write rows; see the beginning of _rows.c.
-    Form: TypeAlias = "tuple[str, tuple[bytes, ...], bytes, bytes, int, Callable[[Any], str] | None]"
-    Page: TypeAlias = "Sequence[tuple[Value, ...]]"
-    Write: TypeAlias = "Callable[[str], object]"
-    Texts: TypeAlias = "Callable[[Sequence[Any]], Sequence[str]]"
+# Tells the compiled module of `wire` how to write rows; see the beginning of _rows.c.
+Form: TypeAlias = "tuple[str, tuple[bytes, ...], bytes, bytes, int, Callable[[Any], str] | None]"
+Page: TypeAlias = "Sequence[tuple[Value, ...]]"
+Write: TypeAlias = "Callable[[str], object]"
+Texts: TypeAlias = "Callable[[Sequence[Any]], Sequence[str]]"
 
 
 class Renderer:
@@ -167,8 +163,7 @@ def open_renderer(settings: Settings, write: Write) -> Renderer:
     if renderer is None:
         path = "sheet.Sheet" if settings.mode == "xlsx" else MODES.get(settings.mode, ("tabulated.Tabulated",))[0]
         module, name = path.split(".")
-        # The same as importlib.import_module, without importing that.
-        renderer = _found[settings.mode] = getattr(__import__(f"{__package__}.{module}", fromlist=[name]), name)
+        renderer = _found[settings.mode] = getattr(import_module(f"{__package__}.{module}"), name)
     return renderer(settings, write)
 
 

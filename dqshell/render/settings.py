@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from .values import cell_width
+from collections.abc import Callable, Mapping
+from typing import Any
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-    from typing import Any
+from ..errors import InterfaceError
+from .values import cell_width
 
 # For each mode, the class that writes it, and the column and row separators that it sets (None leaves them unchanged).
 # In the order in which sqlite3 tries them: an abbreviation selects the first match. The modes after json are our own.
@@ -97,8 +96,6 @@ class Settings:
         name = mode_named(name)
         blobs = options.get("blobs", "")
         if name in ("insert", "quote") and blobs in ("base64", "text"):
-            from ..errors import InterfaceError
-
             raise InterfaceError(f"{name} writes blobs as SQL, so it has no --blobs {blobs}")
         _, column, row = MODES.get(name, ("", None, None))
         if column is not None:
@@ -154,7 +151,5 @@ def mode_named(name: str) -> str:
         known = mode + "s" if mode in ("line", "column") else mode
         if name and known.startswith(name) and mode != "qbox":
             return mode
-    from ..errors import InterfaceError
-
     names = " ".join(sorted(MODES))
     raise InterfaceError(f"there is no mode {name!r}; there are: {names}, and tabulate's {' '.join(TABULATE_MODES)}")

@@ -7,16 +7,11 @@ neither a formula nor a number nor a date.
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 
 from ..errors import InterfaceError
-from .renderer import Renderer
+from .renderer import Page, Renderer
 from .values import ROUNDED, escaped
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from .renderer import Page
 
 _MOST_ROWS = 1 << 20
 _MOST_COLUMNS = 1 << 14

@@ -9,21 +9,16 @@ from __future__ import annotations
 
 import marshal
 import re
+from collections.abc import Callable, Sequence
 from time import monotonic
+from typing import IO
 
 from .cell_lines import lines
-from .renderer import Renderer
+from .renderer import Page, Renderer, Write
+from .settings import Settings
 from .values import is_narrow, markdown_cell, text_literal
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-    from typing import IO
-
-    from .renderer import Page, Write
-    from .settings import Settings
-
-    Row = Sequence[str]
+Row = Sequence[str]
 
 SAMPLE_ROWS = 1000
 SAMPLE_SECONDS = 0.1

@@ -5,16 +5,12 @@ tabulate takes the whole result at once, and much memory for it, so larger resul
 
 from __future__ import annotations
 
+from typing import Any
+
 from ..errors import InterfaceError
-from .renderer import Renderer
+from .renderer import Page, Renderer, Write
+from .settings import Settings
 from .values import markdown_cell, without_nul
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from typing import Any
-
-    from .renderer import Page, Write
-    from .settings import Settings
 
 _OF_MARKDOWN = ("github", "pipe")
 

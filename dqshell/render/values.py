@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    import re
-    from collections.abc import Iterable, Sequence
-    from typing import TypeAlias
+import re
+from binascii import b2a_base64
+from collections.abc import Iterable, Sequence
 
-    Value: TypeAlias = "int | float | str | bytes | None"
+Value = int | float | str | bytes | None
 
 ROUNDED = 10**15  # integers from here on have more digits than a spreadsheet keeps
 
@@ -49,8 +47,6 @@ def blob_text(blob: bytes, form: str = "") -> str:
     if form == "hex":
         return blob.hex()
     if form == "base64":
-        from binascii import b2a_base64
-
         return b2a_base64(blob, newline=False).decode()
     if not form and b"\0" not in blob and not blob.startswith(b"\\x"):
         try:
@@ -79,8 +75,6 @@ def markdown_cell(text: str) -> str:
 
     What begins a link, a tag or an entity is escaped, too: a link or a tag may run something.
     """
-    import re
-
     return re.sub(_MARKDOWN, _in_markdown, text)
 
 
@@ -109,7 +103,6 @@ def sanitize(text: str, keep: str = "", form: str = "") -> str:
     one."""
     if text.isprintable():
         return text
-    import re
 
     def visible(match: re.Match[str]) -> str:
         char = match.group()

@@ -6,32 +6,26 @@ import re
 from contextlib import nullcontext
 from typing import TYPE_CHECKING
 
+from prompt_toolkit.input import Input
+from prompt_toolkit.output import Output
+
 from ..cluster.quorum import Standing
-from ..commands.call import Quit
-from ..commands.command import named
-from ..commands.other_shells import from_mysql
-from ..commands.unknown_words import unknown_at_prompt
+from ..commands.framework.call import Quit
+from ..commands.framework.dot_command import named
+from ..commands.framework.unknown_words import unknown_at_prompt
+from ..commands.prompt.other_shells import from_mysql
 from ..errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted
+from ..output.recent import RecentStatement
 from .appearance import prompt
 from .catalog import matching
 from .editor import Editor, PlainEditor, orderly_ends
-from .input import (
-    asks_for_help,
-    ended,
-    has_many_statements,
-    interruption,
-    is_complete,
-    is_quit,
-    unknown_word,
-)
+from .input import asks_for_help, ended, has_many_statements, interruption, is_complete, is_quit, unknown_word
 
 if TYPE_CHECKING:
     from prompt_toolkit.formatted_text import StyleAndTextTuples
-    from prompt_toolkit.input import Input
-    from prompt_toolkit.output import Output
 
-    from ..output.recent import RecentStatement
     from .background import Background
+
 
 _CHANGES_NAMES = r"(?i)\b(?:create|alter|drop)\b|\s*\.(?:read|import|restore)"
 _GRACE = 0.2  # seconds that the first prompt waits for the cluster, to show its state

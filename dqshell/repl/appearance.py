@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
+from ..driver import Session
 from ..driver.state import Transaction, TransactionState
 from ..output.console import safe
 from ..sql.splitter import Splitter
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
     from prompt_toolkit.formatted_text import StyleAndTextTuples
 
     from ..cluster.node import Node, View
-    from ..driver import Session
+
 
 _MARKS = {TransactionState.OPEN: "*", TransactionState.LOST: "!"}
 _OPEN = {"string": "string", "identifier": "name", "comment": "comment", "parenthesis": "(", "trigger": "trigger"}

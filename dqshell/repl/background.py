@@ -6,13 +6,15 @@ This starts before the prompt, so that nodes answer while prompt_toolkit is impo
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from threading import Lock
 from time import monotonic
-from typing import TYPE_CHECKING
 
 from ..cluster import probe
-from ..driver import Network
+from ..cluster.node import View
+from ..commands.sql.interpreter import Interpreter
+from ..driver import Network, Session
 from ..driver.current import VOTER_TIMEOUT
 from ..driver.event import Inbox, start_thread
 from ..errors import DatabaseError, Error, NoLeader
@@ -21,13 +23,6 @@ from ..output.report import explain
 from ..sql.executor import outdated
 from .catalog import Catalog, fetch
 from .console import PromptConsole
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from ..cluster.node import View
-    from ..driver import Session
-    from ..interpreter import Interpreter
 
 PERIOD = 3.0  # seconds between two looks
 _STEP = 1.0  # seconds for each step with a node; slower nodes are shown as silent

@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from heapq import nsmallest
 from itertools import pairwise
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from ..driver.statement import quoted
 from ..render.literals import identifier
 from .catalog import Catalog, Names, matching
 from .context import Context, Source, expects_relation
 from .keywords import COLLATIONS, FUNCTIONS, KEYWORDS, PRAGMAS, TABLE_FUNCTIONS, VERBS, followers
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-
 
 _MOST = 200  # maximum number of candidates
 

@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 from bisect import bisect_left
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from ..driver import Limits, Session
 from ..errors import ProgrammingError
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
 
 # One query for everything, because there may be thousands of tables. The hidden columns are those of virtual tables.
 _OBJECTS = "SELECT type, name, NULL FROM sqlite_schema WHERE name NOT LIKE 'sqlite\\_%' ESCAPE '\\'"

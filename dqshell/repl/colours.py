@@ -4,22 +4,20 @@ from __future__ import annotations
 
 import re
 from bisect import bisect_right
+from collections.abc import Callable
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from prompt_toolkit.lexers import Lexer
-from prompt_toolkit.styles import Style, merge_styles
+from prompt_toolkit.styles import BaseStyle, Style, merge_styles
 
 from ..driver.statement import spans
 from .context import scanner
 from .keywords import FUNCTIONS, KEYWORDS
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from prompt_toolkit.document import Document
     from prompt_toolkit.formatted_text import StyleAndTextTuples
-    from prompt_toolkit.styles import BaseStyle
 
 
 DEFAULT = "default"

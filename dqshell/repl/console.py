@@ -9,18 +9,19 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any
 
 from ..driver.statement import BEGIN, COMMIT, RELEASE, ROLLBACK
+from ..environment import Environment, Writer
 from ..errors import Error, counted
 from ..interrupts import wait_for_end
 from ..output.console import Console, SeenEnough, safe
 from ..output.output_file import start_command
+from ..output.recent import RecentStatement
+from ..output.report import Place
 
 if TYPE_CHECKING:
     from subprocess import Popen
 
     from ..cluster.node import View
-    from ..environment import Environment, Writer
-    from ..output.recent import RecentStatement
-    from ..output.report import Place
+
 
 # Modes for people. Output in other modes is often copied, or read by programs.
 _FOR_EYES = frozenset(("auto", "table", "box", "column", "line", "vertical"))

@@ -4,17 +4,14 @@ from __future__ import annotations
 
 import re
 from bisect import bisect_left
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TypeAlias
 
 from ..driver.statement import spans, unquoted
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-    from typing import TypeAlias
-
-    ColumnsOf = Callable[[str], list[str]]
-    Level: TypeAlias = "list[InputToken | Level]"  # the tokens of a query; a list is what stands in parentheses
+ColumnsOf = Callable[[str], list[str]]
+Level: TypeAlias = "list[InputToken | Level]"  # the tokens of a query; a list is what stands in parentheses
 
 _BEFORE_RELATION = frozenset("FROM JOIN INTO UPDATE TABLE VIEW REFERENCES".split())
 _ENDS_FROM = frozenset(

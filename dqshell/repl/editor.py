@@ -6,8 +6,10 @@ import asyncio
 import os
 import signal
 import termios
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from time import monotonic
+from types import FrameType
 from typing import TYPE_CHECKING
 
 from prompt_toolkit import PromptSession
@@ -21,7 +23,7 @@ from prompt_toolkit.layout.processors import TabsProcessor
 from prompt_toolkit.output import ColorDepth
 from prompt_toolkit.output.defaults import create_output
 
-from ..commands import queries
+from ..commands.prompt import queries
 from ..errors import Cancelled, ConfigurationError
 from ..interrupts import forget, listen
 from .appearance import Continuation, forgotten, text_of, toolbar
@@ -30,9 +32,6 @@ from .history import SuggestFromHistory, open_history
 from .input import cannot_go_on, interruption, is_complete, misplaced
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping
-    from types import FrameType
-
     from prompt_toolkit.completion import Completer
     from prompt_toolkit.formatted_text import StyleAndTextTuples
     from prompt_toolkit.input import Input
@@ -43,7 +42,8 @@ if TYPE_CHECKING:
     from .console import PromptConsole
 
     PromptText = Callable[[int], StyleAndTextTuples]  # returns the prompt for a number of columns
-    IsCommand = Callable[[str], bool]  # whether `.word` is a command, even inside a statement
+
+IsCommand = Callable[[str], bool]  # whether `.word` is a command, even inside a statement
 
 
 class PlainEditor:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from datetime import datetime
 from threading import Thread
@@ -17,8 +18,6 @@ from ..errors import reason_of
 from ..output.report import without_keys
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
     from prompt_toolkit.buffer import Buffer
     from prompt_toolkit.document import Document
     from prompt_toolkit.search import SearchState

@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from ..driver.statement import tokens
 from ..sql.script import is_complete as is_complete_sql
 from ..sql.splitter import Splitter
 from .keywords import VERBS
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 _LEAVE = frozenset(("exit", "quit", "\\q", ":q"))
 _HELP = frozenset(("help", "?"))

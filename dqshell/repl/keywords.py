@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from ..render.literals import KEYWORDS as RESERVED
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 # The most frequent words come first. Completion keeps this order among equals.
 KEYWORDS = (*RESERVED, "ROWID", "STRICT", "TRUE", "FALSE")

@@ -3,18 +3,15 @@
 from __future__ import annotations
 
 import socket
+import subprocess
 import time
+from collections.abc import Collection, Iterable, Mapping
 
 from ..cluster.probe import look
+from ..config.sandbox import SandboxRecord
 from ..driver import SPARE, VOTER, Network
 from ..errors import Error, SandboxError
 from ..interrupts import sleep
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Mapping
-
-    from ..config.sandbox import SandboxRecord
 
 HOST = "127.0.0.1"
 
@@ -53,8 +50,6 @@ def check_ports(ports: Iterable[int]) -> None:
 def make_certificate(sandbox: SandboxRecord) -> None:
     """Make a certificate, self-signed, and its key, which nodes and clients share (cluster.crt and cluster.key in
     go-dqlite). Raises SandboxError."""
-    import subprocess
-
     subject = ["-subj", f"/CN={_HOST_NAME}", "-addext", f"subjectAltName=DNS:{_HOST_NAME},IP:{HOST}"]
     usage = ["-addext", "extendedKeyUsage=serverAuth,clientAuth"]
     output = ["-keyout", sandbox.key, "-out", sandbox.cert]

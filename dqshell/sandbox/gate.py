@@ -12,12 +12,9 @@ import select
 import socket
 import ssl
 import threading
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 # Seconds. The kernel accepts connections for a frozen node, which then never answers.
 _CONNECT = 1.0

@@ -10,26 +10,27 @@ its data and log. Which nodes run is read from /proc, never from a file.
 from __future__ import annotations
 
 import os
+import secrets
+import shlex
 import shutil
 import signal
+import tempfile
 import time
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
+from pathlib import Path
+from typing import Any
 
 from ..cluster.probe import look, once_led
 from ..config.sandbox import STATE_FILE, SandboxNode, SandboxRecord, read, sandbox_command
 from ..driver import Network
+from ..driver.transport import Tls, dialer
 from ..errors import SandboxError, reason_of
 from ..interrupts import sleep, wait
 from . import node as node_script
 from . import processes
 from .forming import HOST, PortTaken, check_ports, form, make_certificate
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
-    from pathlib import Path
-    from typing import Any
 
 FIRST_PORT = 9001
 
@@ -95,8 +96,6 @@ class Sandbox(SandboxRecord):
         Raises SandboxError, and then leaves nothing behind.
         """
         if launcher is None:
-            import shlex
-
             launcher = shlex.split(os.environ.get(LAUNCHER_VARIABLE, ""))
         home = os.path.realpath(directory)
         if os.path.exists(os.path.join(home, STATE_FILE)):  # checked first, because its ports are taken, too
@@ -121,8 +120,6 @@ class Sandbox(SandboxRecord):
 
         The options are those of `create`.
         """
-        import tempfile  # not needed to find a sandbox, as completion does
-
         directory = os.path.realpath(tempfile.mkdtemp(prefix="dqshell-sandbox-"))
         janitor = processes.Janitor(directory)
         try:
@@ -143,8 +140,6 @@ class Sandbox(SandboxRecord):
     def _create(
         cls, directory: str, port: int, count: int, latency_ms: int, launcher: Sequence[str], spares: int, tls: bool
     ) -> Sandbox:
-        import secrets
-
         nodes = [
             SandboxNode(
                 number=number,
@@ -181,8 +176,6 @@ class Sandbox(SandboxRecord):
     @cached_property
     def network(self) -> Network:
         """Connects to the nodes."""
-        from ..driver.transport import Tls, dialer
-
         return Network(dial_=dialer("tls", Tls(self.cert, self.key)) if self.tls else None)
 
     def status(self, timeout: float = 0.5) -> list[NodeStatus]:
@@ -236,8 +229,6 @@ class Sandbox(SandboxRecord):
         The node gets a new id. If it is started again, it belongs to no cluster until it is added to one. With its old
         id, node 1 would form a new cluster.
         """
-        import secrets
-
         node = self._node(number)
         if node.home in processes.find(self.directory):
             self.kill(number)

@@ -18,11 +18,8 @@ import os
 import signal
 import socket
 import sys
+from collections.abc import Sequence
 from itertools import pairwise
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 LIBRARY = "libdqlite.so.0"
 LIBRARY_VARIABLE = "DQSHELL_LIBDQLITE"

@@ -16,10 +16,7 @@ import shutil
 import signal
 import sys
 import time
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable
+from collections.abc import Callable
 
 SCRIPT = "node.py"
 

@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
+from ..driver import Session
 from ..driver.state import RUN_AGAIN
 from ..errors import Cancelled, Error, ExitCode, InterfaceError, NoValue, Outcome, ProgrammingError, TransactionLost
 from ..interrupts import note
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ..driver import Session
-    from ..output.console import Console
-    from ..output.report import Place
+from ..output.console import Console
+from ..output.report import Place
 
 # Exit codes after which running the rest of the input may help.
 _RESUMABLE = (ExitCode.NO_LEADER, ExitCode.NOT_APPLIED, ExitCode.UNKNOWN, ExitCode.INTERRUPTED)

@@ -8,22 +8,18 @@ again one by one, so that the error names a single statement and its line.
 from __future__ import annotations
 
 import re
+from collections.abc import Callable, Sequence
 from time import monotonic
 
+from ..driver import Session
 from ..driver.pack import OneRequest
+from ..driver.state import Transaction
 from ..driver.statement import Statement
 from ..errors import Error, Interrupted, TransactionLost
+from .script import Item
 from .splitter import SplitStatement
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from ..driver import Session
-    from ..driver.state import Transaction
-    from .script import Item
-
-    Run = Callable[[Statement, OneRequest], object]
+Run = Callable[[Statement, OneRequest], object]
 
 # The first batch of a kind, the largest, and the smallest that pays.
 _FIRST, _MOST, _LEAST = 16, 2000, 3

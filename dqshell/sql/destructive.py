@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
+from ..driver import Session
 from ..driver.statement import Statement, quoted, unquoted
 from ..driver.tokens import read_tokens
 from ..errors import counted
+from ..output.console import Console
 from .schema import ask
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ..driver import Session
-    from ..output.console import Console
 
 _COUNTED = 100_000  # rows are counted only up to here, to keep it cheap
 _BEFORE_NAME = frozenset(("FROM", "OR", "ROLLBACK", "ABORT", "REPLACE", "FAIL", "IGNORE", "IF", "EXISTS"))

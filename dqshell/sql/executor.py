@@ -3,27 +3,25 @@
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Sequence
 from functools import partial
+from typing import TYPE_CHECKING
 
+from ..driver import Result, Session, Value
 from ..driver.statement import Statement, names
 from ..errors import Cancelled, Error, InterfaceError, Interrupted, Outcome, Outdated, interrupted
 from ..interrupts import note
-from ..output.console import SeenEnough
+from ..output.console import Console, SeenEnough
 from ..output.recent import KEPT, Recent, RecentStatement
-from .script import DotCommand
+from ..output.report import Place
+from ..render.renderer import Renderer
+from .script import DotCommand, Item
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from ..driver import Result, Session, Value
-    from ..output.console import Console
-    from ..output.report import Place
-    from ..render.renderer import Renderer
     from .batches import Batches, CombinedStatements
     from .one_transaction import OneTransaction
     from .parameters import Parameters
-    from .script import Item
+
 
 # Queries that are sent along with another one, and their characters. The kernel accepts this much without waiting.
 _AHEAD = 100

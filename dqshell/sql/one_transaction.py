@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
+
+from ..driver import Result, Session, Value
 from ..driver.pack import OneRequest
 from ..driver.statement import BEGIN, COMMIT, ROLLBACK, WRITING_PRAGMAS, Statement
 from ..errors import Error, InterfaceError, TransactionLost
+from ..output.console import Console
+from ..output.report import Place
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from ..driver import Result, Session, Value
-    from ..output.console import Console
-    from ..output.report import Place
-
-    Run = tuple[Statement, Sequence[Value] | OneRequest, Place | None]
+Run = tuple[Statement, Sequence[Value] | OneRequest, Place | None]
 
 _MOST = 16 << 20  # characters of SQL that are kept for a second attempt
 

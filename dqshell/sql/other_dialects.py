@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 
 from .splitter import SplitStatement, UnreadableScript
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 _IMPORT = "Create the tables manually, export their rows ({}), and run dqshell import {}."
 _ADVICE = {

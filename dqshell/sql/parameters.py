@@ -6,19 +6,15 @@ sqlite3 stores them in a temporary table. We do not, because that would be lost 
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable, Iterator, Sequence
 from math import isinf
 
+from ..driver import Session, Value
 from ..driver.statement import names
 from ..errors import InterfaceError, NoValue, ProgrammingError
 from ..render.values import real_text, text_literal
 from .script import DotCommand, Script
 from .splitter import IncompleteStatement
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
-
-    from ..driver import Session, Value
 
 _NUMBER = re.compile(r"[+-]?(?:(?:0|[1-9][0-9]*)(\.[0-9]*)?|(\.[0-9]+))([eE][+-]?[0-9]+)?")
 _BLOB = re.compile(r"[xX]'((?:[0-9a-fA-F]{2})*)'")

@@ -3,15 +3,11 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator, Sequence
 
+from ..driver import Session, Value
 from ..driver.statement import quoted
 from .schema import ask
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from ..driver import Session, Value
 
 _LARGE = 100_000  # rows; while an old server scans them, it answers nobody, and may lose the leadership
 

@@ -3,19 +3,17 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable, Iterator, Sequence
+from difflib import get_close_matches
+from fnmatch import fnmatchcase
 from itertools import groupby
 
+from ..driver import Session, Value
 from ..driver.statement import fold, spans, unquoted
 from ..driver.tokens import Token, read_tokens
 from ..errors import DatabaseError, ProgrammingError
 from ..render.literals import identifier
 from .script import is_complete
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
-
-    from ..driver import Session, Value
 
 _WIDTH = 80  # characters, regardless of the terminal
 _LONG = 79  # characters
@@ -183,15 +181,11 @@ def relations(session: Session, pattern: str) -> list[Relation]:
     known = [Relation(*(str(value) for value in row)) for row in session.run(f"{sql} ORDER BY 2").fetchall()]
     known.append(Relation("main", "sqlite_schema", "table", ""))
     if set("*?") & set(pattern):
-        from fnmatch import fnmatchcase
-
         found = [one for one in known if one.sql and fnmatchcase(fold(one.name), fold(pattern).replace("[", "[[]"))]
     else:
         found = [one for one in known if fold(one.name) == fold(pattern)]
     if found:
         return found
-    from difflib import get_close_matches
-
     near = get_close_matches(fold(pattern), [fold(one.name) for one in known], 1)
     name = next((one.name for one in known if [fold(one.name)] == near), "")
     raise ProgrammingError(f"no such table: {pattern}", advice=f"Did you mean {name}?" if name else None)

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable, Iterator, Sequence
+from typing import TYPE_CHECKING, TypeAlias
 
 from ..driver.statement import Statement
 from ..interrupts import look
@@ -10,14 +12,11 @@ from ..render.values import text_literal
 from . import script_file
 from .splitter import IncompleteStatement, SplitStatement, Splitter, UnreadableScript
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
-    from typing import TypeAlias
-
     from .other_dialects import Origin
 
-    Item: TypeAlias = "SplitStatement | DotCommand"
+
+Item: TypeAlias = "SplitStatement | DotCommand"
 
 MAX_STATEMENT = 128 << 20  # bytes; servers have handled half of it, slowly
 

@@ -6,17 +6,15 @@ import os
 import re
 import stat
 from codecs import BOM_UTF16_BE, BOM_UTF16_LE, BOM_UTF32_BE, BOM_UTF32_LE, getincrementaldecoder
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from io import BufferedReader
 from itertools import chain
+from select import select
+from typing import BinaryIO
 
 from ..environment import Reader
 from ..errors import InterfaceError, reason_of
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
-    from typing import BinaryIO
 
 PIECE = 1 << 20  # bytes of a line that are processed together
 _READ = 1 << 16  # bytes that are read at once
@@ -92,8 +90,6 @@ def has_ended(file: BinaryIO | Iterable[bytes]) -> bool:
     peek = getattr(file, "peek", None)
     if peek is None:
         return isinstance(file, tuple)
-    from select import select
-
     is_ready, _, _ = select([file], [], [], 0)  # type: ignore[type-var]
     return bool(is_ready) and not peek(1)
 

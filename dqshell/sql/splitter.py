@@ -7,12 +7,9 @@ with `; END ;`. Text may arrive in pieces that are cut anywhere. Each piece is s
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 
 from ..errors import InterfaceError, ProgrammingError
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 # The states of sqlite3_complete. In PLAIN and BODY, only a semicolon matters; in the others, the next token does.
 _START, _PLAIN, _EXPLAIN, _CREATE, _BODY, _SEMICOLON, _END = range(7)

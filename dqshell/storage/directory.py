@@ -13,10 +13,7 @@ from .metadata import RaftMetadata, decode_metadata
 from .names import META, SnapshotName, chain, snapshot_names
 from .pages import Collector, is_compressed, read_entry, read_snapshot
 from .segments import CONFIGURATION, Entry
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from .source import ByteSource
+from .source import ByteSource
 
 
 @dataclass(frozen=True, order=True)

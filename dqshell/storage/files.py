@@ -8,20 +8,20 @@ from __future__ import annotations
 import errno
 import io
 import os
+import resource
 import stat
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from typing import TYPE_CHECKING, BinaryIO
 
 from ..interrupts import look
 from .names import open_segments
 from .segments import end_of_batches
 from .source import ByteSource
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from typing import BinaryIO
-
     from _typeshed import WriteableBuffer
+
 
 _TRIES = 1000  # to see all files at one moment
 
@@ -162,8 +162,6 @@ def _may_be_file(entry: os.DirEntry[str]) -> bool:
 
 
 def _allow_many_files() -> None:
-    import resource
-
     usual, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     if usual != most:
         resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))

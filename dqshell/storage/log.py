@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 
 from .damage import CutOff, Damaged, Finding, Loss, entries, finding
+from .files import Folder
+from .names import Chain, Closed
 from .segments import (
     COMMAND,
     FIRST_BATCH,
@@ -19,16 +22,9 @@ from .segments import (
     read_command,
     read_format,
 )
+from .source import ByteSource
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from .files import Folder
-    from .names import Chain, Closed
-    from .source import ByteSource
-
-    Take = Callable[[ByteSource, Entry], None]
+Take = Callable[[ByteSource, Entry], None]
 
 
 _BEGIN = 16

@@ -12,22 +12,18 @@ liblz4 does it, if it is installed: libdqlite and systemd depend on it. Otherwis
 from __future__ import annotations
 
 import ctypes
+from collections.abc import Callable, Iterator
 from functools import cache
 from itertools import repeat
 from struct import Struct
+from typing import Any, Literal
 from weakref import finalize
 
 from .damage import CutOff, Damaged
+from .source import ByteSource
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from typing import Any, Literal
-
-    from .source import ByteSource
-
-    # Takes a piece of a frame that begins and ends between blocks. Returns its content. Raises ValueError.
-    Decode = Callable[[bytes], bytes]
+# Takes a piece of a frame that begins and ends between blocks. Returns its content. Raises ValueError.
+Decode = Callable[[bytes], bytes]
 
 LIBRARY = "liblz4.so.1"
 MAGIC = b"\x04\x22\x4d\x18"

@@ -13,11 +13,8 @@ tmp-NAME                  incomplete
 from __future__ import annotations
 
 import re
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Sequence
 
 LOCK = "dqlite-lock"
 META = ".meta"

@@ -8,18 +8,14 @@ WAL       SQLite's own, with the newer pages: a header of 32 bytes; for each pag
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from io import BytesIO
 
 from . import lz4
 from .damage import CutOff, Damaged
 from .header import MAGIC, database_size, page_size
 from .segments import COMMAND, Entry, read_command
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from .source import ByteSource
+from .source import ByteSource
 
 FORMAT = 1
 MOST_NAME = 4096

@@ -7,21 +7,17 @@ stays. Every member that is a voter by its own log votes for this node, and then
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from .configuration import Configuration, StoredMember, encode_configuration
 from .damage import Damaged
 from .directory import DataDirectory, Position
+from .files import Folder
+from .log import Segment
 from .metadata import RaftMetadata, encode_metadata
 from .names import META
 from .segments import COMMAND, CONFIGURATION, FIRST_BATCH, DamagedBatch, encode_segment, read_batch
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from .files import Folder
-    from .log import Segment
 
 MOST_BYTES = 4096 - 40
 """The entry must fit into one disk block, with its headers."""

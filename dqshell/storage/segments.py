@@ -16,17 +16,13 @@ from __future__ import annotations
 
 import sys
 from array import array
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from struct import Struct
 
 from .damage import CutOff, Damaged
 from .source import PIECE, ByteSource, checksum
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping, Sequence
-
 
 FORMAT = 1
 FIRST_BATCH = 8

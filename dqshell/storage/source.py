@@ -2,16 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from typing import BinaryIO
 from zlib import crc32
 
 from ..interrupts import look
 from .damage import CutOff
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from typing import BinaryIO
-
 
 PIECE = 1 << 20
 """The size of pieces, in bytes."""

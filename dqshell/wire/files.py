@@ -6,13 +6,10 @@ handle_dump). The files are the database and its WAL. Older servers send both em
 
 from __future__ import annotations
 
+from collections.abc import Generator, Iterator
 from functools import partial
 
 from ..errors import RemoteProtocolError
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Generator, Iterator
 
 MAX_NAME = 4096
 """The longest file name, in bytes. Database names have at most about 500."""

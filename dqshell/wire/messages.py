@@ -11,20 +11,16 @@ turns the connection into one between two nodes.
 from __future__ import annotations
 
 from struct import Struct
+from typing import TypeVar
 
 from ..errors import RemoteProtocolError
 from . import framing
-from .values import Record, decode_text, encode_params, encode_text
+from .framing import Frame
+from .rows import decode_columns, decode_row
+from .values import I64, U32, U64, Blob, Params, Record, Rest, Text, decode_text, encode_params, encode_text
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from typing import TypeVar
-
-    from .framing import Frame
-    from .values import I64, U32, U64, Blob, Params, Rest, Text
-
-    AnyMessage = TypeVar("AnyMessage", bound="Message")
-    AnyResponse = TypeVar("AnyResponse", bound="Response")
+AnyMessage = TypeVar("AnyMessage", bound="Message")
+AnyResponse = TypeVar("AnyResponse", bound="Response")
 
 VOTER, STANDBY, SPARE = range(3)
 ROLE_NAMES = ("voter", "stand-by", "spare")
@@ -305,8 +301,6 @@ def _behind_files(body: bytes) -> Failure | None:
 
 def _behind_rows(body: bytes) -> Failure | None:
     """The failure after a result set, if `body` has that form."""
-    from .rows import decode_columns, decode_row
-
     end = len(body)
     try:
         columns, at = decode_columns(body, end)

@@ -11,21 +11,18 @@ If the compiled module `_rows` was built, it decodes the rows, or turns them int
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterator
 from functools import cache
+from typing import Any
 
 from ..errors import LocalProtocolError, RemoteProtocolError
 from .values import BOOLEAN, ISO8601, UNIXTIME, Value, decode_text, decode_values
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from typing import Any
+Row = tuple[Value, ...]
+Page = list[Row]
 
-    Row = tuple[Value, ...]
-    Page = list[Row]
-
-    # Tells the compiled module how to write rows; see the beginning of _rows.c.
-    Form = tuple[str, tuple[bytes, ...], bytes, bytes, int, Callable[[Any], str] | None]
+# Tells the compiled module how to write rows; see the beginning of _rows.c.
+Form = tuple[str, tuple[bytes, ...], bytes, bytes, int, Callable[[Any], str] | None]
 
 
 @cache

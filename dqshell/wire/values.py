@@ -8,34 +8,32 @@ Text is UTF-8 with `surrogateescape`, because SQLite stores any bytes as text, a
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable, Sequence
 from struct import Struct
 from struct import error as struct_error
+from typing import TYPE_CHECKING, Any, ClassVar, TypeAlias
 
 from ..errors import LocalProtocolError, RemoteProtocolError
 
 Value = int | float | str | bytes | None
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
-    from typing import Any, ClassVar, TypeAlias
+# Raises LocalProtocolError for a value that the protocol cannot express.
+Encoder = Callable[[Any], bytes]
+# Takes a body, an offset in it, and the end. Returns the value there, and the offset after it. Raises
+# RemoteProtocolError.
+Decoder = Callable[[bytes, int, int], tuple[Any, int]]
 
+# The types of fields, as the type checker sees them.
+U32 = int
+U64 = int
+I64 = int
+Text = str
+Blob = bytes
+Params: TypeAlias = "Sequence[Value] | Encoded"
+Rest = bytes  # the rest of the message
+
+if TYPE_CHECKING:  # Python has these from 3.11 on
     from typing_extensions import Self, dataclass_transform
-
-    # Raises LocalProtocolError for a value that the protocol cannot express.
-    Encoder = Callable[[Any], bytes]
-    # Takes a body, an offset in it, and the end. Returns the value there, and the offset after it. Raises
-    # RemoteProtocolError.
-    Decoder = Callable[[bytes, int, int], tuple[Any, int]]
-
-    # The types of fields, as the type checker sees them.
-    U32 = int
-    U64 = int
-    I64 = int
-    Text = str
-    Blob = bytes
-    Params: TypeAlias = "Sequence[Value] | Encoded"
-    Rest = bytes  # the rest of the message
 else:
 
     def dataclass_transform():

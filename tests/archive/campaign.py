@@ -18,7 +18,7 @@ from threading import Event, Thread
 from time import sleep, time
 from typing import TYPE_CHECKING, Any
 
-from dqshell.cluster.packed import PackedFolder
+from dqshell.datadir.packed import PackedFolder
 from dqshell.driver import Session
 from dqshell.errors import Error
 from dqshell.past.opened import open_moment

@@ -6,7 +6,7 @@ import shutil
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
-from dqshell.cluster.data_places import find_data
+from dqshell.datadir.data_places import find_data
 from dqshell.past.log import open_newest
 from dqshell.past.opened import open_moment
 from dqshell.past.selection import during

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from dqshell.archive.copying import Copied, copy_new
 from dqshell.archive.store import Store
-from dqshell.cluster.data_places import DataPlace
+from dqshell.datadir.data_places import DataPlace
 from dqshell.storage.segments import COMMAND
 from tests.past.recorded import Recorded
 from tests.storage.build import SIZE, Home, segment

@@ -37,7 +37,7 @@ class Bash:
         self._child.delaybeforesend = None
         self._child.sendline("bind 'set enable-bracketed-paste off' 'set bell-style none'; PS1='REA''DY '")
         self._child.expect_exact(READY, timeout=30)
-        self._child.sendline(f"source {ROOT}/dqshell/completions/dqshell.bash")
+        self._child.sendline(f"source {ROOT}/completions/dqshell.bash")
         self._child.expect_exact(READY, timeout=30)
 
     def tab(self, typed: str, added: str) -> float:

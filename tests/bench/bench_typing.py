@@ -14,9 +14,9 @@ from prompt_toolkit.data_structures import Size
 from prompt_toolkit.input import create_pipe_input
 from prompt_toolkit.output.vt100 import Vt100_Output
 
+from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.environment import Environment
-from dqshell.interpreter import Interpreter
 from dqshell.render.settings import Settings
 from dqshell.repl.app import Prompt
 from dqshell.repl.background import Background

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.commands.call import Call
-from dqshell.commands.doubts import way as way_to
+from dqshell.commands.framework.call import Call
+from dqshell.commands.framework.doubts import way as way_to
 from dqshell.driver import Session
 from dqshell.driver.exactly_once.journal import Doubt, Journal
 from dqshell.driver.exactly_once.token import TABLE, CommitToken

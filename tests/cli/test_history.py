@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.commands.history import lines_of
+from dqshell.commands.past.history import lines_of
 from dqshell.past.changes import Change
 from dqshell.storage.configuration import Configuration, StoredMember, encode_configuration
 from dqshell.storage.segments import CONFIGURATION

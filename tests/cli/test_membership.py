@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.commands.membership import identity
+from dqshell.commands.cluster.membership import identity
 from dqshell.errors import InterfaceError
 from tests.cli.program import dqshell, within
 from tests.conftest import UNHURRIED_MS

@@ -8,7 +8,7 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from dqshell.cli.main import run
-from dqshell.commands.report import Report
+from dqshell.commands.cluster.report import Report
 from dqshell.environment import Environment
 from dqshell.errors import ExitCode, Interrupted
 from tests.cli.program import within

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.commands.call import Quit
-from dqshell.commands.command import Command, find
-from dqshell.commands.dot_commands import COMMANDS
+from dqshell.commands.framework.call import Quit
+from dqshell.commands.framework.dot_command import Command, find
+from dqshell.commands.prompt.catalog import COMMANDS
 from dqshell.errors import ExitCode
 from tests.render.oracle import needs_sqlite3
 

@@ -6,7 +6,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from dqshell.cluster.target import Target
-from dqshell.commands.nodes import show_nodes
+from dqshell.commands.cluster.nodes import show_nodes
 from dqshell.driver import Network
 from dqshell.environment import Environment
 from dqshell.errors import NoLeader

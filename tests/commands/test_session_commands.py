@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell import interrupts
+from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Limits, Session
-from dqshell.interpreter import Interpreter
 from tests.driver.nodes import wait_until
 from tests.facts import Facts
 from tests.interrupt import listening
@@ -218,7 +218,7 @@ def test_a_command_that_ends_first_after_ctrl_c_is_only_interrupted(shell: Shell
         interrupts.note()
         return code
 
-    monkeypatch.setattr("dqshell.commands.program.wait_for_end", end)
+    monkeypatch.setattr("dqshell.commands.prompt.program.wait_for_end", end)
     with listening():
         shell.run(".shell kill -KILL $$\n")
     errors = shell.errors

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from dqshell.cluster.node import Node, View
-from dqshell.commands.watch import Picture, sparkline
+from dqshell.commands.cluster.watch import Picture, sparkline
 from dqshell.driver import SPARE, VOTER
 from dqshell.errors import NodeUnreachable
 

@@ -7,14 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Connection, servers
-from dqshell.driver.servers import (
-    KEEPS_TRANSACTIONS,
-    KINDS,
-    MIXES_DATABASES,
-    RUNS_ALONE,
-    Releases,
-    identify,
-)
+from dqshell.driver.servers import KEEPS_TRANSACTIONS, KINDS, MIXES_DATABASES, RUNS_ALONE, Releases, identify
 from tests.conftest import ROOT, server_version
 
 if TYPE_CHECKING:

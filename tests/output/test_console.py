@@ -9,12 +9,7 @@ from io import BytesIO, StringIO
 import pytest
 
 from dqshell.environment import Environment
-from dqshell.errors import (
-    ConnectionLost,
-    Error,
-    ExitCode,
-    Refused,
-)
+from dqshell.errors import ConnectionLost, Error, ExitCode, Refused
 from dqshell.output.console import Console
 from dqshell.output.report import explain
 from dqshell.render.settings import Settings

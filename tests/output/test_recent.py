@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.errors import Outcome
-from dqshell.interpreter import Interpreter
 from tests.memory import Shell, console
 
 if TYPE_CHECKING:

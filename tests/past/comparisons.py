@@ -23,7 +23,7 @@ from time import monotonic, sleep
 from typing import TYPE_CHECKING
 
 from dqshell.cluster.target import Target
-from dqshell.commands.nodes import connect_to_leader
+from dqshell.commands.cluster.nodes import connect_to_leader
 from dqshell.driver import Network, Session
 from dqshell.errors import Error
 from dqshell.past.comparison import DIFFERS, SAME, Comparison

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.cluster.data_places import DataPlace
+from dqshell.datadir.data_places import DataPlace
 from dqshell.past.history import history
 from dqshell.past.log import open_log
 from tests.past.recorded import Recorded

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from dqshell import interrupts
-from dqshell.cluster.data_places import DataPlace
+from dqshell.datadir.data_places import DataPlace
 from dqshell.errors import Cancelled
 from dqshell.past.btree import Cell
 from dqshell.past.changes import SCHEMA, UNKNOWN

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from dqshell.cluster.data_places import DataPlace
+from dqshell.datadir.data_places import DataPlace
 from dqshell.driver import Listener, Session
 from dqshell.errors import Error
 from dqshell.past.changes import UNKNOWN

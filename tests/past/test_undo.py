@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.cluster.data_places import DataPlace
+from dqshell.datadir.data_places import DataPlace
 from dqshell.errors import InterfaceError
 from dqshell.past.log import open_log
 from dqshell.past.opened import write_moment

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.commands.options import choose
+from dqshell.commands.framework.options import choose
 from dqshell.errors import InterfaceError
 from dqshell.render.settings import Settings
 

@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from dqshell.commands.options import choose
+from dqshell.commands.framework.options import choose
 from dqshell.errors import InterfaceError
 from dqshell.render.renderer import Renderer, open_renderer
 from dqshell.render.settings import MODE_NAMES, Settings, mode_named

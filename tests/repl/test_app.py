@@ -13,10 +13,10 @@ from prompt_toolkit.input import create_pipe_input
 from prompt_toolkit.output import DummyOutput
 
 from dqshell import interrupts
+from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Limits, Session
 from dqshell.driver.state import TransactionState
 from dqshell.errors import ExitCode
-from dqshell.interpreter import Interpreter
 from dqshell.repl.app import Prompt
 from dqshell.repl.appearance import prompt, text_of
 from dqshell.repl.background import Background

@@ -8,9 +8,9 @@ import pytest
 from prompt_toolkit.completion import CompleteEvent
 from prompt_toolkit.document import Document
 
-from dqshell.commands.command import Command
-from dqshell.commands.dot_commands import COMMANDS
-from dqshell.commands.words import split_words
+from dqshell.commands.framework.dot_command import Command
+from dqshell.commands.framework.words import split_words
+from dqshell.commands.prompt.catalog import COMMANDS
 from dqshell.repl.catalog import Catalog
 from dqshell.repl.completer import ShellCompleter
 

@@ -6,7 +6,7 @@ import pytest
 from prompt_toolkit.completion import CompleteEvent
 from prompt_toolkit.document import Document
 
-from dqshell.commands.dot_commands import COMMANDS
+from dqshell.commands.prompt.catalog import COMMANDS
 from dqshell.repl.catalog import Catalog
 from dqshell.repl.completer import ShellCompleter
 

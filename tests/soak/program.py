@@ -8,7 +8,7 @@ import subprocess
 import threading
 from typing import TYPE_CHECKING, Any
 
-from dqshell.cluster.dump import PREPARING
+from dqshell.cluster.progress import PREPARING
 from dqshell.errors import Outcome
 from tests.cli.program import command, surroundings
 

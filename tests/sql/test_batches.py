@@ -9,10 +9,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.driver.pack import OneRequest
 from dqshell.errors import Cancelled, ExitCode, Outcome
-from dqshell.interpreter import Interpreter
 from tests.conftest import UNHURRIED_MS, running_sandbox
 from tests.facts import Facts
 from tests.memory import Shell, console, said

@@ -9,10 +9,10 @@ from unittest.mock import Mock
 
 import pytest
 
+from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.driver.bulk import ROWS
 from dqshell.errors import Cancelled, ExitCode, Interrupted
-from dqshell.interpreter import Interpreter
 from dqshell.output.progress import Progress
 from tests.facts import Facts
 from tests.interrupt import Interrupt

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
-from dqshell.interpreter import Interpreter
 from tests.memory import Shell, console
 from tests.render.oracle import needs_sqlite3
 

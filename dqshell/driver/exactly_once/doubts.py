@@ -2,24 +2,24 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from time import localtime, monotonic, strftime
+from typing import TYPE_CHECKING
 
 from ...errors import Busy, ConfigurationError, DatabaseError, OperationalError, ProgrammingError, Refused
 from ...interrupts import sleep
 from ...shell_command import shell_command
 from ...wire.messages import VOTER, ServerInfo
+from ..connection import Connection
 from ..leader import another_cluster, shared
 from ..link import Link
+from ..network import Limits, Listener, Network
 from ..reply import ReplyTimeout
 from .token import CommitToken, Fate
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from ..connection import Connection
-    from ..network import Limits, Listener, Network
     from .journal import Doubt, Journal
+
 
 _MOMENT = 0.5  # seconds to wait for another writer before an earlier doubt is left for later
 

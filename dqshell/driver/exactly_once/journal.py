@@ -4,15 +4,12 @@ from __future__ import annotations
 
 import json
 import os
+from collections.abc import Mapping, Sequence
 from time import localtime, time
 
 from ... import small_files
 from ...errors import ConfigurationError, reason_of
 from .token import CommitToken
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
 
 _SUFFIX = ".json"
 

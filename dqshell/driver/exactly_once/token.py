@@ -14,10 +14,8 @@ from __future__ import annotations
 
 from enum import Enum
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ..connection import Connection
-    from ..exchange import Patience
+from ..connection import Connection
+from ..exchange import Patience
 
 TABLE = "dqshell_sessions"
 KEPT_DAYS = 30  # days after which unused rows are deleted

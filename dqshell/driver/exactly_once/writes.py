@@ -3,30 +3,28 @@
 from __future__ import annotations
 
 import os
+import socket
+from collections.abc import Callable, Sequence
 from functools import partial
+from typing import Protocol
 
 from ...errors import Busy, DatabaseError, Error, NotApplied, OutcomeUnknown, ProgrammingError, TimedOut
+from ...wire.values import Params, Value
 from ..connection import Connection, Unsent
+from ..link import Link
 from ..network import Listener
 from ..reply import ReplyTimeout, Result
+from ..state import Transaction
 from ..statement import BEGIN, COMMIT, ROLLBACK, SAVEPOINT, WRITING_PRAGMAS, Statement, has_open_comment
 from .doubts import Doubts
 from .journal import Doubt, Journal
 from .token import ADVANCE_FAILED, CREATE, TABLE, TABLE_EXISTS, CommitToken, Fate, begin_session, end_session
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-    from typing import Protocol
 
-    from ...wire.values import Params, Value
-    from ..link import Link
-    from ..state import Transaction
+class Send(Protocol):
+    """Sends the statement, with more SQL before and after it in the same request."""
 
-    class Send(Protocol):
-        """Sends the statement, with more SQL before and after it in the same request."""
-
-        def __call__(self, before: str = "", behind: str = "") -> Result: ...
+    def __call__(self, before: str = "", behind: str = "") -> Result: ...
 
 
 # Statements that SQLite cannot run inside a transaction, or not with the same effect.
@@ -254,6 +252,4 @@ class ExactlyOnce:
 
 def _client() -> str:
     """The client's name, for people who look at the table."""
-    import socket
-
     return f"{os.environ.get('USER', '?')}@{socket.gethostname()}:{os.getpid()}"

@@ -19,11 +19,8 @@ import re
 from ...errors import DatabaseError, EndangersServer, NodeUnreachable
 from ...wire.framing import FILES
 from ...wire.messages import Dump, Failure, Leader, QuerySql
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ..connection import Connection
-    from ..statement import Statement
+from ..connection import Connection
+from ..statement import Statement
 
 OURS = "dqshell_declared_"
 """The prefix of the temporary triggers that the driver creates itself (see value_triggers.py)."""

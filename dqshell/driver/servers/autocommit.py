@@ -10,18 +10,15 @@ ends before the COMMIT. So we send it in one request, too, and never inside the 
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from ...errors import DatabaseError, IntegrityError, NotSupportedError, ProgrammingError
 from ..connection import Connection, Unsent
+from ..reply import Result
 from ..statement import COMMIT, ROLLBACK, Statement, has_open_comment
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from ..reply import Result
-
-    # Sends the statement, with more SQL before and after it.
-    Send = Callable[..., Result]
+# Sends the statement, with more SQL before and after it.
+Send = Callable[..., Result]
 
 _BEGIN = "BEGIN IMMEDIATE"  # a plain BEGIN would wait for another writer forever
 _END = "\n; COMMIT"

@@ -15,22 +15,22 @@ and otherwise once a second.
 from __future__ import annotations
 
 import re
+from collections.abc import Callable, Sequence
 from itertools import pairwise, takewhile
 from time import monotonic
+from typing import TYPE_CHECKING
 
 from ...errors import DatabaseError, ProgrammingError
+from ...wire.rows import Page, Rows
+from ...wire.values import Params
+from ..connection import Connection
+from ..exchange import Patience
 from ..statement import BEGIN, ROLLBACK_TO, SAVEPOINT, Statement, fold, quoted, tokens, unquoted
 from . import OURS
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from ...wire.rows import Page, Rows
-    from ...wire.values import Params
-    from ..connection import Connection
-    from ..exchange import Patience
     from .value_triggers import Column, ValueTriggers
+
 
 # For each column: table, name, type, whether it is generated, whether the table is virtual, and whether a trigger may
 # write to it. Searching the SQL of the tables first is much faster than looking at every column.

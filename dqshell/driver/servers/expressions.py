@@ -11,14 +11,12 @@ Rows, their order and parameters stay the same. The names of a query's columns a
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
+
 from ..statement import fold, has_open_comment, quoted, unquoted
 from ..tokens import read_tokens
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    Piece = tuple[int, int, str]  # a token, or everything between parentheses: begin, end and text
+Piece = tuple[int, int, str]  # a token, or everything between parentheses: begin, end and text
 
 ROWS = "dqshell_rows"
 _OPERATORS = ("ISNULL", "NOTNULL")  # may be followed by a new name without AS

@@ -9,11 +9,8 @@ from __future__ import annotations
 import re
 
 from ...errors import DataError, EndangersServer
+from ...wire.values import Value
 from ..statement import tokens, unquoted
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ...wire.values import Value
 
 _BOOLEANS: dict[str, Value] = {
     **dict.fromkeys(("true", "t", "yes", "y", "on"), 1),

@@ -9,12 +9,9 @@ does not count what triggers did before the first row.
 from __future__ import annotations
 
 from ...errors import DatabaseError, ExitCode, Outcome, ProgrammingError
+from ..connection import Connection
 from ..statement import BEGIN, ROLLBACK, Statement, fold, tokens, unquoted
 from . import OURS
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ..connection import Connection
 
 _SCHEMA = f"""(SELECT * FROM sqlite_schema
     UNION ALL SELECT * FROM sqlite_temp_schema WHERE name NOT GLOB '{OURS}*')"""

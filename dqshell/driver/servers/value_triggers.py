@@ -6,18 +6,15 @@ SELECT, other triggers. Creating one takes 0.1 ms, so only tables that are writt
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Sequence
+
 from ...errors import Busy, DatabaseError
+from ..connection import Connection
+from ..exchange import Patience
 from ..statement import quoted
 from . import CRASHES_ON_FILES, OURS, identify
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from ..connection import Connection
-    from ..exchange import Patience
-
-    Column = tuple[str, str, bool]  # name, declared type, whether it is generated
+Column = tuple[str, str, bool]  # name, declared type, whether it is generated
 
 _BEGINNING = 2000  # characters of a write that are searched for its table's name
 

@@ -7,14 +7,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Mapping
+
 from ...errors import ConfigurationError
-from .dial import Tls, dial
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from .dial import Dial
+from .dial import Dial, Tls, dial
 
 __all__ = ["TRANSPORTS", "Tls", "dialer"]
 

@@ -8,14 +8,12 @@ from __future__ import annotations
 import binascii
 import hashlib
 import os
+import socket
 import time
+from collections.abc import Iterator
 
 from ... import small_files
 from ...errors import ConfigurationError, reason_of
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 _BEGIN = "-----BEGIN CERTIFICATE-----"
 _END = "-----END CERTIFICATE-----"
@@ -71,8 +69,6 @@ class Certificate:
             if tag == _DNS_NAME:
                 self.dns_names.append(content.decode("ascii", "replace"))
             elif tag == _IP_ADDRESS:
-                import socket
-
                 family = socket.AF_INET if len(content) == 4 else socket.AF_INET6
                 self.addresses.append(socket.inet_ntop(family, content))
 

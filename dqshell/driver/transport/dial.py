@@ -6,24 +6,21 @@ An address is `host:port`, `[ipv6]:port` or `unix:/path`. Other transports start
 
 from __future__ import annotations
 
-import _socket as socket  # the module around it would make a short run 10 % longer
 import errno
 import os
+import socket
+from collections.abc import Callable
 from select import POLLOUT
 from time import monotonic
+from typing import Any
 
 from ...errors import ConfigurationError, NodeUnreachable, reason_of
 from ...interrupts import sleep, wait
 from ..event import Inbox
 from .stream import Stream
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from typing import Any
-
-    # Takes an address and a deadline (time.monotonic), returns a connected stream.
-    Dial = Callable[[str, float], Stream]
+# Takes an address and a deadline (time.monotonic), returns a connected stream.
+Dial = Callable[[str, float], Stream]
 
 
 class Tls:

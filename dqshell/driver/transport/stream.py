@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
-import _socket as socket  # see dial.py
+import socket
+from collections.abc import Callable
 from select import POLLIN, POLLOUT, poll
 from time import monotonic
+from typing import TYPE_CHECKING, TypeVar
 
 from ...interrupts import look, wait
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable
-    from typing import TypeVar
-
     from .certificate import Certificate
 
-    A = TypeVar("A")
-    R = TypeVar("R")
+
+A = TypeVar("A")
+R = TypeVar("R")
 
 # Servers do not disable Nagle's algorithm. If an answer ends with a small frame, the kernel's delayed acknowledgement
 # costs 40 ms, which this option prevents. The kernel resets the option, so we set it before each receive, except the

@@ -11,6 +11,7 @@ import os
 import re
 import socket
 import ssl
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 from select import POLLIN, POLLOUT
 from time import monotonic
@@ -18,14 +19,8 @@ from time import monotonic
 from ...errors import ConfigurationError, NodeUnreachable, reason_of
 from . import certificate
 from .certificate import Certificate, is_pem, sha256, text_of, where_from
-from .dial import connect, split_address
+from .dial import Tls, connect, split_address
 from .stream import Stream
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from .dial import Tls
 
 _NO_TLS = "It does not seem to speak TLS. If the node does not use TLS, use --transport tcp."
 _NO_CERT = "It may require a certificate: name yours with --cert and --key."

@@ -8,16 +8,12 @@ which changes the member's view of its cluster. Never send a version above 1: LX
 from __future__ import annotations
 
 import re
+from collections.abc import Callable, Mapping, Sequence
 from time import monotonic
 
 from ...errors import NodeUnreachable, reason_of
 from .certificate import visible
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-
-    from .stream import Stream
+from .stream import Stream
 
 # microcluster compares Host literally with the member's own address (internal/rest/access/handlers.go).
 _REQUEST = (

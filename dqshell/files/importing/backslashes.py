@@ -6,15 +6,11 @@ from __future__ import annotations
 import re
 
 from ...errors import InterfaceError
-from .delimited import DelimitedRecords
+from .delimited import DelimitedRecords, Separators
+from .dialect import Form
 from .escaped import EscapedRecords
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from .delimited import Separators
-    from .dialect import Form
-    from .records import Readable, Tell
-    from .text import Text
+from .records import Readable, Tell
+from .text import Text
 
 # What may be in a file. < is the beginning of a field, > its end, and ~ the separator.
 _QUOTE = rb'<"'

@@ -8,23 +8,18 @@ from __future__ import annotations
 import csv
 import re
 import sys
+from collections.abc import Iterator
 from itertools import chain, islice, repeat
 from operator import add
+from typing import Any
 
 from ...driver.pack import JoinedPack, Pack
 from ...errors import DataError, InterfaceError
 from . import records
-from .records import RecordsInLines, text_of
+from .records import Readable, RecordsInLines, text_of
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from typing import Any
-
-    from .records import Readable
-
-    Field = str | None
-    Record = tuple[int, list[Field]]  # the line in which it begins, and its fields
+Field = str | None
+Record = tuple[int, list[Field]]  # the line in which it begins, and its fields
 
 
 class Separators:

@@ -9,17 +9,13 @@ from __future__ import annotations
 import csv
 import re
 from collections import Counter
+from collections.abc import Sequence
 
 from ...errors import InterfaceError
 from .delimited import Separators
+from .records import Tell
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from .records import Tell
-
-    Numbered = tuple[int, Sequence[object]]  # the line of a record, and its fields
+Numbered = tuple[int, Sequence[object]]  # the line of a record, and its fields
 
 _DELIMITERS = ",;\t|"
 _NAMES = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "vertical bars"}

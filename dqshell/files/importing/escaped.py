@@ -11,13 +11,9 @@ from itertools import repeat
 
 from ...driver.pack import JoinedPack, Pack
 from ...errors import DataError
-from .records import RecordsInLines, text_of
+from .records import Readable, RecordsInLines, text_of
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from .records import Readable
-
-    Record = tuple[int, str]  # the line in which it begins, and its text
+Record = tuple[int, str]  # the line in which it begins, and its text
 
 _END = b"\\."  # a line that PostgreSQL writes behind the last record
 _ESCAPE = r"\\([0-7]{1,3}|.)"

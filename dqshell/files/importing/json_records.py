@@ -5,24 +5,19 @@ from __future__ import annotations
 
 import re
 from codecs import getincrementaldecoder
+from collections.abc import Callable, Iterator, Sequence
 from functools import cache, reduce
 from itertools import chain
+from json import JSONDecoder, JSONEncoder
 from operator import getitem
+from typing import Any
 
+from ...driver import Value
 from ...driver.statement import fold
 from ...errors import DataError, InterfaceError
 from ...shell_command import shell_command
-from .records import MAX_RECORD, Records, RecordsInLines, text_of
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
-    from json import JSONDecoder
-    from typing import Any
-
-    from ...driver import Value
-    from .records import Record, Tell
-    from .text import Text
+from .records import MAX_RECORD, Record, Records, RecordsInLines, Tell, text_of
+from .text import Text
 
 _READ = 1 << 18
 _BLANKS = " \t\r\n"
@@ -278,8 +273,6 @@ def _with_digits(value: Any, text: str) -> Any:
 @cache
 def _decoder(number: type[Digits] | None = None) -> JSONDecoder:
     """Python's JSON decoder without NaN and Infinity, which JSON does not have. `number` makes the numbers."""
-    from json import JSONDecoder
-
     return JSONDecoder(parse_constant=_refuse, parse_float=number, parse_int=number)
 
 
@@ -308,8 +301,6 @@ def _as_value(item: Any) -> Value:
 
 @cache
 def _encoder() -> Callable[[object], str]:
-    from json import JSONEncoder
-
     return JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
 
 

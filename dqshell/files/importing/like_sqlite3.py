@@ -7,28 +7,24 @@ other writers.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from ...driver import Session, Value
+from ...driver.bulk import Rejected
 from ...driver.pack import JoinedPack, Pack
 from ...driver.servers.fitting import needs_fitting
 from ...driver.statement import quoted
 from ...errors import Cancelled, Error, InterfaceError, Interrupted, interrupted_behind
+from ...output.console import Console
 from ...render.delimited import c_literal
-from .delimited import ASCII, CSV, DelimitedRecords, OpenFields, Separators
+from ...render.settings import Settings
+from .delimited import ASCII, CSV, DelimitedRecords, Field, OpenFields, Separators
 from .loading import Loading
+from .records import Readable, Record, Records
 from .rows import RowMaker
 from .source import ImportSource
 from .table import TargetTable, check_number, column_names, create_table
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-    from typing import Any
-
-    from ...driver import Session, Value
-    from ...driver.bulk import Rejected
-    from ...output.console import Console
-    from ...render.settings import Settings
-    from .delimited import Field
-    from .records import Readable, Record, Records
 
 
 def _of_the_mode(settings: Settings) -> Separators:

@@ -7,26 +7,22 @@ are read in advance while the servers are busy.
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any
 
 from ...driver.bulk import ROWS, SIZE, Bulk, Rejected, most_rows
 from ...errors import DataError, Error, LocalProtocolError, Outcome
+from ...output.console import Console
 from ...output.progress import Progress
+from .records import Record
+from .rows import Chunk, RowMaker
+from .source import ImportSource
 from .stray_records import StrayRecords
+from .table import TargetTable
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
-    from typing import Any
-
-    from ...output.console import Console
-    from .records import Record
-    from .rows import Chunk, RowMaker
-    from .source import ImportSource
-    from .table import TargetTable
-
-    # Takes a number of records, and returns them as a chunk. None: there are no more, or we would have to wait, unless
-    # it `may_wait`.
-    Take = Callable[[int, bool], Chunk | None]
+# Takes a number of records, and returns them as a chunk. None: there are no more, or we would have to wait, unless
+# it `may_wait`.
+Take = Callable[[int, bool], Chunk | None]
 
 
 class Loading:

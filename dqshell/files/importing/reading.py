@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
+from typing import Any
 
 from ...driver.statement import fold
 from ...errors import InterfaceError
@@ -12,16 +14,10 @@ from .backslashes import is_like_csv, open_delimited
 from .dialect import Form
 from .escaped import EscapedRecords
 from .json_records import JsonRecords, JsonValues
+from .records import Records, Tell
 from .sheet import SheetRecords, is_workbook
+from .source import ImportSource
 from .text import Text
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Collection
-    from typing import Any
-
-    from .records import Records, Tell
-    from .source import ImportSource
 
 FORMATS = ("csv", "tsv", "jsonl", "json", "xlsx")
 _PACKED = (".gz", ".bz2", ".xz", ".zip")

@@ -5,22 +5,20 @@ Text is read in large blocks. Its lines are taken one by one, or many at once, w
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any, Protocol
+
+from ...driver.pack import Pack
 from ...errors import InterfaceError
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
-    from typing import Any, Protocol
+Record = tuple[int, Any]  # its line, and its fields, its text, or a JSON value
+Tell = Callable[[str], object]  # shows a notice
 
-    from ...driver.pack import Pack
 
-    Record = tuple[int, Any]  # its line, and its fields, its text, or a JSON value
-    Tell = Callable[[str], object]  # shows a notice
+class Readable(Protocol):
+    """A file that can be read once."""
 
-    class Readable(Protocol):
-        """A file that can be read once."""
-
-        def read(self, size: int) -> bytes: ...
+    def read(self, size: int) -> bytes: ...
 
 
 _READ = 1 << 18

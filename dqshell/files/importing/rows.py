@@ -3,21 +3,17 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable, Collection, Iterator, Sequence
 from itertools import chain, islice
 from math import inf
+from typing import Any
 
+from ...driver import Value
 from ...driver.pack import JoinedPack, Pack
 from ...driver.servers.fitting import Fitted, needs_fitting
 from ...errors import DataError
 from .json_records import Objects
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterator, Sequence
-    from typing import Any
-
-    from ...driver import Value
-    from .records import Record, Records
+from .records import Record, Records
 
 # A number as SQLite reads it.
 _is_number = re.compile(r"\s*[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?\s*", re.ASCII).fullmatch

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import gc
 import os
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from copy import copy
 from itertools import islice
+from json import dumps
 
+from ...driver import Session
 from ...driver.bulk import ROWS, Rejected
 from ...driver.statement import ROLLBACK, fold, quoted
 from ...errors import (
@@ -22,26 +25,20 @@ from ...errors import (
     counted,
     reason_of,
 )
+from ...output.console import Console
 from ...output.progress import Progress
 from .delimited import OpenFields
+from .dialect import Form
 from .json_records import json_text, parse
 from .loading import Loading
 from .reading import form_of, open_records
+from .records import Record, Records
 from .rows import RowMaker
 from .source import ImportSource
 from .table import TargetTable, check_number, column_names, column_types, create_table, drop_if_empty
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from ...driver import Session
-    from ...output.console import Console
-    from .dialect import Form
-    from .records import Record, Records
-
-    Columns = list[tuple[str, str]]  # names and declared types
-    Chosen = tuple[Columns | None, list[Record]]
+Columns = list[tuple[str, str]]  # names and declared types
+Chosen = tuple[Columns | None, list[Record]]
 
 DETECTED = "detected"
 _SHOWN = 5  # bad records that are shown if no file collects them
@@ -387,8 +384,6 @@ class _Rejects:
     def add(self, rejected: Rejected) -> None:
         if self._file is None or self.missing:
             return
-        from json import dumps
-
         line, content = rejected.origin
         text = json_text({"line": line, "reason": rejected.error.message, "record": content}, dumps).encode() + b"\n"
         size = os.fstat(self._file.fileno()).st_size

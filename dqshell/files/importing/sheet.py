@@ -4,23 +4,18 @@ from __future__ import annotations
 
 import re
 import warnings
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import datetime, time, timedelta
 from itertools import chain, islice
+from typing import IO, Any
 
+from ...driver import Value
 from ...errors import InterfaceError
 from ...interrupts import look
 from ...output.output_file import OUR_SHEET
 from .dialect import check_header
-from .records import Records
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
-    from datetime import timedelta
-    from typing import IO, Any
-
-    from ...driver import Value
-    from .records import Record, Tell
-    from .source import ImportSource
+from .records import Record, Records, Tell
+from .source import ImportSource
 
 _MOST_TEXTS = 1 << 28  # bytes of unpacked texts, which are loaded together
 _MOST = 1 << 30  # bytes of an unpacked sheet
@@ -192,8 +187,6 @@ def _as_value(cell: object) -> Value:
         return _ESCAPE.sub(lambda found: chr(int(found[1], 16)), cell) if "_x" in cell else cell
     if isinstance(cell, float):
         return int(cell) if cell.is_integer() and abs(cell) < 1 << 53 else cell
-    from datetime import datetime, time, timedelta
-
     if isinstance(cell, timedelta):
         return _clock(cell)
     if isinstance(cell, datetime) and cell.time() == time():

@@ -4,16 +4,13 @@ from __future__ import annotations
 
 import os
 from io import BufferedReader, FileIO
+from subprocess import PIPE, Popen
+from typing import BinaryIO
 
 from ...environment import Reader
 from ...errors import Error, InterfaceError, reason_of
 from ...interrupts import look, wait_for_end
 from ...output.progress import size_of
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from subprocess import Popen
-    from typing import BinaryIO
 
 
 class ImportSource:
@@ -38,8 +35,6 @@ class ImportSource:
     def open(cls, path: str) -> ImportSource:
         """Open a file, or the output of a command after "|"."""
         if path.startswith("|"):
-            from subprocess import PIPE, Popen
-
             process = Popen(path[1:], shell=True, stdout=PIPE)  # the user who names the command also runs this program
             assert process.stdout is not None
             return cls("<pipe>", BufferedReader(Reader(process.stdout.fileno(), closefd=False)), process)

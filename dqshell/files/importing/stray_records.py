@@ -4,16 +4,12 @@ from __future__ import annotations
 
 import re
 from collections import deque
+from collections.abc import Iterator, Sequence
 
 from ...errors import DataError
 from .dialect import is_number
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from .records import Record, Records
-    from .rows import Chunk
+from .records import Record, Records
+from .rows import Chunk
 
 _LEAST = 3  # with fewer columns, no record is suspicious
 

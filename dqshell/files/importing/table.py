@@ -2,20 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import islice
 
+from ...driver import Session, Value
 from ...driver.bulk import MAX_PARAMS
 from ...driver.statement import COMMIT, ROLLBACK, fold, quoted
 from ...errors import DataError, InterfaceError, ProgrammingError, ReadCutOff
 from ...interrupts import look
 from ...render.values import real_text, text_literal
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Sequence
-
-    from ...driver import Session, Value
-    from .records import Records
+from .records import Records
 
 _MOST_ZEROS = 10
 _SOME = 1000  # records

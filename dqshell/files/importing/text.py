@@ -10,16 +10,12 @@ from __future__ import annotations
 import re
 from codecs import BOM_UTF8, getincrementaldecoder, lookup
 from importlib import import_module
+from io import BufferedIOBase
 
 from ...errors import InterfaceError
 from ...sql.script_file import wide_encoding
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from io import BufferedIOBase
-
-    from .records import Readable, Tell
-    from .source import ImportSource
+from .records import Readable, Tell
+from .source import ImportSource
 
 # The first bytes of files that are not text, their names, and advice.
 _KINDS = (

@@ -4,13 +4,10 @@ from __future__ import annotations
 
 from contextlib import suppress
 
+from ...driver import Session
 from ...driver.exactly_once.token import TABLE, TABLE_EXISTS
 from ...errors import Cancelled, Error, Interrupted, NodeUnreachable, NoLeader, Outcome
 from .table import ask, drop_if_empty
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from ...driver import Session
 
 _AT_MOST = 0.5  # seconds for each cleanup step after an interrupt
 

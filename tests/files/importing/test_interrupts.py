@@ -11,6 +11,7 @@ import pytest
 from openpyxl import Workbook
 
 from dqshell import interrupts
+from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.errors import Cancelled, Error, ExitCode
 from dqshell.files.importing.dialect import Form
@@ -18,7 +19,6 @@ from dqshell.files.importing.reading import open_records
 from dqshell.files.importing.run import Import, ImportPlan
 from dqshell.files.importing.source import ImportSource
 from dqshell.files.importing.tokens import Tokens
-from dqshell.interpreter import Interpreter
 from tests.interrupt import Interrupt
 from tests.memory import Shell, console, said
 

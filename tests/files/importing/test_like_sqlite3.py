@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.errors import NoLeader
-from dqshell.interpreter import Interpreter
 from tests.facts import Facts
 from tests.memory import said
 from tests.render.oracle import needs_sqlite3

@@ -1,0 +1,1 @@
+"""Commands for running nodes: look at them, and change the cluster."""

@@ -1,0 +1,280 @@
+"""Add and remove members, change their roles and weights, and move the leadership."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+
+import click
+
+from ...cluster import drains
+from ...cluster import plan as plans
+from ...cluster import transfer as moving
+from ...cluster.node import Node, View
+from ...cluster.probe import look
+from ...cluster.quorum import DRAINED_WEIGHT, Member
+from ...driver import ROLE_NAMES, SPARE, VOTER
+from ...driver.transport.dial import check_address
+from ...errors import ConfigurationError, InterfaceError, Refused
+from ..framework.call import Call
+from ..framework.catalog import plannable
+from ..framework.operator import Operator, member
+from ..framework.options import change_options, connection_options, dry_run_option, show_options, yes_option
+from ..framework.parsing import Command, Kind
+from .nodes import find_node
+
+ROLES = {name.replace("-", ""): role for role, name in enumerate(ROLE_NAMES)}
+
+
+def _role(text: str) -> int:
+    """The number of a role, by its name. Raises InterfaceError."""
+    try:
+        return ROLES[text.lower().replace("-", "").replace("_", "")]
+    except KeyError:
+        raise InterfaceError(f"{text!r} is not a role; there are: {', '.join(ROLES)}") from None
+
+
+def identity(text: str) -> int:
+    """The id in any form that commands and files show: decimal, or hexadecimal as in tables. Raises InterfaceError."""
+    digits = text.strip().lower().removeprefix("0x")
+    is_decimal = digits.isdecimal() and digits == text.strip()
+    try:
+        number = int(digits) if is_decimal else int(digits, 16)
+    except ValueError:
+        number = 0
+    if not 0 < number < 1 << 64 or not digits.isascii() or not digits.isalnum():
+        raise InterfaceError(f"{text!r} is not an id", advice="It is a number, as `nodes` or info.yaml shows it.")
+    return number
+
+
+@click.command(cls=Command, changes=True)
+@click.argument("node", type=Kind("NODE"))
+@click.argument("role", type=Kind("voter|standby|spare"))
+@change_options
+def assign(call: Call, node: str, role: str) -> None:
+    """Make NODE a voter, a standby or a spare. If it leads and will not vote, the leadership moves first.
+
+    Examples:
+      dqshell assign 10.0.0.3:9001 standby
+    """
+    new = _role(role)
+    operator = call.operator()
+    view, members = operator.members()
+    _assign(operator, members, member(view, members, node), new)
+
+
+def _assign(operator: Operator, members: Sequence[Member], node: Member, new: int) -> None:
+    plan = plans.assign(members, node, new)
+    if not plan.steps:
+        operator.console.line(f"{node.address} is a {ROLE_NAMES[new]} already")
+        return
+    operator.check("assign", node.address)
+    question = f"Make {node.address} a {ROLE_NAMES[new]} (it is a {ROLE_NAMES[node.role]} now)"
+    if operator.carry_out(plan, question):
+        operator.conclude(f"{node.address} is a {ROLE_NAMES[new]}")
+
+
+@click.command(cls=Command, changes=True)
+@click.argument("address", type=Kind("ADDRESS"))
+@click.option("--id", type=Kind("ID"), help="the id that the new node has (info.yaml)")
+@click.option("--role", type=Kind("voter|standby|spare"), help="what it becomes: a spare, unless this says otherwise")
+@change_options
+def add(call: Call, address: str, *, id: str | None, role: str | None) -> None:
+    """Add the node that runs at ADDRESS to the cluster, as a spare unless `--role` says otherwise.
+
+    Examples:
+      dqshell add 10.0.0.4:9001 --id 4711 --role voter
+    """
+    new = SPARE if role is None else _role(role)
+    number = None if id is None else identity(id)
+    check_address(address)
+    operator = call.operator()
+    operator.check("add", address)
+    view, members = operator.members()
+    newcomer = look(
+        [address],
+        operator.target.network,
+        wait_rule=lambda heard, waiting: 0.0 if any(node.address == address for node in heard) else None,
+    ).find(address)
+    number = _known_identity(newcomer, view) if number is None else number
+    there = next((found for found in members if address == found.address or number == found.id), None)
+    if there is not None and (there.address, there.id) != (address, number):
+        raise Refused(
+            f"{there.address} is already a member, with the id {there.id}",
+            advice=f"If that node is gone for good, remove {there.address} first.",
+        )
+    if there is not None:
+        _assign(operator, members, there, there.role if role is None else new)
+        return
+    _check_that_it_is_free(newcomer, view)
+    plan = plans.add(members, number, address, new, newcomer.is_online)
+    if operator.carry_out(plan, f"Add {address} as a {ROLE_NAMES[new]}, with the id {number}"):
+        _forget_drain(operator, Member(number, address, new, weight=newcomer.weight, online=newcomer.is_online))
+        operator.conclude(f"{address} is a {ROLE_NAMES[new]}")
+
+
+def _known_identity(newcomer: Node, view: View) -> int:
+    """The id that the cluster or the node itself has for this address. Raises InterfaceError, or the reason why the
+    node is silent."""
+    for members in (view.members(), newcomer.members):
+        for found in members:
+            if found.address == newcomer.address:
+                return found.id
+    if newcomer.error is not None:
+        raise newcomer.error
+    raise InterfaceError(
+        f"cannot tell the id of {newcomer.address}: it was in no cluster before",
+        advice="Use --id ID. Programs made with go-dqlite keep it in info.yaml in their data directory (ID: ...); "
+        "others gave it to dqlite_node_create. LXD, MicroK8s and the like take nodes in by commands of their own.",
+    )
+
+
+def _check_that_it_is_free(newcomer: Node, view: View) -> None:
+    """Refuse a node that has another cluster's log, because it would have to discard it.
+
+    A former member may know other former members, but not only those.
+    """
+    own = {(found.id, found.address) for found in newcomer.members if found.address != newcomer.address}
+    if own and not own & {(found.id, found.address) for found in view.members()}:
+        others = ", ".join(found.address for found in newcomer.members)
+        raise Refused(
+            f"{newcomer.address} belongs to another cluster, with the members {others}",
+            advice="Stop it, and start it with an empty data directory.",
+        )
+    if [found.address for found in newcomer.members] == [newcomer.address]:
+        raise Refused(
+            f"{newcomer.address} has already formed its own cluster",
+            advice="Stop it, and start it with an empty data directory and an id that is not 1.",
+        )
+
+
+@click.command(cls=Command, changes=True)
+@click.argument("node", type=Kind("NODE"))
+@change_options
+def remove(call: Call, node: str) -> None:
+    """Remove NODE from the cluster. If it leads, the leadership moves first.
+
+    Examples:
+      dqshell remove 10.0.0.3:9001
+    """
+    operator = call.operator()
+    view, members = operator.members()
+    if (found := view.find(node)).role is None:
+        operator.console.line(f"{found.address} is not a member")
+        return
+    leaving = member(view, members, node)
+    operator.check("remove", leaving.address)
+    question = f"Remove {leaving.address} (a {ROLE_NAMES[leaving.role]}) for good"
+    if operator.carry_out(plans.remove(members, leaving), question):
+        _forget_drain(operator, leaving)
+        operator.conclude(f"{leaving.address} is no longer a member")
+
+
+def _forget_drain(operator: Operator, node: Member) -> None:
+    """Forget that the node was drained, so that it counts normally if it is added again."""
+    if node.weight == DRAINED_WEIGHT:
+        operator.weigh(node, 0)
+    drains.forget(node)
+
+
+@click.command(cls=Command, changes=True)
+@click.argument("node", type=Kind("NODE"))
+@click.argument("n", type=Kind("N"))
+@dry_run_option
+@connection_options
+def weight(call: Call, node: str, n: str, *, dry_run: bool) -> None:
+    """Set the weight of NODE to N. Lighter nodes are preferred when a vote must move. The node keeps it only in memory.
+
+    Examples:
+      dqshell weight 10.0.0.4:9001 10
+    """
+    if not (n.isascii() and n.isdigit() and int(n) < 1 << 64):
+        raise InterfaceError(f"N: expected a whole number from 0 to {(1 << 64) - 1}, not {n!r}")
+    console, found, number = call.console, _answering(call, node), int(n)
+    if found.weight == number:
+        console.line(f"{found.address} already has the weight {number}")
+    elif dry_run:
+        console.line(f"the weight of {found.address} changes from {found.weight} to {number}")
+    else:
+        with call.target.network.connect(found.address) as connection:
+            connection.weight(number)
+            now = connection.describe().weight
+        console.line(f"{found.address} has the weight {now}; it was {found.weight}")
+
+
+@click.command(cls=Command)
+@click.argument("node", type=Kind("NODE"))
+@show_options
+def describe(call: Call, node: str) -> None:
+    """Show the failure domain and the weight of NODE.
+
+    Examples:
+      dqshell describe 10.0.0.4:9001
+    """
+    console, found = call.console, _answering(call, node)
+    facts = found.address, found.failure_domain, found.weight
+    # As go-dqlite does, in the formats that its shell has.
+    if console.settings.mode == "json":
+        console.line(json.dumps({"FailureDomain": found.failure_domain, "Weight": found.weight}, indent="\t"))
+    elif console.settings.mode == "list" and not console.on_terminal:
+        console.line("|".join(map(str, facts)))
+    else:
+        console.show(("address", "failure_domain", "weight"), [facts])
+
+
+def _answering(call: Call, wanted: str) -> Node:
+    node = find_node(call.console, call.target, wanted)
+    if node.error is not None:
+        raise node.error
+    return node
+
+
+@click.command(cls=Command)
+@click.argument("command", type=Kind("COMMAND"))
+@click.argument("argument", type=Kind("ARGUMENT"), nargs=-1)
+@connection_options
+def plan(call: Call, *words: str) -> None:
+    """Show what a command would do, step by step and with the numbers, without doing it. Exits with 7 if the command
+    would be refused.
+
+    Examples:
+      dqshell plan drain 10.0.0.1:9001
+      dqshell plan remove 10.0.0.3:9001
+    """
+    raise ConfigurationError(f"plan needs one of these commands after it: {', '.join(plannable())}")
+
+
+@click.command(cls=Command, changes=True)
+@click.argument("voter", type=Kind("VOTER"), required=False)
+@click.option("--expect-leader", type=Kind("NODE"), help="do nothing, and exit with 7, if another node leads now")
+@click.option("--away-from", type=Kind("NODE"), help="do nothing if this node does not lead now")
+@yes_option
+@dry_run_option
+@connection_options
+def transfer(call: Call, voter: str | None = None, *, expect_leader: str | None, away_from: str | None) -> None:
+    """Move the leadership to VOTER (an address, an id, or the beginning of one), or to the best voter: one that
+    answers, preferably in another failure domain, and quickly. If that fails, the next one is tried.
+
+    Waits until the new leader and a majority of the voters confirm it, at most `--wait` seconds.
+
+    Examples:
+      dqshell transfer
+      dqshell transfer --yes 10.0.0.2:9001
+      dqshell transfer --yes --away-from 10.0.0.1:9001
+    """
+    operator = call.operator()
+    console, target = operator.console, operator.target
+    plan = moving.plan(operator.survey(), voter, expected=expect_leader, away_from=away_from)
+    if plan.is_done:
+        console.line(f"{plan.heir.address} leads already")
+        return
+    operator.warn_if_taken_back([(plan.heir.address, VOTER)])
+    text = f"{plan}; {moving.consequence(plan.leader.address, target.network)}"
+    if operator.dry_run:
+        console.line(text)
+        return
+    console.confirm(text)
+    leader, gap = moving.move(plan, target, console, anywhere=voter is None)
+    what = f"no leader for {gap:.0f} ms" if gap is not None else "not only because of this request"
+    console.line(f"{plan.leader.address} -> {leader}, {what}")
+    call.leadership_moved()

@@ -1,0 +1,325 @@
+"""Show the nodes of the cluster, its leader, and its health."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from functools import partial
+
+import click
+
+from ...cluster.health import GREEN, Health, disagreements, outdated
+from ...cluster.node import Node, View
+from ...cluster.probe import Poller, look, once_heard, once_led
+from ...cluster.proofs import prove_write
+from ...cluster.quorum import DRAINED_WEIGHT, Standing
+from ...cluster.target import Target
+from ...config.schema import MILLISECONDS, number
+from ...driver import ROLE_NAMES, Connection, Search
+from ...driver.leader import search_with_others
+from ...errors import Cancelled, ConfigurationError, ExitCode, NoLeader, Unavailable
+from ...output.console import Cell, Console
+from ..framework.call import Call
+from ..framework.options import connection_options, show_options
+from ..framework.parsing import Command, Kind
+
+_LOOK = 2.0  # seconds for a step with a node, if a program waits that has 4 for everything (MicroK8s)
+_SHARE = 0.4
+_FITTING = ("id", "address", "role", "leader", "latency_ms", "error")  # columns for a terminal with 80 characters
+_WIDER = ("id", "address", "role", "leader", "latency_ms", "failure_domain", "weight", "error")
+
+
+@click.command(cls=Command)
+@click.option(
+    "--watch",
+    type=Kind("[SECONDS]", number(0.1, 3600).parse),
+    is_flag=False,
+    flag_value=1.0,
+    help="show it live, until q or Ctrl-C, updated every SECONDS (default 1)",
+)
+@click.option("--exec", type=Kind("COMMAND"), help="with --watch: run this shell command once for each event")
+@show_options
+def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
+    """Show every node of the cluster, and its own answer. A dead node is a row with its error.
+
+    Contradictions between nodes about the leader or the members are listed below. With --watch, a terminal shows
+    latencies, leaders and events live; otherwise, every change is a line of JSON.
+
+    With --exec, the command gets the facts of its event in the environment: EVENT (node_lost, node_back, node_joined,
+    node_left, role_changed or leader_changed), EVENT_TEXT, a sentence, and EVENT_NODE, EVENT_BEFORE, EVENT_AFTER and
+    EVENT_TIME. Commands run side by side.
+
+    Examples:
+      dqshell nodes
+      dqshell nodes --watch
+      dqshell nodes --watch 5 --exec 'echo "$EVENT_TEXT" | mail -s dqlite root'
+      dqshell nodes -f json | jq -r '.[] | select(.online | not) | .address'
+    """
+    if watch is None:
+        if exec is not None:
+            raise ConfigurationError("--exec needs --watch")
+        show_nodes(call.console, call.target)
+        return
+    from .watch import watch as show
+
+    # At the prompt, the session has only addresses.
+    name = None if call.at_prompt else call.chosen.name or call.chosen.text("servers")
+    try:
+        show(call.console, call.target, watch, exec, name or ",".join(call.target.addresses))
+    except Cancelled:  # the usual way to leave it
+        if not call.at_prompt:
+            raise
+
+
+def show_nodes(console: Console, target: Target) -> None:
+    """Show one row for each node, dead ones included, and contradictions between them.
+
+    Raises NoLeader after that if there is no leader.
+    """
+    view = look_at_all(console, target)
+    rows = [_row(node, console.is_for_a_person) for node in view.nodes]
+    columns: Sequence[str] = list(rows[0])
+    if console.is_for_a_person:
+        columns = _WIDER if _width(_WIDER, rows) <= console.environment.width else _FITTING
+    console.show(columns, [[row[column] for column in columns] for row in rows])
+    members = view.authority.members if view.authority else []
+    for sentence in disagreements(view) + outdated(members, target.listed):
+        console.notice(sentence)
+    if view.leader is not None and not view.leader_is_confirmed:
+        console.notice(_unconfirmed(view.leader))
+    if view.leader is None:
+        if view.authority is not None:
+            console.notice(f"the members come from {view.authority.address}, whose list may be old")
+        # The advice concerns the way to the nodes, which is right if any node answers.
+        reasons = [] if any(node.is_online for node in view.nodes) else [node.error for node in view.nodes]
+        advice = next((error.advice for error in reasons if isinstance(error, Unavailable) and error.advice), None)
+        raise NoLeader(_nobody_leads(view), advice=advice)
+
+
+def _row(node: Node, for_a_person: bool) -> dict[str, Cell]:
+    row: dict[str, Cell] = {
+        "id": None if node.id is None else str(node.id),
+        "address": node.address,
+        "role": node.role_name,
+        "leader": node.is_leader,
+        "online": node.is_online,
+        "latency_ms": None if node.latency is None else round(node.latency, 2),
+        "failure_domain": node.failure_domain,
+        "weight": node.weight,
+        "says_leader": node.named_leader,
+        "says_members": None
+        if node.error
+        else ",".join(f"{one.address}={ROLE_NAMES[one.role]}" for one in node.members),
+        "error": None if node.error is None else str(node.error),
+    }
+    if for_a_person:
+        if node.id is not None:
+            row["id"] = f"{node.id:x}"
+        if node.weight == DRAINED_WEIGHT and node.role is not None:
+            row["role"] = f"{node.role_name}, drained"
+            row["weight"] = None
+    return row
+
+
+def _width(columns: Sequence[str], rows: Sequence[dict[str, Cell]]) -> int:
+    """The width of a table, including its lines."""
+    shown = [[column, *(str(row[column]) for row in rows if row[column] is not None)] for column in columns]
+    return 1 + sum(3 + max(map(len, cells)) for cells in shown)
+
+
+def _unconfirmed(leader: Node) -> str:
+    return f"{leader.address} says that it leads, but no majority of the voters agrees"
+
+
+def _nobody_leads(view: View) -> str:
+    if view.authority is None:
+        return view.no_members
+    voting = sum(node.is_online for node in view.voters)
+    missing = len(view.voters) - voting
+    if voting < view.quorum:
+        return f"no leader: {missing} of {len(view.voters)} voters unreachable, no majority"
+    return f"no leader now, though {voting} of {len(view.voters)} voters answer: dqshell health waits for an election"
+
+
+def look_at_all(console: Console, target: Target) -> View:
+    """The cluster, with the status of each node.
+
+    Once the leader is known, silent nodes do not get all of their time, which is long enough for a busy leader.
+    """
+    wait_rule = once_led(_SHARE * target.network.timeout)
+    return look(target.addresses, target.network, listener=console, wait_rule=wait_rule)
+
+
+def _look_briefly(console: Console, target: Target) -> View:
+    """The cluster, without waiting for nodes once the leader is known."""
+    timeout = min(target.network.timeout, _LOOK)
+    return look(target.addresses, target.network, timeout, console, wait_rule=once_led())
+
+
+def cluster(console: Console, target: Target) -> None:
+    """Show the members as go-dqlite's shell does, because programs parse that. On a terminal, and in other formats,
+    show everything."""
+    if console.is_for_a_person or console.settings.mode not in ("list", "json"):
+        show_nodes(console, target)
+        return
+    view = _look_briefly(console, target)
+    if view.authority is None:
+        raise NoLeader(view.no_members)
+    members = view.authority.members
+    if console.settings.mode == "json":
+        objects = [{"ID": member.id, "Address": member.address, "Role": member.role} for member in members]
+        console.line(json.dumps(objects, indent="\t"))
+    else:
+        for member in members:
+            console.line(f"{member.id:x}|{member.address}|{ROLE_NAMES[member.role]}")
+
+
+@click.command(cls=Command)
+@click.option("--id", is_flag=True, help="print its id instead")
+@click.option("--fresh", is_flag=True, help="exit with 3 if no majority of the voters confirms it within --wait")
+@connection_options
+def leader(call: Call, *, id: bool, fresh: bool, wait: float | None) -> None:
+    """Print only the address of the leader. Exits with 3 if there is none. A leader that has just lost the majority
+    does not know it yet; then a notice says so.
+
+    With `--wait`, also waits for nodes that do not answer yet.
+
+    Examples:
+      dqshell leader
+      dqshell leader --wait 60
+    """
+    console, target, patient = call.console, call.target, wait is not None
+    view = _look_briefly(console, target)
+    if (fresh or call.must_be_fresh) and not view.leader_is_confirmed:
+        from ...cluster.change import survey
+
+        view = survey(target, console, patient)
+    if view.leader is None and target.wait:
+        with connect_to_leader(console, target, patient) as connection:
+            found = connection.server
+        assert found is not None
+        console.line(str(found.id) if id else found.address)
+        return
+    if view.leader is None:
+        raise NoLeader(_nobody_leads(view), view.report())
+    if not view.leader_is_confirmed:
+        console.notice(_unconfirmed(view.leader))
+    console.line(str(view.leader.id) if id else view.leader.address)
+
+
+def find_node(console: Console, target: Target, wanted: str) -> Node:
+    """The node with this address, id, or unique prefix, without waiting for others. Raises as View.find does."""
+    return look(target.addresses, target.network, listener=console, wait_rule=once_heard(wanted)).find(wanted)
+
+
+def connect_to_leader(console: Console, target: Target, patient: bool = False) -> Connection:
+    """Connect to the leader. Raises NoLeader. `patient`: also wait if no node answers."""
+    remembered = target.network.remembered
+    others = remembered.others(target.addresses) if remembered is not None else []
+    search = partial(Search, network=target.network)
+    try:
+        if others and (found := search_with_others(search, target.addresses, others, target.wait, console.notice)):
+            return found
+    except NoLeader:
+        if not patient:
+            raise
+    nodes = search(target.addresses)
+    try:
+        return nodes.run(target.wait, patient)
+    finally:
+        console.detail(f"looked for the leader: {'; '.join(map(str, nodes.verdicts))}")
+
+
+_PROMETHEUS = "prometheus"
+
+
+@click.command(cls=Command)
+@click.argument("database", type=Kind("DATABASE"), required=False)
+@click.option(
+    "--write", is_flag=True, help="also test a write, which changes nothing, in DATABASE or the configured one"
+)
+@click.option("--require-leader", is_flag=True, help="also exit with 3 if no majority of the voters names the leader")
+@click.option("--max-latency", type=Kind("MS", MILLISECONDS.parse), help="milliseconds that a voter may take to answer")
+@click.option(
+    "--directory", type=Kind("DIR"), help="with -f prometheus: a node's data, which tells the time of the last election"
+)
+@show_options
+def health(
+    call: Call,
+    database: str | None = None,
+    *,
+    write: bool,
+    require_leader: bool,
+    max_latency: float | None,
+    directory: str | None,
+    format: str | None,
+    quiet: bool,
+) -> ExitCode:
+    """Say whether the cluster is green, degraded or without a quorum, with the numbers and the problems.
+
+    Exits with 0 if the cluster is healthy (there may be warnings), with 3 if no node answers or there is no leader, and
+    with 6 otherwise. If there is no leader, waits for an election, at most `--wait` seconds. For probes, `-q` prints a
+    single line; for programs, there is `-f json`. `-f prometheus` writes metrics for the textfile collector of
+    node_exporter; with -C, it finds the data directory of a product on this machine.
+
+    Examples:
+      dqshell health
+      dqshell health --write library
+      dqshell health -q --require-leader --max-latency 200
+      dqshell health -f prometheus
+    """
+    if format == _PROMETHEUS:
+        call.values["format"] = None  # it is no format for other results
+    elif directory is not None:
+        raise ConfigurationError("--directory is only for -f prometheus")
+    if database and not write:
+        raise ConfigurationError(f"{database!r}: a database is only for --write")
+    database = (database or call.database) if write else None
+    if write and not database:
+        raise ConfigurationError("--write needs a database that exists", advice="dqshell health --write DATABASE")
+    console, target = call.console, call.target
+    view, leaderless = _look_for_a_leader(console, target)
+    took, problem = 0.0, ""
+    if database:
+        took, problem = prove_write(database, view, target, console, call.readonly)
+    found = Health(view, target.listed, max_latency, leaderless, problem)
+    if format == _PROMETHEUS:
+        from .metrics import metrics
+
+        for line in metrics(call, directory, view, found):
+            console.line(line)
+    elif format is not None:
+        facts = {
+            "state": found.state,
+            "leader": found.leader,
+            "voters": found.standing.voters,
+            "online": found.standing.online,
+            "quorum": found.standing.quorum,
+            "tolerates": found.standing.tolerates,
+            "problems": found.problems,
+            "warnings": found.warnings,
+        }
+        console.show(list(facts), [list(facts.values())])
+    elif quiet:
+        console.line(str(found))
+    else:
+        console.line(found.summary)
+        for text in found.problems:
+            console.line(f"problem: {text}")
+        for text in found.warnings:
+            console.line(f"warning: {text}")
+        if database and not problem:
+            console.line(f"a write to {database} took {took:.0f} ms")
+    if found.leader is None or (require_leader and not found.is_confirmed):
+        return ExitCode.NO_LEADER
+    return ExitCode.OK if found.state == GREEN else ExitCode.NOT_HEALTHY
+
+
+def _look_for_a_leader(console: Console, target: Target) -> tuple[View, float]:
+    """The cluster, and how many seconds there has been no leader. If a majority answers, wait for an election."""
+    clock = Poller(target, console)
+    view = look_at_all(console, target)
+    while view.leader is None and Standing(view.members()).works and clock.keep_waiting("nobody leads"):
+        view = clock.look()
+    console.waiting("")
+    return view, clock.elapsed if view.leader is None else 0.0

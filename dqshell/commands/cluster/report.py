@@ -1,0 +1,280 @@
+"""Describe a cluster on one page, for a bug report or a ticket."""
+
+from __future__ import annotations
+
+import os
+import platform
+import re
+from collections.abc import Callable, Iterator, Sequence
+from functools import cached_property
+from time import gmtime, monotonic, strftime
+
+import click
+
+from ... import __version__
+from ...cluster.health import Health
+from ...cluster.node import View
+from ...cluster.probe import look, once_led
+from ...config.schema import CLUSTER as KEYS
+from ...config.schema import TEXT
+from ...datadir.data_places import DataPlace, find_data
+from ...datadir.inspect import inspect
+from ...driver import ROLE_NAMES
+from ...driver.servers import identify
+from ...errors import ConfigurationError, Error, Interrupted, Refused, reason_of
+from ...output.report import without_keys
+from ...past.history import cluster_history
+from ...past.log import open_log
+from ...render.values import markdown_cell, sanitize
+from ..datadir.inspection import installed_version, readable_size
+from ..framework.call import Call
+from ..framework.options import connection_options
+from ..framework.parsing import Command, Kind
+from ..past.history import lines_of
+from .metrics import STEP, open_database
+from .metrics import size as measured
+
+Lines = Iterator[str]
+
+_LONGEST = 5.0  # seconds after which no further database is asked, and no further directory read
+_MOST = 1 << 28  # bytes in a data directory that is read
+_LARGE = 1 << 29  # bytes of a database whose tables are measured, which its leader does in memory
+_MOST_TABLES, _MOST_EVENTS = 10, 20
+
+# The pages of each table and index. SQLite reads them all to count them.
+_TABLES = f"SELECT name, pageno FROM dbstat WHERE aggregate = TRUE ORDER BY pageno DESC, name LIMIT {_MOST_TABLES}"
+
+
+@click.command(cls=Command)
+@click.option("--directory", type=Kind("DIR"), help="a node's data, which tells the last elections and any damage")
+@click.option("--anonymous", is_flag=True, help="replace the addresses of nodes, and paths of directories")
+@connection_options
+def report(call: Call, *, directory: str | None, anonymous: bool) -> None:
+    """Print a page in Markdown: versions, health, nodes, their lists of members, sizes of databases and tables, damage,
+    the last elections, and settings.
+
+    It contains no row of a database and no key, but addresses, unless --anonymous is given, and names of databases and
+    tables. It also works when nodes are down: a part that cannot be had says why.
+
+    With -C, elections and damage come from the data of a product on this machine, which is only read.
+
+    Examples:
+      dqshell report > ticket.md
+      sudo dqshell -C lxd report --anonymous
+    """
+    try:
+        call.target  # noqa: B018  it may ask a question, whose answer is for all parts
+    except Refused:
+        raise
+    except Error:
+        pass  # the parts that need the cluster say why
+    page = Report(call, directory)
+    for line in list(map(without_keys, page.lines())):
+        call.console.line(_anonymous(line, page.hosts, directory) if anonymous else line)
+
+
+class Report:
+    """Makes the page. No part contains a row of a database, or a setting that could be secret."""
+
+    def __init__(self, call: Call, directory: str | None) -> None:
+        self._call = call
+        self._directory = directory
+        self._begun = monotonic()
+
+    def lines(self) -> Lines:
+        """Yield the lines. A part that cannot be had says why."""
+        yield f"# dqshell report, {strftime('%Y-%m-%d %H:%M:%S', gmtime())} UTC"
+        parts: Sequence[tuple[str, Callable[[], Lines]]] = (
+            ("Versions", self._versions),
+            ("Health", self._health),
+            ("Nodes", self._nodes),
+            ("Members, as each node lists them", self._members),
+            ("Databases", self._databases),
+            ("Last elections and changes of members", self._events),
+            ("Data directory", self._data),
+            ("Settings", self._settings),
+        )
+        for title, part in parts:
+            yield from ("", f"## {title}", "")
+            try:
+                yield from part()
+            except Interrupted:
+                raise
+            except Error as error:
+                yield f"Not available: {_text(error.message)}"
+            except OSError as error:
+                yield f"Not available: {_text(reason_of(error))}"
+
+    @property
+    def hosts(self) -> list[str]:
+        """The hosts of all known nodes."""
+        try:
+            target, nodes = self._call.target, self._view.nodes
+        except Error:
+            return []
+        found = [*target.addresses, *target.listed.values()]
+        for node in nodes:
+            found += [node.address, node.listed_as or "", node.named_leader or ""]
+            found += [one.address for one in node.members]
+        hosts = (address.rpartition(":")[0].strip("[]") or address for address in found if address)
+        return list(dict.fromkeys(hosts))
+
+    @property
+    def _is_late(self) -> bool:
+        return monotonic() - self._begun > _LONGEST
+
+    @cached_property
+    def _view(self) -> View:
+        target = self._call.target
+        timeout = min(STEP, target.network.timeout)
+        return look(target.addresses, target.network, timeout, self._call.console, wait_rule=once_led(STEP / 2))
+
+    def _versions(self) -> Lines:
+        yield f"- dqshell {__version__}, Python {platform.python_version()}, {platform.system()} {platform.release()}"
+        version = installed_version()
+        yield f"- libdqlite on this machine calls itself {version}" if version else "- no libdqlite on this machine"
+
+    def _health(self) -> Lines:
+        health = Health(self._view, self._call.target.listed, None)
+        yield f"**{_text(health.summary)}**"
+        if health.problems or health.warnings:
+            yield ""
+        yield from [f"- problem: {_text(one)}" for one in health.problems]
+        yield from [f"- warning: {_text(one)}" for one in health.warnings]
+
+    def _nodes(self) -> Lines:
+        nodes = self._view.nodes  # first, because it may fail
+        yield "| address | role | says | latency | dqlite | certificate expires in |"
+        yield "|---|---|---|---|---|---|"
+        for node in nodes:
+            latency = None if node.latency is None else f"{node.latency:.1f} ms"
+            certificate = None if node.certificate_days is None else f"{node.certificate_days:.0f} days"
+            server = self._release(node.address) if node.is_online else None
+            state = "leads" if node.is_leader else node.said
+            cells = node.address, node.role_name, state, latency, server, certificate
+            yield f"| {' | '.join([_text(cell or '') for cell in cells])} |"
+
+    def _release(self, address: str) -> str:
+        try:
+            with self._call.target.network.connect(address, STEP) as connection:
+                return str(identify(connection))
+        except Interrupted:
+            raise
+        except Error as error:
+            return error.message
+
+    def _members(self) -> Lines:
+        lists: dict[str, list[str]] = {}
+        for node in self._view.nodes:
+            if node.is_online:
+                members = sorted((one.id, one.address, one.role) for one in node.members)
+                text = ", ".join(f"{address} {ROLE_NAMES[role]} ({id:x})" for id, address, role in members)
+                lists.setdefault(text or "none", []).append(node.address)
+        for text, nodes in lists.items():
+            yield f"- {_text(', '.join(nodes))}: {_text(text)}"
+        if not lists:
+            yield "No node answers."
+
+    def _databases(self) -> Lines:
+        view = self._view
+        if view.leader is None:
+            raise ConfigurationError("there is no leader")
+        known = self._call.known_databases()
+        names = known.names(view.leader.members)
+        if not names:
+            yield "No database is known. Servers do not list them; name one with DQSHELL_DATABASE."
+        for name in names:
+            if self._is_late:
+                yield f"- {_text(name)}: not asked, for lack of time"
+                continue
+            try:
+                yield from self._sizes(view.leader.address, name)
+            except Interrupted:
+                raise
+            except Error as error:
+                yield f"- {_text(name)}: {_text(error.message)}"
+
+    def _sizes(self, leader: str, name: str) -> Lines:
+        with open_database(self._call, leader, name) as session:
+            pages, size = measured(session)
+            yield f"- {_text(name)}: {readable_size(pages * size)}"
+            if pages * size > _LARGE:
+                yield "  - its tables were not measured, because that would keep the leader busy"
+                return
+            for table, count in session.run(_TABLES).fetchall():
+                yield f"  - {_text(str(table))}: {readable_size(int(count or 0) * size)}"
+
+    def _places(self) -> list[str]:
+        if self._directory is not None:
+            return [self._directory]
+        if self._call.product is None:
+            raise ConfigurationError("no directory was given; use --directory, or -C with a product on this machine")
+        return self._call.data_directories()
+
+    def _data(self) -> Lines:
+        with find_data(self._places()) as places:
+            for place in places:
+                if _too_large(place) or self._is_late:
+                    yield f"- {_text(place.shown)}: not read, for lack of time; `dqshell inspect` does it"
+                    continue
+                found = inspect(place)
+                state = {False: "stopped", None: "runs, or is a copy", True: "runs"}[found.running]
+                last = found.found.last
+                yield f"- {_text(place.shown)}: {state}, last entry {last.index}, term {last.term}"
+                yield from [
+                    f"  - database {_text(name)}: {readable_size(size)}" for name, size in found.databases.items()
+                ]
+                for one in found.damage:
+                    yield f"  - DAMAGE in {_text(one.finding.file)}: {_text(f'{one.finding.what}. {one.means}')}"
+
+    def _events(self) -> Lines:
+        with find_data(self._places()) as places:
+            if _too_large(places[0]):
+                raise ConfigurationError("the log is too large; `dqshell history` reads it")
+            with open_log(places[0]) as log:
+                steps = list(cluster_history(log))[-_MOST_EVENTS:]
+        for step in steps:
+            time = strftime("%Y-%m-%d %H:%M:%S", gmtime(step.time))
+            for line in lines_of(step.changes):
+                yield f"- about {time} UTC, entry {step.event.index}: {_text(line)}"
+        if not steps:
+            yield "None since the log begins."
+
+    def _settings(self) -> Lines:
+        chosen = self._call.chosen
+        for key, setting in KEYS.items():
+            if chosen[key] is not None and chosen.origin(key) != "default":
+                is_plain = setting.kind is not TEXT and not setting.kind.is_path and key != "servers"
+                value = str(chosen[key]) if is_plain else "given"
+                yield f"- {key}: {_text(value)} ({_text(chosen.origin(key))})"
+        yield "- all others have their defaults"
+
+
+def _too_large(place: DataPlace) -> bool:
+    """Whether reading a directory would take too long."""
+    if not place.path:
+        return False
+    return sum(one.stat().st_size for one in os.scandir(place.path) if one.is_file(follow_symlinks=False)) > _MOST
+
+
+def _text(text: str) -> str:
+    """A text from elsewhere, on one line."""
+    return markdown_cell(sanitize(text))
+
+
+_ADDRESSES = re.compile(
+    r"\[[0-9a-fA-F:.%\w]*:[0-9a-fA-F:.%\w]*\]|\b\d{1,3}(?:\.\d{1,3}){3}\b|\b(?:[\w-]+\.){2,}[A-Za-z][\w-]+\b"
+    r"|(?<![\w.-])(?!host\d+:|\d+:)[\w.-]+(?=:\d)"  # any name with a port, such as that of a former member
+    r"|(?<=it is not for ')[^']+"  # the name that was expected in a certificate
+)
+_PATHS = re.compile(r"(?<![\w/<])/[^\s|):]+")
+
+
+def _anonymous(text: str, hosts: Sequence[str], directory: str | None) -> str:
+    """Replace each of these hosts by the same name everywhere, and all other addresses and paths by a word."""
+    if directory:  # it may be relative, or contain spaces
+        text = re.sub(rf"(?<!\S){re.escape(_text(directory.rstrip('/')))}(?=[/:])", "/PATH", text)
+    names = {host.lower(): f"host{number}" for number, host in enumerate(hosts, 1)}
+    for host in sorted(names, key=len, reverse=True):
+        text = re.sub(rf"(?<![\w.-])\[?{re.escape(host)}\]?(?![\w-]|\.\w)", names[host], text, flags=re.IGNORECASE)
+    return _PATHS.sub("PATH", _ADDRESSES.sub("ADDRESS", text))

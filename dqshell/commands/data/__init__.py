@@ -1,0 +1,1 @@
+"""Commands that copy, compare, import and export data."""

@@ -1,0 +1,271 @@
+"""Dump, back up and restore databases."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Sequence
+from contextlib import nullcontext
+from functools import partial
+from typing import TYPE_CHECKING, TypeVar
+
+import click
+
+from ...cluster.target import Target
+from ...copies.dump import dump as copy_files
+from ...draft import Draft
+from ...driver import Connection
+from ...driver.transport.dial import check_address
+from ...errors import ConfigurationError, ExitCode, InterfaceError, NotLeader
+from ...files.importing.tokens import Tokens
+from ...output.console import Console
+from ..cluster.nodes import connect_to_leader, find_node
+from ..framework.call import Call
+from ..framework.options import connection_options, dry_run_option, exactly_once_option, yes_option
+from ..framework.parsing import Command, Kind
+
+if TYPE_CHECKING:
+    from ...copies.backup import Manifest
+    from ...datadir.data_places import DataPlace
+
+
+Copied = TypeVar("Copied")
+
+_ATTEMPTS = 3  # leaders to copy from, if the leadership moves each time
+
+
+@click.command(cls=Command)
+@click.argument("node", type=Kind("NODE"), metavar="[NODE]")
+@click.argument("database", type=Kind("DATABASE"), required=False, metavar="DATABASE")
+@click.option("--leader", is_flag=True, help="from the present leader")
+@click.option("-o", "--output", type=Kind("DIR"), default="", help="the target directory  [default: the current one]")
+@connection_options
+def dump(call: Call, *words: str, leader: bool, output: str) -> None:
+    """Copy the main file and the WAL of DATABASE from NODE (an address, an id, or the beginning of one).
+
+    The two files belong together: sqlite3 needs the WAL beside the main file. `dqshell backup` makes a single file.
+
+    Examples:
+      dqshell dump 10.0.0.2:9001 library -o copies
+      dqshell dump --leader library
+    """
+    if len(words) != 2 - leader:
+        raise InterfaceError("name a node, or use --leader; then name the database")
+    if os.path.lexists(output) and not os.path.isdir(output):
+        raise InterfaceError(f"--output: {output!r} is not a directory")
+    for line in dump_files(call.console, call.target, words[-1], None if leader else words[0], output):
+        call.console.line(line)
+
+
+def dump_files(
+    console: Console, target: Target, database: str, node: str | None, directory: str = "", replace: bool = False
+) -> list[str]:
+    """Copy a database's main file and WAL from `node` (None: the leader) into a directory. Returns paths and sizes.
+
+    `node` is an address, which need not belong to the cluster any more, an id, or a unique prefix of either. Raises as
+    `cluster.dump.dump` does.
+    """
+    copy = partial(copy_files, database=database, directory=directory, progress=console.progress, replace=replace)
+    if node is None:
+        files = _from_leader(console, target, partial(copy, leader_of=target))
+    else:
+        address = node if is_node_address(node) else find_node(console, target, node).address
+        with target.network.connect(address) as connection:
+            files = copy(connection)
+    return [f"{path} {size}" for path, size in files]
+
+
+def is_node_address(text: str) -> bool:
+    """Whether this can only be a node's address."""
+    try:
+        check_address(text)
+    except ConfigurationError:
+        return False
+    return True
+
+
+def _from_leader(console: Console, target: Target, copy: Callable[[Connection], Copied]) -> Copied:
+    """Copy from the leader, and if the leadership moves during that, from the next one."""
+    for attempt in range(_ATTEMPTS, 0, -1):
+        with connect_to_leader(console, target, patient=attempt < _ATTEMPTS) as connection:
+            try:
+                return copy(connection)
+            except NotLeader as error:
+                if attempt == 1:
+                    raise
+                console.notice(f"{error.node}: {error.message}; copying again")
+    raise AssertionError("the last attempt ends")
+
+
+@click.command(cls=Command)
+@click.argument("database", type=Kind("DATABASE"), metavar="[DATABASE]")
+@click.argument("file", type=Kind("FILE"), required=False, metavar="FILE")
+@click.option("--node", type=Kind("NODE"), help="copy from this node, which may lag behind  [default: the leader]")
+@click.option("--directory", type=Kind("DIR"), help="copy from the data directory of a node")
+@click.option("--at", type=Kind("ENTRY|TIME"), help="with --directory: as it was after an entry, or at a time")
+@click.option("--verify", is_flag=True, help="check the backup FILE; needs no cluster")
+@connection_options
+def backup(
+    call: Call, *words: str, node: str | None, directory: str | None, at: str | None, verify: bool
+) -> ExitCode | None:
+    """Copy DATABASE to FILE, which sqlite3 can open, and describe the copy in FILE.json.
+
+    It contains everything committed before, unless --node is given: a node that does not lead may lag behind. With
+    --verify, exits with 1 if FILE was changed or is damaged.
+
+    With --directory, no node needs to run. If the directory is damaged, the readable part is copied, the missing part
+    is reported, and the exit code is 1.
+
+    Examples:
+      dqshell backup library library.db
+      dqshell backup library library.db --directory /var/lib/app/data
+      dqshell backup library before.db --directory /var/lib/app/data --at 02:10
+      dqshell backup --verify library.db
+    """
+    from ...copies import backup
+
+    console = call.console
+    if verify:
+        if len(words) != 1:
+            raise InterfaceError("--verify takes one file")
+        console.line(f"{words[0]}: unchanged and undamaged: {_described(backup.verify(words[0], console.progress))}")
+        return None
+    if len(words) != 2:
+        raise InterfaceError("name the database, and the file to make")
+    if directory is not None and node is not None:
+        raise InterfaceError("--directory and --node exclude each other")
+    if directory is None and at is not None:
+        raise InterfaceError("--at needs --directory")
+    database, path = words
+    if directory is not None:
+        if at is None:
+            return _extract(console, directory, database, path)
+        return _extract_past(console, directory, database, path, at)
+    target = call.target
+    copy = partial(backup.back_up, database=database, path=path, progress=console.progress)
+    if node is None:
+        manifest = _from_leader(console, target, partial(copy, role="leader", leader_of=target))
+    else:
+        found = find_node(console, target, node)
+        with target.network.connect(found.address) as connection:
+            manifest = copy(connection, role="leader" if found.is_leader else found.role_name or "unknown")
+    console.line(f"{path}: {_described(manifest)}")
+    return None
+
+
+def _extract(console: Console, directory: str, database: str, path: str) -> ExitCode:
+    """Make a backup from a node's data directory. Returns FAILED if the directory has lost part of its log."""
+    from ...copies.backup import extract
+    from ...datadir.data_places import find_data
+    from ...datadir.inspect import has_several_voters
+
+    with find_data([directory]) as places:
+        place = only_one(places, directory)
+        manifest, found = extract(place, database, path, console.progress)
+    console.line(f"{path}: {_described(manifest)}")
+    if has_several_voters(found):
+        console.notice(f"it has all up to entry {found.last.index}; a majority may not have confirmed the last ones")
+    if found.lost is None:
+        return ExitCode.OK
+    console.say(f"warning: lost because of damage: {found.lost.described(database)}")
+    return ExitCode.FAILED
+
+
+def only_one(places: Sequence[DataPlace], directory: str) -> DataPlace:
+    """The single data directory at this path. Raises ConfigurationError if there are more."""
+    if len(places) > 1:
+        shown = ", ".join(place.shown for place in places)
+        raise ConfigurationError(f"{directory} has several data directories: {shown}", advice="Name one of them.")
+    return places[0]
+
+
+def _extract_past(console: Console, directory: str, database: str, path: str, moment: str) -> ExitCode:
+    """Make a backup of a database as it was at a moment: an entry, or a time."""
+    from ...copies.backup import publish
+    from ...datadir.data_places import find_data
+    from ...datadir.page_file import check
+    from ...past.log import open_newest
+    from ...past.opened import write_moment
+    from ...past.selection import ESTIMATE, during, entry_of
+
+    with (
+        find_data([directory]) as places,
+        open_newest(during(places, moment, moment)) as log,
+        Draft(path) as main,
+        Draft(path + ".json") as note,
+    ):
+        index = entry_of(log, moment)
+        console.progress(f"reading {directory}")
+        write_moment(log, database, index, main.file)
+        check(main.partial, console.progress)
+        written = log.bounds(index)[1]
+        manifest = publish(main, note, console.progress, database, log.place.shown, f"entry {index}", written)
+    console.line(f"{path}: {_described(manifest)}")
+    if not moment.isdecimal():
+        console.notice(ESTIMATE)
+    return ExitCode.OK
+
+
+def _described(manifest: Manifest) -> str:
+    return (
+        f"{manifest.size} bytes of {manifest.database} from {manifest.node} ({manifest.role}) at {manifest.time}, "
+        f"sha256 {manifest.sha256}"
+    )
+
+
+@click.command(cls=Command, changes=True)
+@click.argument("file", type=Kind("FILE"))
+@click.argument("database", type=Kind("DATABASE"))
+@click.option("--force", is_flag=True, help="drop everything in the database first")
+@exactly_once_option
+@yes_option
+@dry_run_option
+@connection_options
+def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool) -> None:
+    """Restore the SQLite database in FILE (a backup, or any other) into DATABASE of the running cluster.
+
+    FILE is checked first. A small one is restored in one transaction, which other writers wait for; a larger one in
+    batches, into a database that does not exist yet. A database with content is replaced only with --force.
+
+    Examples:
+      dqshell restore library.db library2
+      dqshell restore --dry-run library.db library2
+    """
+    from ...copies import backup, restore
+    from ...copies.sqlite_file import SqliteFile
+
+    check_order(file, database, "dqshell restore FILE DATABASE")
+    console, target = call.console, call.target
+    if backup.has_manifest(file):
+        backup.verify(file, console.progress)
+    elif os.path.lexists(file + ".json"):
+        console.notice(f"{file}.json is not the manifest of a backup, so {file} is not compared with it")
+    with (
+        SqliteFile(file, console.progress) as source,
+        target.session(
+            database,
+            console,
+            readonly=call.readonly,
+            exactly_once=call.exactly_once,
+            journal=call.journal,
+            consent=console.confirm if call.exactly_once else None,
+            create=True,
+        ) as session,
+    ):
+        source.check_values(console.progress)
+        plan = restore.plan(session, source, force)
+        if dry_run:
+            console.line(str(plan))
+            return
+        if plan.replaces:
+            console.confirm(str(plan))
+        begun = console.clock()
+        with Tokens(session) if plan.in_batches else nullcontext():
+            rows = plan.carry_out(console.progress)
+        count = f"{rows} row" + "s" * (rows != 1)
+        console.line(f"{file} was restored into {database}: {count} in {console.clock() - begun:.1f} s")
+
+
+def check_order(file: str, database: str, order: str) -> None:
+    """Raise ConfigurationError if these two arguments of a command were swapped."""
+    if file != "-" and os.path.isfile(database) and not os.path.exists(file):
+        raise ConfigurationError(f"there is no file {file!r}, but {database!r} is one", advice=f"The order is: {order}")

@@ -1,0 +1,150 @@
+"""Manage what sessions with exactly_once leave: rows in a database, and transactions in doubt on this machine."""
+
+from __future__ import annotations
+
+from time import localtime, strftime
+
+import click
+
+from ...cluster.target import Target
+from ...config.schema import number
+from ...driver.exactly_once.doubts import describe, settle_later
+from ...driver.exactly_once.journal import Doubt
+from ...driver.exactly_once.token import TABLE, TABLE_EXISTS, Fate
+from ...errors import ConfigurationError, Error, ExitCode, InterfaceError, Interrupted, counted
+from ...output.console import Cell
+from ...shell_command import shell_command
+from ..framework.call import Call
+from ..framework.doubts import journal, words_of
+from ..framework.options import show_options, yes_option
+from ..framework.parsing import Command, Kind
+
+_COLUMNS = ("id", "client", "sequence", "applied", "begun", "used")
+_EXIT_CODES = {Fate.APPLIED: ExitCode.OK, Fate.NOT_APPLIED: ExitCode.NOT_APPLIED, Fate.UNTOLD: ExitCode.UNKNOWN}
+
+
+@click.command(cls=Command)
+@click.argument("database", type=Kind("DATABASE"))
+@click.option(
+    "--expire",
+    type=Kind("DAYS", number(0, 100000.0).parse),
+    help="remove sessions that were not used for this many days",
+)
+@click.option("--remove", type=Kind("ID"), help="remove the session with this id, or with this beginning of its id")
+@yes_option
+@show_options
+def sessions(call: Call, database: str, *, expire: float | None, remove: str | None) -> None:
+    """Show or remove sessions that have written to DATABASE with --exactly-once and did not end normally. Each is a row
+    in the table dqshell_sessions.
+
+    Examples:
+      dqshell sessions library
+      dqshell sessions library --expire 30
+    """
+    if expire is not None and remove is not None:
+        raise InterfaceError("--expire and --remove exclude each other")
+    which = ""
+    if expire is not None:
+        which = f"WHERE used < CAST(strftime('%s', 'now') AS INTEGER) - {round(expire * 86400)}"
+    elif remove is not None:
+        if not remove or set(remove) - set("0123456789abcdef"):
+            raise ConfigurationError(f"{remove!r} is not the beginning of a session's id")
+        which = f"WHERE id GLOB '{remove}*'"
+    if which:
+        call.changes = "sessions"
+    console = call.console
+    with call.target.session(database, console, readonly=call.readonly, databases=call.known_databases()) as session:
+        rows = []
+        if session.run(TABLE_EXISTS).fetchall():
+            sql = f"SELECT {', '.join(_COLUMNS)} FROM main.{TABLE} {which} ORDER BY used DESC, id"
+            rows = session.run(sql).fetchall()
+        if not which:
+            console.show(_COLUMNS, [_row(*row) for row in rows])
+            return
+        if remove is not None and len(rows) != 1:
+            raise ConfigurationError(f"{len(rows)} sessions have an id that begins with {remove!r}")
+        if rows:
+            console.confirm(
+                f"this removes {counted(len(rows), 'session')} from {TABLE}; a transaction in doubt cannot be settled "
+                "without its session"
+            )
+            session.run(f"DELETE FROM main.{TABLE} {which}")
+        console.line(f"{len(rows)} removed")
+
+
+def _row(id: object, client: object, sequence: object, applied: object, begun: object, used: object) -> list[Cell]:
+    was_applied = None if applied is None else bool(applied)
+    return [str(id), str(client), int(str(sequence)), was_applied, _time(begun), _time(used)]
+
+
+def _time(seconds: object) -> str:
+    assert isinstance(seconds, (int, float))
+    return strftime("%Y-%m-%d %H:%M:%S", localtime(seconds))
+
+
+@click.command(cls=Command, changes=True)
+@show_options
+def settle(call: Call) -> ExitCode:
+    """Find out what became of transactions in doubt that --exactly-once has recorded on this machine.
+
+    Without a cluster, this settles those of all clusters. Each is reached as before: by its name, or with the same
+    certificate files. Keys that were not files, and --insecure, are not recorded; then the message says what to type.
+    Exits with 5 if one is still unknown, with 4 if one was not applied, and with 0 otherwise.
+
+    Examples:
+      dqshell settle
+    """
+    console, kept = call.console, journal()
+    chosen = call.target if call.names_cluster else None
+    found: dict[str, Target] = {}
+    rows: list[list[Cell]] = []
+    worst = ExitCode.OK
+    doubts, flaws = kept.doubts()
+    try:
+        for doubt in doubts:
+            if chosen is not None and not set(chosen.addresses) & set(doubt.addresses):
+                continue
+            outcome, problem = "unknown", None
+            try:
+                target = chosen or _original(call, doubt, found)
+                fate = settle_later(doubt, target.addresses, target.limits, target.network, console)
+            except Interrupted:
+                raise
+            except Error as error:
+                problem = error.message
+                worst = ExitCode.UNKNOWN  # the worst result: it may have been applied, or not
+            else:
+                if fate is Fate.UNTOLD and not kept.has(doubt):
+                    console.notice(f"settled by another program in the meantime: {describe(doubt)}")
+                    continue
+                outcome = fate.value
+                kept.remove(doubt)
+                worst = max(worst, _EXIT_CODES[fate])
+            token = doubt.token
+            rows.append(
+                [token.session, token.number, doubt.database, _time(doubt.at), doubt.statement, outcome, problem]
+            )
+    finally:  # report settled transactions even after an interrupt
+        if rows:
+            console.show(["session", "number", "database", "since", "statement", "outcome", "error"], rows)
+    for flaw in flaws:
+        console.error(flaw)
+        worst = ExitCode.UNKNOWN
+    if not rows and not flaws:
+        console.notice("no transaction is in doubt")
+    return worst
+
+
+def _original(call: Call, doubt: Doubt, found: dict[str, Target]) -> Target:
+    """The cluster of this transaction, reached as it was recorded. `found`: those that were needed before."""
+    key = repr((doubt.addresses, doubt.way))
+    if key not in found:
+        given = {} if "cluster" in doubt.way else {"servers": ",".join(doubt.addresses)}
+        given.update(doubt.way)
+        left_out = given.pop("left_out", "").split()
+        again = Call(call.environment, {**call.values, **given}, changes=call.changes)
+        if not all(again.chosen[key] for key in left_out):
+            command = shell_command("dqshell", *words_of(given, left_out), "settle")
+            raise ConfigurationError(f"some settings for reaching the cluster are not stored; type: {command}")
+        found[key] = again.target
+    return found[key]

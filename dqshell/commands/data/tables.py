@@ -1,0 +1,229 @@
+"""Move rows between files and tables."""
+
+from __future__ import annotations
+
+import os
+from functools import partial
+
+import click
+
+from ...config.schema import number
+from ...errors import ExitCode, InterfaceError
+from ...files import exporting
+from ...files.importing import run
+from ...files.importing.reading import form_of
+from ...files.importing.source import ImportSource
+from ...files.importing.tokens import Tokens
+from ...output.output_file import kind_of
+from ...render.settings import Settings
+from ...sql.executor import check_reads
+from ..framework.call import Call
+from ..framework.options import (
+    busy_timeout_option,
+    choose,
+    connection_options,
+    fresh_option,
+    one_of,
+    show_options,
+    statement_timeout_option,
+)
+from ..framework.parsing import Command, Kind
+from .copies import check_order
+
+# Names that results must not get, because the files would be something else. A format can be chosen for the last ones.
+_OTHERS = frozenset(
+    """
+    7z arrow avro db doc docx duckdb feather lz4 mdb numbers odb ods odt orc parquet pdf pptx rar sqlite sqlite3 tar tgz
+    xls xlsb xlsm zst
+    """.split()
+)
+_OTHER_TEXTS = ("toml", "xml", "yaml", "yml")
+
+
+@click.command("import", cls=Command, changes=True)
+@click.argument("database", type=Kind("DATABASE"))
+@click.argument("file", type=Kind("FILE"))
+@click.option("--table", type=Kind("TABLE"), help="the target table, created if it is missing  [required]")
+@click.option(
+    "-f", "--format", type=one_of("csv|tsv|jsonl|json|xlsx"), help="the file's format  [default: by its ending, or csv]"
+)
+@click.option("-H", "--headers", is_flag=True, help="the first record names the columns")
+@click.option("--columns", type=Kind("NAME,NAME"), default="", help="the columns that the fields are for")
+@click.option("--skip", type=Kind("N", number(0, of=int).parse), default=0, help="skip the first N records")
+@click.option("--skip-lines", type=Kind("N", number(0, of=int).parse), default=0, help="skip N lines above the table")
+@click.option(
+    "--delimiter", type=Kind("CHAR"), help="the character between fields: ';', '\\t', ...  [default: detected]"
+)
+@click.option("--quote", type=Kind("CHAR"), help='the quote character; none for no quotes  [default: "]')
+@click.option(
+    "--encoding", type=Kind("NAME"), default="", help="the file's encoding: utf-8, cp1252, ...  [default: detected]"
+)
+@click.option(
+    "--sheet",
+    type=Kind("NAME"),
+    default="",
+    help="a sheet's name or number, or the key of JSON records  [default: the first one]",
+)
+@click.option(
+    "--types", type=one_of("detected|text|numeric"), default="detected", help="the types of a new table's columns"
+)
+@click.option("--null", type=Kind("TEXT"), help="a field that is TEXT means NULL")
+@click.option("--batch", type=Kind("N", number(1, of=int).parse), default=10000, help="rows in a transaction")
+@click.option(
+    "--on-error",
+    type=one_of("stop|skip"),
+    help="at a record that cannot be inserted  [default: skip with --reject, else stop]",
+)
+@click.option(
+    "--reject",
+    type=Kind("FILE"),
+    default="",
+    help="write such records to FILE, with their reasons; with --skip, append them",
+)
+@busy_timeout_option
+@connection_options
+def import_(
+    call: Call,
+    database: str,
+    file: str,
+    *,
+    table: str | None,
+    format: str | None,
+    headers: bool,
+    columns: str,
+    skip: int,
+    skip_lines: int,
+    delimiter: str | None,
+    quote: str | None,
+    encoding: str,
+    sheet: str,
+    types: str,
+    null: str | None,
+    batch: int,
+    on_error: str | None,
+    reject: str,
+) -> ExitCode:
+    """Insert the records of FILE ("-" is standard input) into a table of DATABASE.
+
+    Reads csv, tsv (with the escapes of PostgreSQL's COPY and MySQL), JSON (objects by line, or in an array), and
+    spreadsheets. Compression, encoding and separators are detected and reported. A missing table is created, with
+    columns named by the first record. A column is numeric if all its values in the file are numbers as SQLite writes
+    them, otherwise TEXT, as all are if FILE is a pipe. Rows are committed in batches, each exactly once, even if the
+    leader changes. For that, the database has a table dqshell_sessions during the import.
+
+    Exits with 1 if records were rejected. If the import ends early, the message says with which --skip to resume.
+
+    Examples:
+      dqshell import library books.csv --table books -H
+      generate | dqshell import library - --table events -f jsonl --reject bad.jsonl
+    """
+    usage = "dqshell import DATABASE FILE --table TABLE"
+    if table is None:
+        raise InterfaceError("--table is missing", advice=usage)
+    check_order(file, database, usage)
+    form = form_of(
+        file,
+        format or "",
+        delimiter=delimiter,
+        quote=quote,
+        encoding=encoding,
+        skip_lines=skip_lines,
+        sheet=sheet,
+    )
+    plan = run.ImportPlan(
+        file,
+        table,
+        form=form,
+        columns=[name.strip() for name in columns.split(",") if name.strip()],
+        header=headers,
+        skip=skip,
+        null=null,
+        batch=batch,
+        stops=(on_error or ("skip" if reject else "stop")) == "stop",
+        reject=reject,
+        types=types,
+    )
+    call.values.update(format=None, headers=None)  # they are about the file, not about results
+    source = ImportSource("standard input", call.environment.stdin) if file == "-" else ImportSource.open(file)
+    with source, call.session(database, asks=False) as session, Tokens(session):
+        return run.Import(session, call.console, plan).run(source)
+
+
+def settings_for(path: str, mode: str = "") -> Settings:
+    """The settings for a file: its mode, or the one that its name says. Raises InterfaceError if they contradict each
+    other, or if a result cannot be such a file."""
+    ending, packed = kind_of(path)
+    if ending in _OTHERS or (ending == "xlsx" and packed != "xlsx") or (ending in _OTHER_TEXTS and not mode):
+        raise InterfaceError(
+            f"{path}: results cannot be written as .{ending}",
+            advice="Use .csv, .tsv, .json, .jsonl, .sql, .md, .html or .xlsx. Text can be packed, as in .csv.gz.",
+        )
+    settings = Settings()
+    if mode and (mode == "xlsx") is not (packed == "xlsx"):
+        raise InterfaceError(
+            f"{path} does not fit the format {mode}", advice="The name of a spreadsheet ends in .xlsx."
+        )
+    if packed == "xlsx":
+        settings.mode = "xlsx"
+    else:
+        choose(settings, mode or exporting.format_of(f".{ending}"))
+    return settings
+
+
+@click.command(cls=Command)
+@click.argument("database", type=Kind("DATABASE"))
+@click.argument("table", type=Kind("TABLE"), required=False)
+@click.option("--query", type=Kind("SQL"), help="export the result of this query instead of a table")
+@click.option("-o", "--output", type=Kind("FILE"), help="the target file  [default: -, standard output]")
+@statement_timeout_option
+@fresh_option
+@show_options
+def export(
+    call: Call,
+    database: str,
+    table: str | None = None,
+    *,
+    query: str | None,
+    output: str | None,
+    format: str | None,
+    headers: bool,
+) -> None:
+    """Write a table of DATABASE, or the result of a query, in the format given by -f or the file's ending.
+
+    The file is created or replaced only when it is complete; a failure leaves the old one unchanged. It shows the
+    database at one moment, even if others write.
+
+    Examples:
+      dqshell export library books -o books.csv -H
+      dqshell export library --query "SELECT * FROM books WHERE year < 1900" -f json
+    """
+    path = None if output in ("-", "/dev/stdout") else output  # the file may have other writers
+    if (table is None) is (query is None):
+        raise InterfaceError("name a table, or use --query SQL")
+    if path is None:
+        if format == "xlsx":
+            raise InterfaceError("a spreadsheet must be a file: -o FILE.xlsx")
+        settings = call.console.settings
+    else:
+        if os.path.isdir(path):
+            raise InterfaceError(f"--output: {path!r} is a directory")
+        call.values["format"] = None  # it is that of the file
+        settings = settings_for(path, format or "")
+        if headers:
+            settings.headers = True
+    console = call.console
+    if table is not None and settings.table == Settings().table:  # otherwise, -f 'insert NAME' has named one
+        settings.table = table
+    with call.session(database) as session:
+        text = str(query) if table is None else exporting.all_rows(session, table)
+        is_table = table is not None  # do not run a query twice, because it may take long
+        export = partial(exporting.export, session, text, settings, tell=console.notice, is_table=is_table)
+        check = partial(check_reads, session, console)
+        if path is None:
+            export(console.write)
+            console.flush()
+            check()
+        else:
+            size = exporting.export_to_file(export, settings, path, check)
+            if size is not None:
+                console.notice(f"{path}: {size:,} bytes")

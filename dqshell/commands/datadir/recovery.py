@@ -1,0 +1,184 @@
+"""Recover a cluster from the data of stopped nodes."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+
+import click
+
+from ...datadir import recover_directory
+from ...datadir.data_owner import (
+    INCUS,
+    LXD,
+    MICROCLUSTER,
+    is_microcluster,
+    local_database,
+    product_of,
+    put_members_back,
+)
+from ...datadir.data_places import DataPlace, find_data
+from ...datadir.inspect import age
+from ...datadir.recovery import Home, Recovery, carry_out, commands, next_steps, own_command, plan, read_home, running
+from ...driver.transport.dial import check_address
+from ...errors import InterfaceError, Refused
+from ...output.console import Console
+from ..framework.call import Call
+from ..framework.options import data_options, dry_run_option, force_option, readonly_options, yes_option
+from ..framework.parsing import Command, Kind
+from ..sql.offline import show_steps
+
+
+@click.command(cls=Command, changes=True)
+@click.argument("dir", type=Kind("DIR"), nargs=-1)
+@click.option(
+    "--keep",
+    type=Kind("NODE,NODE"),
+    multiple=True,
+    help="the remaining nodes, by address or id, or the beginning of one; repeatable",
+)
+@click.option(
+    "--move", type=Kind("NODE=ADDRESS"), multiple=True, help="give a remaining node a new address; repeatable"
+)
+@click.option("--undo", is_flag=True, help="undo the last recovery of DIR")
+@force_option
+@yes_option
+@dry_run_option
+@readonly_options
+@data_options
+def recover(
+    call: Call, *directories: str, keep: list[str], move: list[str], undo: bool, force: bool, dry_run: bool
+) -> None:
+    """Form a new cluster from the remaining nodes, if a majority of the voters is lost for good.
+
+    Stop all nodes first. DIR is the data directory of a remaining node, or a .tar.gz of it; with -C, that of a product
+    on this machine. Name all that exist, because the newest data wins. One directory is replaced in a single step, and
+    its old content is kept beside it. The other nodes only need to be started. With --move, a node keeps its data under
+    a new address.
+
+    Examples:
+      dqshell recover /var/lib/app --keep 10.0.0.1:9001,10.0.0.2:9001
+      dqshell recover /var/lib/app --keep 10.0.0.1:9001 --move 10.0.0.1:9001=10.0.9.1:9001
+      sudo dqshell -C microk8s recover --keep 10.0.0.1:19001
+      dqshell recover --undo /var/lib/app
+    """
+    found = directories or call.data_directories()
+    nodes = [node for part in ",".join(keep).split(",") if (node := part.strip())]
+    moves = dict(map(_move, move))
+    if undo:
+        if nodes or moves or len(found) > 1:
+            raise InterfaceError("--undo takes one directory, and neither --keep nor --move")
+        _undo(call.console, found[0], dry_run)
+        return
+    if not nodes:
+        raise InterfaceError("name the remaining nodes: --keep NODE,NODE")
+    console = call.console
+    for directory in () if dry_run else found:
+        recover_directory.put_back(directory)
+    with find_data(found) as places:
+        homes = [_read(console, place) for place in places]
+        _check_product(homes, call.product, force)
+        recovery = plan(homes, nodes, moves, call.product)
+        for line in recovery.lines():
+            (console.line if dry_run else console.notice)(line)
+        if recovery.dangers and not force:
+            raise Refused(f"not done: {'; '.join(recovery.dangers)}", advice=_remedy(recovery))
+        for danger in recovery.dangers:
+            console.notice(f"forced, although {danger}")
+        if not dry_run:
+            _carry_out(console, recovery, force)
+
+
+def _move(text: str) -> tuple[str, str]:
+    """A node and its new address. Raises InterfaceError."""
+    node, _, address = text.partition("=")
+    if not node or not address:
+        raise InterfaceError(f"--move: expected NODE=ADDRESS, not {text!r}")
+    check_address(address)
+    return node, address
+
+
+def _read(console: Console, place: DataPlace) -> Home:
+    console.progress(f"reading {place.shown}")
+    return read_home(place, console.progress)
+
+
+def _carry_out(console: Console, recovery: Recovery, force: bool) -> None:
+    shown = recovery.target.shown
+    console.confirm(f"Write this to {shown}")
+    if not force and (why := running(recovery.homes)):
+        raise Refused(f"not done: a node was started in the meantime: {why[0]}", advice="Stop it, and start again.")
+    console.progress("writing, and reading again")
+    before = carry_out(recovery)
+    show_steps(console, f"recovered: {shown}", list(next_steps(recovery)))
+    console.notice(f"the directory as it was before: {_as_named(shown, before)}")
+    if recovery.is_listed:
+        console.notice(f"the members were also corrected in {local_database(recovery.target.path)}")
+    _warn_shell(console, before)
+
+
+def _undo(console: Console, directory: str, dry_run: bool) -> None:
+    """Restore a directory as it was before its last recovery."""
+    if not dry_run:
+        recover_directory.put_back(directory)
+    found = recover_directory.copies_before(directory)
+    if not found:
+        raise InterfaceError(
+            f"{directory} was not recovered here: there is no {os.path.realpath(directory)}.before-..."
+        )
+    now = _read(console, DataPlace(directory, directory))
+    before = _read(console, DataPlace(found[0], _as_named(directory, found[0])))
+    console.line(f"now: {now.shown}, {now.position}")
+    console.line(f"then: {before.shown}, {before.position}")
+    if why := running([now]):
+        raise Refused(f"not done: a node runs: {why[0]}", advice="Stop it first.")
+    if dry_run:
+        return
+    console.notice("it lacks all later changes")
+    console.confirm(f"Put {before.shown} back")
+    undone = recover_directory.undo(directory, before.path)
+    console.line(f"{directory} is in the state before the recovery")
+    if flaw := put_members_back(directory, recover_directory.mark_of(before.path)):
+        console.notice(f"the members in {local_database(directory)} could not be restored: {flaw}")
+    console.notice(f"the directory as it was until now: {_as_named(directory, undone)}")
+    _warn_shell(console, undone)
+
+
+def _as_named(directory: str, path: str) -> str:
+    """The path of a neighbouring directory, written in the same way as the user wrote `directory`."""
+    parent, name = os.path.split(directory.rstrip("/"))
+    return os.path.join(parent, os.path.basename(path)) if os.path.basename(path).startswith(f"{name}.") else path
+
+
+def _warn_shell(console: Console, old: str) -> None:
+    """Warn that a shell whose current directory was replaced is still in the old one."""
+    try:
+        if os.path.samefile(os.curdir, old):
+            console.notice("your shell is still in the old directory: leave it with cd, and return")
+    except OSError:
+        pass
+
+
+def _remedy(recovery: Recovery) -> str:
+    if any(danger.startswith("a node runs") for danger in recovery.dangers):
+        _, stop, _ = commands(recovery.product, recovery.target.path)
+        return f"Stop all nodes first{stop and f': {stop}'}. --force does it anyway."
+    if recovery.moved and recovery.target.owner.kind == LXD:
+        return f"Use `{'incus admin' if recovery.product == INCUS else 'lxd'} cluster edit` on this machine."
+    return "--force does it anyway."
+
+
+def _check_product(homes: Sequence[Home], cluster: str | None, force: bool) -> None:
+    """Raise Refused for a product that keeps its members elsewhere, too."""
+    newest = max(homes, key=lambda home: age(home.found))
+    product = product_of(newest.owner, newest.found, newest.shown, cluster)
+    if not is_microcluster(product):
+        return
+    what = f"{newest.shown} belongs to a product that keeps its members elsewhere, too"
+    if command := own_command(product, newest.path):
+        raise Refused(what, advice=f"Use its own command, on the machine with the newest data: {command}")
+    if not force:
+        advice = "It has no command to recover from this. --force changes only dqlite's list of members."
+        if product == MICROCLUSTER:
+            advice = "Name the product: -C microcloud, k8sd, microovn or microceph."
+        raise Refused(what, advice=advice)

@@ -1,0 +1,343 @@
+"""Give a command what it works with: the settings of its cluster, the cluster itself, the console, and sessions."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, Protocol
+
+from ...cluster.target import Target
+from ...config import settings
+from ...config.schema import CLUSTER as KEYS
+from ...config.settings import ChosenSettings
+from ...driver import Limits, Network, Session
+from ...driver.configured import credentials, dialer, usable
+from ...driver.network import SILENCE
+from ...driver.remembered import Databases, Remembered
+from ...environment import Environment
+from ...errors import ConfigurationError, InterfaceError, Refused
+from ...output.console import Console, Verbosity
+from ...render.settings import Settings
+from ...shell_command import shell_command
+from .options import choose
+from .parsing import Command, Values, read
+
+if TYPE_CHECKING:
+    from ...config.file import ConfigFile
+    from ...driver.exactly_once.journal import Journal
+    from .dot_command import Shell
+    from .operator import Operator
+
+
+_READONLY = KEYS["read_only"].variable
+
+
+class Quit(Exception):
+    """The user wants to leave the prompt, or the script."""
+
+
+class Prompt(Protocol):
+    """What commands need of the prompt, which stands above them (see repl/opening.py)."""
+
+    def console_class(self) -> type[Console]: ...
+
+    def run(self, interpreter: Any) -> None: ...
+
+    def check_theme(self, name: str) -> None: ...
+
+
+class Call:
+    """A command that was called on the command line. At the prompt, it gets an `AtPrompt`, which has the same.
+
+    values   all options by name
+    named    whether the command's name was given, which "sql" does without
+    changes  the command's name, if it may change a cluster; then a read-only one is refused
+
+    Everything else is made on first use, and may raise Error.
+    """
+
+    at_prompt = False
+
+    def __init__(
+        self,
+        environment: Environment,
+        values: Values,
+        named: bool = True,
+        changes: str = "",
+        prompt: Prompt | None = None,
+    ) -> None:
+        self._prompt = prompt
+        self.environment = environment
+        self.values = values
+        self.named = named
+        self.changes = changes
+        self.journal: Callable[[], Journal] | None = self._journal
+        if changes:  # refuse it before its arguments matter
+            given = {name: values[name] for name in ("readonly", "no_readonly")}
+            variables = {_READONLY: environment.variables.get(_READONLY, "")}
+            self._check_readonly(settings.cluster(given, variables, None))
+
+    def _check_readonly(self, chosen: ChosenSettings) -> None:
+        if self.changes and chosen.flag("read_only"):
+            origin = chosen.origin("read_only")
+            raise Refused(
+                f"{self.changes} refused: this session is read-only ({origin})",
+                advice=None if origin == "--readonly" else "--no-readonly allows it for one command.",
+            )
+
+    @property
+    def prompt(self) -> Prompt:
+        """The prompt, which only the commands of the command line get."""
+        assert self._prompt is not None
+        return self._prompt
+
+    @cached_property
+    def console(self) -> Console:
+        """For results, messages and questions."""
+        return open_console(self.environment, self.values)
+
+    @cached_property
+    def chosen(self) -> ChosenSettings:
+        """The settings of the selected cluster. If none was named, but one is known, ask whether to use it."""
+        variables = self.environment.variables
+        file = settings.load(variables) if settings.named(self.values, variables) is not None else None
+        chosen = settings.cluster(self.values, variables, file)
+        if chosen["servers"] is None and file is None:
+            file = settings.load(variables)
+            if name := self._offered(file):
+                chosen = settings.cluster({**self.values, "cluster": name}, variables, file)
+        self._check_readonly(chosen)
+        return chosen
+
+    def _offered(self, file: ConfigFile | None) -> str | None:
+        """The name of the only known cluster, if the user agrees to use it.
+
+        Raises Refused if the user does not, and ConfigurationError, which lists what is known, if nobody can be asked,
+        or if we may not read the files.
+        """
+        from ...config.profiles import survey
+
+        here, denied = survey(self.environment.variables)
+        known = {name: f"{name!r} in the configuration file" for name in file.clusters} if file is not None else {}
+        for profile in here:
+            known.setdefault(profile.name, f"{profile.title} on this machine")
+        if not known and denied:
+            reasons = "; ".join(f"{profile.title} may be on this machine: {error}" for profile, error in denied)
+            raise ConfigurationError(f"no servers given; {reasons}", advice="Try sudo, or use -s host:port.")
+        if not known:
+            return None
+        if len(known) > 1 or not self.environment.interactive:
+            raise ConfigurationError(
+                f"no servers given; there is {' and '.join(known.values())}",
+                advice=f"Use {' or '.join(shell_command('-C', name) for name in known)}, or -s host:port.",
+            )
+        [(name, what)] = known.items()
+        question = f"No cluster was named; there is {what}, which is {shell_command('-C', name)}"
+        early_console(self.environment, self.values).confirm(question)
+        return name
+
+    @cached_property
+    def target(self) -> Target:
+        """The selected cluster."""
+        return self.reach()
+
+    def reach(self, quietly: bool = False) -> Target:
+        """The selected cluster. `quietly`: ask and report nothing."""
+        chosen = self.chosen
+        servers = chosen.servers()
+        addresses = usable(servers)
+        notices = servers.flaws
+        tls = credentials(chosen, is_watched=self.environment.interactive)
+        dial = None
+        if tls is not None:  # most scripts do not import more
+            from .security import ask_passphrase, warnings
+
+            dial = dialer(chosen, tls, addresses, None if quietly else ask_passphrase)
+            notices = notices + warnings(tls, chosen)
+        if not quietly:
+            console = early_console(self.environment, self.values)
+            if chosen.flag("insecure") and tls is not None:
+                told = "--insecure: any server is trusted, so an attacker could read and change everything"
+                console.tell("notice", told, shown=True)  # shown even with --quiet
+            for notice in notices:
+                console.notice(notice)
+        network = Network(chosen.seconds("timeout"), dial, chosen.text("transport") or "")
+        network.remembered = Remembered(settings.remembered())
+        return Target(addresses, network, chosen.seconds("wait"), servers.listed)
+
+    @property
+    def names_cluster(self) -> bool:
+        """Whether an option or the environment names a cluster."""
+        values, variables = self.values, self.environment.variables
+        named = values["cluster"], values["servers"], variables.get(settings.NAME), variables.get("DQSHELL_SERVERS")
+        return any(named)
+
+    @cached_property
+    def database(self) -> str | None:
+        """The configured database, or that of the session."""
+        return self.chosen.text("database")
+
+    @cached_property
+    def readonly(self) -> bool:
+        return self.chosen.flag("read_only")
+
+    @cached_property
+    def must_be_fresh(self) -> bool:
+        """Whether results that no majority confirms are a failure."""
+        return self.chosen.flag("fresh")
+
+    @cached_property
+    def exactly_once(self) -> bool:
+        return self.chosen.flag("exactly_once")
+
+    def has_database(self) -> bool:
+        """Whether `database` is one to work on without being asked: it is configured, or known to exist."""
+        return self.database is not None
+
+    def operator(self) -> Operator:
+        """Changes the cluster, with a plan and a question, as --yes, --force and --dry-run say."""
+        from .operator import Operator
+
+        force, dry_run = (bool(self.values.get(name)) for name in ("force", "dry_run"))
+        return Operator(self.console, self.target, force=force, dry_run=dry_run)
+
+    @property
+    def product(self) -> str | None:
+        """The name that -C or its variable gives, for commands that read data directories."""
+        return self.values["cluster"] or self.environment.variables.get(settings.NAME) or None
+
+    def data_directories(self) -> list[str]:
+        """Those of the product on this machine that -C names."""
+        from ...config.profiles import data_directories
+
+        return data_directories(self.environment.variables, self.product)
+
+    def leadership_moved(self) -> None:
+        """Say that this command has moved the leadership, for the session of a prompt."""
+
+    def _journal(self) -> Journal:
+        """The recorded transactions in doubt of the selected cluster."""
+        from .doubts import journal, way
+
+        return journal(way(self.chosen))
+
+    def known_databases(self) -> Databases:
+        """The names of known databases: those found earlier, and the configured one."""
+        return Databases(settings.databases(), [self.database] if self.database else [])
+
+    def session(self, database: str | None, asks: bool = True) -> Session:
+        """A session for these options. `asks`: ask before creating a table for commit tokens."""
+        cluster, console, values = self.target, self.console, self.values
+        console.listed = cluster.listed
+        console.must_be_fresh = self.must_be_fresh
+        session = Session(
+            cluster.addresses,
+            database,
+            limits=Limits(
+                step=cluster.network.timeout,
+                wait=cluster.wait,
+                busy=self.chosen.seconds("busy_timeout"),
+                statement=values.get("statement_timeout") or None,
+                silence=None if self.environment.interactive else SILENCE,
+            ),
+            network=cluster.network,
+            listener=console,
+            same_cluster_only=not self.environment.interactive,
+            unsafe=bool(values.get("unsafe")),
+            readonly=self.readonly,
+            exactly_once=self.exactly_once,
+            journal=self.journal,
+            consent=console.confirm if asks else None,
+            create=self._may_create(database),
+            databases=self.known_databases(),
+        )
+        self.environment.in_flight = session.in_flight
+        return session
+
+    def _may_create(self, database: str | None) -> bool | None:
+        """Whether the database may be created without asking. A profile's setting applies only to its own database."""
+        is_of_profile = self.chosen.origin("create").startswith("profile ")
+        if self.chosen["create"] is None or (is_of_profile and database != self.database):
+            return None
+        return self.chosen.flag("create")
+
+
+class AtPrompt(Call):
+    """A command that was called at the prompt. It works on the session's cluster."""
+
+    at_prompt = True
+
+    def __init__(self, shell: Shell, values: Values) -> None:
+        super().__init__(shell.console.environment, values)
+        self._session = session = shell.session
+        self.console = shell.console
+        self.target = Target.of(session)
+        if values.get("wait") is not None:
+            self.target.wait = values["wait"]
+        self.database = session.database or None
+        self.readonly = session.readonly
+        self.exactly_once = session.exactly_once
+        self.journal = session.journal
+        self.must_be_fresh = shell.console.must_be_fresh
+
+    def has_database(self) -> bool:
+        return self.database is not None and not self._session.is_new()
+
+    def leadership_moved(self) -> None:
+        self._session.reconnect("leadership was transferred")
+
+
+def run_at_prompt(command: Command, shell: Shell, *words: str, **values: object) -> object:
+    """Run a command of the command line on the session's cluster. Options that are not given have their defaults."""
+    return command.run(AtPrompt(shell, {**read(command.options, []).params, **values}), words)
+
+
+def verbosity(values: Values) -> Verbosity:
+    """The settings for messages."""
+    return Verbosity(
+        quiet=bool(values.get("quiet")),
+        verbose=bool(values.get("verbose")),
+        as_json=values.get("errors") == "json",
+        log=values.get("log") or "",
+    )
+
+
+def early_console(environment: Environment, values: Values) -> Console:
+    """A console for messages and questions before there are results, whose format may not be known yet."""
+    return Console(environment, Settings(), verbosity=verbosity(values))
+
+
+def open_console(
+    environment: Environment, values: Values, kind: type[Console] | None = None, is_sql: bool = False
+) -> Console:
+    """The console for these options. By default, results are tables on a terminal, and in sqlite3's list mode
+    elsewhere.
+
+    `kind`: a subclass for the prompt. `is_sql`: results are those of statements.
+    """
+    result = Settings()
+    output = (kind or Console)(environment, result, assume_yes=bool(values.get("yes")), verbosity=verbosity(values))
+    usual, mode = "list", values.get("format")
+    if environment.stdout_is_terminal:
+        result.for_terminal = True
+        result.nullvalue = "NULL"  # to distinguish it from an empty text
+        usual = "auto" if is_sql else "table"
+        try:
+            mode = mode or output.preferences.text("mode")
+        except ConfigurationError:
+            pass  # the code that needs the configuration reports it
+    result.set_mode(usual)
+    try:
+        if mode:
+            choose(result, mode)
+    except InterfaceError as error:
+        if values.get("format"):
+            raise
+        if is_sql:
+            raise ConfigurationError(f"{output.preferences.origin('mode')}: {error.message}") from None
+    result.always_json = bool(values.get("format"))
+    if values.get("headers"):
+        result.headers = True
+    if environment.stdout_is_terminal and "--wrap" not in (mode or ""):
+        result.wrap = 0  # sqlite3 wraps at 60 characters
+    return output

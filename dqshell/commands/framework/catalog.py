@@ -1,0 +1,115 @@
+"""List the commands of the command line, so that only the module of the one that is used is imported.
+
+Everything else about a command stands beside its function, in click's decorators (see parsing.Command).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from importlib import import_module
+from typing import NamedTuple
+
+import click
+
+from .options import sql_options
+from .parsing import Command, options_of, peek
+
+
+class Entry(NamedTuple):
+    """A line of `dqshell --help`. `group` is its title there, and selects its page of the manual."""
+
+    group: str
+    name: str
+    module: str
+    help: str
+    at_prompt: bool = False
+
+    def load(self) -> Command:
+        name = self.name.rpartition(" ")[2]
+        command: Command = getattr(
+            import_module(f"dqshell.commands.{self.module}"), "import_" if name == "import" else name
+        )
+        return command
+
+
+_ENTRIES = (
+    Entry("SQL", "sql", "sql.run", "run SQL: at a prompt, from arguments, from files, or from stdin"),
+    Entry("Cluster", "add", "cluster.membership", "add a node to the cluster", True),
+    Entry("Cluster", "assign", "cluster.membership", "give a node another role", True),
+    Entry("Cluster", "describe", "cluster.membership", "show a node's failure domain and weight", True),
+    Entry("Cluster", "drain", "cluster.maintenance", "prepare a node for being down", True),
+    Entry("Cluster", "health", "cluster.nodes", "check whether the cluster is healthy", True),
+    Entry("Cluster", "inspect", "datadir.inspection", "inspect the data directory of a node"),
+    Entry("Cluster", "leader", "cluster.nodes", "print the leader's address", True),
+    Entry("Cluster", "nodes", "cluster.nodes", "show every node, dead ones too", True),
+    Entry("Cluster", "plan", "cluster.membership", "show what a command would do", True),
+    Entry("Cluster", "recover", "datadir.recovery", "form a new cluster from the remaining nodes' data"),
+    Entry("Cluster", "remove", "cluster.membership", "remove a node from the cluster", True),
+    Entry("Cluster", "report", "cluster.report", "describe the cluster on one page, for a ticket"),
+    Entry("Cluster", "transfer", "cluster.membership", "move the leadership to another voter", True),
+    Entry("Cluster", "undrain", "cluster.maintenance", "take a node back into service", True),
+    Entry("Cluster", "weight", "cluster.membership", "set a node's weight", True),
+    Entry("Data", "archive", "past.archive", "keep the past of a node's data for as long as you like"),
+    Entry("Data", "backup", "data.copies", "make a backup of a database, or verify one"),
+    Entry("Data", "compare", "data.compare", "check whether all nodes hold the same data", True),
+    Entry("Data", "dump", "data.copies", "copy a database's files from a node"),
+    Entry("Data", "export", "data.tables", "write a table, or the result of a query, to a file"),
+    Entry("Data", "history", "past.history", "show who changed what: rows, with their old and new values"),
+    Entry("Data", "import", "data.tables", "insert the records of a file into a table"),
+    Entry("Data", "restore", "data.copies", "put a SQLite file into a database of the cluster"),
+    Entry("Data", "sessions", "data.sessions", "show or remove what --exactly-once keeps in a database"),
+    Entry("Data", "settle", "data.sessions", "find out what became of transactions in doubt"),
+    Entry("Sandbox", "sandbox", "program.sandbox", "run a throw-away cluster of real nodes"),
+    Entry("Sandbox", "sandbox down", "program.sandbox", "end it, and remove its data"),
+    Entry("Sandbox", "sandbox kill", "program.sandbox", "kill node N, as a crash would"),
+    Entry("Sandbox", "sandbox pause", "program.sandbox", "freeze node N"),
+    Entry("Sandbox", "sandbox resume", "program.sandbox", "resume frozen node N"),
+    Entry("Sandbox", "sandbox start", "program.sandbox", "start node N again, with its data"),
+    Entry("Sandbox", "sandbox status", "program.sandbox", "show its nodes"),
+    Entry("Sandbox", "sandbox stop", "program.sandbox", "stop node N in an orderly way"),
+    Entry("Sandbox", "sandbox up", "program.sandbox", "start one that stays"),
+    Entry("Sandbox", "sandbox wipe", "program.sandbox", "kill node N and delete its data, as if its disk was lost"),
+    Entry("Program", "config", "program.config", "show all settings, and where each comes from"),
+    Entry("Program", "config check", "program.config", "look for mistakes in the file"),
+    Entry("Program", "doctor", "program.config", "check this installation"),
+    Entry("Program", "errors", "program.codes", "explain exit codes, and the codes of failures"),
+    Entry("Program", "profiles", "program.config", "show which products' clusters are on this machine"),
+)
+COMMANDS = {entry.name: entry for entry in _ENTRIES}
+
+
+def plannable() -> list[str]:
+    return [name for name, entry in COMMANDS.items() if entry.at_prompt and _has_dry_run(entry.load())]
+
+
+def _has_dry_run(command: Command) -> bool:
+    return any(option.name == "dry_run" for option in command.options)
+
+
+def split(arguments: Sequence[str]) -> tuple[str, list[str]]:
+    """The command, and the other words. The first word that is not an option is either the command or a database.
+
+    For `plan` and another command, the result is that command with --dry-run.
+    """
+    name, rest = _take_word(arguments, options_of(sql_options))
+    if name not in COMMANDS:
+        return "sql", list(arguments)
+    if name == "plan":
+        inner, others = _take_word(rest, options_of(sql_options))
+        if (inner := inner.removeprefix(".")) in plannable():
+            return inner, ["--dry-run", *others]
+    elif any(one.startswith(f"{name} ") for one in COMMANDS):
+        inner, others = _take_word(rest, COMMANDS[name].load().options)
+        if f"{name} {inner}" in COMMANDS:  # such as "sandbox up"
+            return f"{name} {inner}", others
+    return name, rest
+
+
+def _take_word(arguments: Sequence[str], options: Sequence[click.Option]) -> tuple[str, list[str]]:
+    """The first word that is neither one of the options nor its value, and the words without it; "" if none."""
+    left = peek(options, arguments, allow_interspersed_args=False).args
+    for number, word in enumerate(left):
+        place = len(arguments) - len(left) + number
+        if (word == "-" or not word.startswith("-")) and "--" not in arguments[:place]:
+            return word, [*arguments[:place], *arguments[place + 1 :]]
+    return "", list(arguments)

@@ -1,0 +1,205 @@
+"""Define dot-commands, and find them by name."""
+
+from __future__ import annotations
+
+import difflib
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from inspect import getdoc
+from typing import Any, Protocol
+
+from click import Option
+
+from ...config.schema import FLAG
+from ...driver import Session, Value
+from ...errors import InterfaceError, Interrupted, Refused
+from ...output.console import Console
+from ...output.recent import Recent
+from ...sql.executor import RunOptions
+from ...sql.parameters import Parameters
+from .options import dot_option
+from .parsing import Values, given_options, long
+from .words import split_words
+
+
+class Shell(Protocol):
+    """The parts of the interpreter that a command may use."""
+
+    console: Console
+    left_with: int | None
+    interrupted: bool
+    if_interrupted: Callable[[], Interrupted] | None
+    options: RunOptions
+    recent: Recent
+
+    @property
+    def commands(self) -> Mapping[str, Command]: ...
+
+    @property
+    def session(self) -> Session: ...
+
+    @property
+    def reads_script(self) -> bool: ...
+
+    @property
+    def parameters(self) -> Parameters: ...
+
+    def was_run(self, further: int = 0) -> bool: ...
+
+    def use(self, session: Session) -> None: ...
+
+    def run(self, text: str) -> bool: ...
+
+    def execute(self, sql: str, params: Sequence[Value] | None = None) -> None: ...
+
+    def run_lines(self, lines: Iterable[bytes], name: str = "") -> bool: ...
+
+
+Action = Callable[..., object]
+
+
+class Command:
+    """One dot-command. The docstring of its function is the help, and may have examples.
+
+    The function gets a `Shell`, the arguments in their order, and as keywords the options that were given.
+
+    arguments  as help shows them. [X] is optional, X... can be repeated. The words select what Tab offers: FILE,
+               NODE, TABLE, PATTERN, MODE, DATABASE, COMMAND, ..., or the words of on|off. A final STATEMENT or LINE
+               takes the rest of the line unchanged
+    options    come before a repeated FILE, which may be a |COMMAND with its own options
+    offline    the command does not use the session's connection, so it runs immediately, whatever the cluster does
+    sets       the command affects what follows it, so it runs again when a script is resumed later
+    changes    the command may change a cluster or its data
+    """
+
+    def __init__(
+        self,
+        usage: str,
+        group: str,
+        action: Action,
+        *,
+        options: Iterable[Option] = (),
+        offline: bool = False,
+        sets: bool = False,
+        changes: bool = False,
+    ) -> None:
+        self.name, _, self.arguments = usage.partition(" ")
+        self.group = group
+        self.action = action
+        self.options = list(options)
+        self.offline = offline
+        self.sets = sets
+        self.changes = changes
+
+    @property
+    def text(self) -> str:
+        """The whole help, in paragraphs."""
+        return getdoc(self.action) or ""
+
+    @property
+    def help(self) -> str:
+        """What the command does, in a line of a list."""
+        first = self.text.partition("\n\n")[0].replace("\n", " ").rstrip(".")
+        return first[0].lower() + first[1:]
+
+    @property
+    def most(self) -> int:
+        """The largest number of arguments."""
+        return 100 if self.arguments.endswith(("...", "...]")) else len(self.arguments.split())
+
+    @property
+    def usage(self) -> str:
+        if len(self.options) > 1:
+            return " ".join(filter(None, (f".{self.name}", self.arguments, "[OPTION...]")))
+        return " ".join(filter(None, (f".{self.name}", *[f"[{long(one)}]" for one in self.options], self.arguments)))
+
+    @property
+    def kinds(self) -> list[str]:
+        """The kind of each argument: "FILE", "on|off", ... The last one also applies to repetitions."""
+        return [word.strip("[].") for word in self.arguments.split()]
+
+    def words(self, rest: str) -> list[str]:
+        """Split the part of a line after the command's name."""
+        if self.kinds[-1:] in (["STATEMENT"], ["LINE"]):
+            return [word.rstrip() for word in rest.split(maxsplit=self.most - 1)]
+        return split_words(rest, self.name)
+
+    def given(self, words: Sequence[str]) -> tuple[Values, Sequence[str]]:
+        """Separate the options from the arguments. Raises InterfaceError."""
+        options: Values = {}
+        if self.options:
+            options, words = given_options(words, self.options, f".{self.name}", before="FILE..." in self.arguments)
+        if not sum(not word.startswith("[") for word in self.arguments.split()) <= len(words) <= self.most:
+            raise InterfaceError(f"usage: {self.usage}", advice=f".help {self.name} explains it.")
+        return options, words
+
+    def run(self, shell: Shell, words: Sequence[str]) -> bool:
+        """Run the command. Returns False if input must stop, because a script that it ran was stopped by an error."""
+        options, arguments = self.given(words)
+        if self.changes and not options.get("dry_run") and shell.session.readonly:
+            advice = "dqshell --no-readonly allows changes."
+            raise Refused(f".{self.name} refused: this session is read-only", advice=advice)
+        return self.action(shell, *arguments, **options) is not False
+
+
+DECLARED: dict[str, Command] = {}
+
+
+def dot_command(group: str, usage: str, options: Iterable[str] = (), **more: Any) -> Callable[[Action], Action]:
+    """Declare a function as the command `usage`, under this title in the help; see Command."""
+
+    def declare(action: Action) -> Action:
+        command = Command(usage, group, action, options=map(dot_option, options), **more)
+        DECLARED[command.name] = command
+        return action
+
+    return declare
+
+
+def check_free(shell: Shell) -> None:
+    """Raise Refused inside a transaction."""
+    if shell.session.transaction.is_open or shell.session.transaction.is_lost:
+        raise Refused("not inside a transaction", advice="COMMIT or ROLLBACK first.")
+
+
+def on_off(text: str) -> bool:
+    """The value of an on|off argument. Raises InterfaceError."""
+    try:
+        return FLAG.parse(text) is True
+    except ValueError:
+        raise InterfaceError(f"{text!r}: expected on or off") from None
+
+
+def find(commands: Mapping[str, Command], text: str) -> tuple[Command, list[str]]:
+    """Find the command in a line like `.mode csv`, and split its arguments. Raises InterfaceError."""
+    name, *rest = text.split(maxsplit=1)
+    command = named(commands, name)
+    return command, command.words("".join(rest))
+
+
+def named(commands: Mapping[str, Command], name: str) -> Command:
+    """Find a command by its name, or by a unique prefix of it.
+
+    Raises InterfaceError, which suggests similar names.
+    """
+    name = name.removeprefix(".").lower()
+    if not name:
+        raise InterfaceError("a dot alone is not a command", advice=".help lists all commands.")
+    name = _SHORT.get(name, name)
+    if name in _ELSEWHERE:
+        raise InterfaceError(f".{name} is not a command", advice=_ELSEWHERE[name])
+    found = [known for known in commands if known == name] or [known for known in commands if known.startswith(name)]
+    if len(found) != 1:
+        near = found or difflib.get_close_matches(name, commands, n=3)
+        hint = f"Did you mean {' or '.join('.' + known for known in near)}? " if near else ""
+        what = "is short for several commands" if found else "is not a command"
+        raise InterfaceError(f".{name} {what}", advice=f"{hint}.help lists all commands.")
+    return commands[found[0]]
+
+
+# The same as in sqlite3.
+_SHORT = {"ex": "exit", "h": "headers", "indices": "indexes", "m": "mode", "q": "quit", "t": "tables"}
+
+_ELSEWHERE = {
+    "open": "The databases belong to the cluster: .use switches to another one.",
+    "reconfigure": "go-dqlite's shell has it, for nodes that are stopped.",
+}

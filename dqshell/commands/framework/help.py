@@ -1,0 +1,103 @@
+"""Write the help: of the program, of one of its commands, and of dot-commands."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+import click
+
+from ...errors import EXIT_CODE_MEANINGS
+from .catalog import COMMANDS, Entry
+from .dot_command import Command
+from .options import connection_options
+from .parsing import is_among, long, options_of
+
+_WIDEST = 100  # columns; longer lines are hard to read
+_NARROWEST = 40
+
+_BEGIN = """\
+Usage: dqshell [OPTIONS] [COMMAND] ...
+
+  The operator's shell for dqlite clusters.
+
+  dqshell -s HOST:PORT DATABASE              run SQL at a prompt
+  dqshell -s HOST:PORT DATABASE "SELECT 1"   run SQL and exit
+  generate | dqshell -s HOST:PORT DATABASE   run a script
+  dqshell -s HOST:PORT nodes                 show the cluster
+  dqshell sandbox                            a cluster to play with
+  dqshell --version                          the versions
+"""
+_END = (
+    "A first word that is not a command is a database. Connection options may stand before the command, too. `dqshell "
+    "COMMAND --help` explains a command; `dqshell sql --help` lists the options for connections and SQL."
+)
+
+
+def _page(width: int) -> click.HelpFormatter:
+    return click.HelpFormatter(width=min(max(width, _NARROWEST), _WIDEST))
+
+
+def _text(page: click.HelpFormatter, text: str) -> None:
+    """Write indented paragraphs. One with indented lines stays as it is."""
+    with page.indentation():
+        page.write_text("\n\n".join(f"\b\n{one}" if "\n  " in one else one for one in text.split("\n\n")))
+
+
+def _section(page: click.HelpFormatter, title: str, rows: Iterable[tuple[str, str] | None]) -> None:
+    if found := [row for row in rows if row]:
+        with page.section(title):
+            page.write_dl(found)
+
+
+def overview(width: int) -> str:
+    """The help for the whole program."""
+    page = _page(width)
+    page.write(_BEGIN)
+    for group in dict.fromkeys(entry.group for entry in COMMANDS.values()):
+        _section(
+            page,
+            group,
+            [(one.name, one.help) for one in COMMANDS.values() if one.group == group and " " not in one.name],
+        )
+    page.write_paragraph()
+    page.write_text(_END)
+    _section(page, "Exit codes", [(f"{int(code):>3}", what) for code, what in EXIT_CODE_MEANINGS.items()])
+    return page.getvalue()
+
+
+def explanation(entry: Entry, width: int) -> str:
+    """The help for one command."""
+    command, page = entry.load(), _page(width)
+    ctx = click.Context(command, show_default=True)
+    page.write_usage(f"dqshell {entry.name}", f"[OPTIONS] {command.arguments}".rstrip())
+    page.write_paragraph()
+    _text(page, command.text)
+    own = [option.get_help_record(ctx) for option in command.options if not is_among(option, connection_options)]
+    _section(page, "Options", [*own, ("-h, --help", "show this help")])
+    if entry.name == "sql":
+        title = "For the connection and messages, also of other commands"
+        _section(page, title, [option.get_help_record(ctx) for option in options_of(connection_options)])
+    elif len(own) < len(command.options):
+        page.write("\nFor the connection and messages (-C, -s, -q, ...): see dqshell sql --help\n")
+    _section(
+        page, "Commands", [(one.name.split()[1], one.help) for one in COMMANDS.values() if f"{entry.name} " in one.name]
+    )
+    return page.getvalue()
+
+
+def dot_overview(commands: Mapping[str, Command], width: int) -> list[str]:
+    """All dot-commands, in groups."""
+    page = _page(width)
+    for group in dict.fromkeys(command.group for command in commands.values()):
+        inside = sorted((one for one in commands.values() if one.group == group), key=lambda one: one.name)
+        _section(page, group, [(f".{one.name} {one.arguments}".rstrip(), one.help) for one in inside])
+    return page.getvalue().splitlines()
+
+
+def dot_explanation(command: Command, width: int) -> list[str]:
+    """The help for one dot-command."""
+    page = _page(width)
+    page.write(f"{command.usage}\n")
+    _text(page, command.text)
+    _section(page, "Options", [(long(option), option.help) for option in command.options if option.help])
+    return page.getvalue().splitlines()

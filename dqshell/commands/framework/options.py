@@ -1,0 +1,251 @@
+"""Define the options that many commands share, as decorators, and read the value of -f."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable
+from typing import Any
+
+import click
+
+from ...config import schema as setting_types
+from ...config.schema import CLUSTER as SETTINGS
+from ...config.schema import SECONDS
+from ...errors import InterfaceError
+from ...render.settings import MODE_NAMES, Settings
+from ...shell_command import shell_command
+from .parsing import Decorator, Kind, given_options, together
+
+MOST_PARAMETERS = 32766  # the highest number that SQLite accepts by default
+
+_ALONE = {"ANALYZE", "REINDEX", "VACUUM"}  # statements that may consist of one word
+VERBS = _ALONE | set(
+    "ALTER BEGIN COMMIT CREATE DELETE DROP EXPLAIN INSERT PRAGMA REPLACE ROLLBACK SAVEPOINT SELECT UPDATE VALUES "
+    "WITH".split()
+)
+
+_KEYS = {key.option: key for key in SETTINGS.values()}
+_NUMBER = setting_types.SettingType("a number", int, limits=(0, 999_999_999))
+
+
+def one_of(words: str) -> Kind:
+    """The type for "json|text"."""
+    return Kind(words, setting_types.choice(*words.split("|")).parse)
+
+
+def dot_option(usage: str) -> click.Option:
+    """An option of a dot-command, as help shows it: "--nosys", "--skip N", "--blobs hex|base64"."""
+    flag, _, value = usage.partition(" ")
+    if not value:
+        return click.Option([flag], is_flag=True)
+    return click.Option(
+        [flag], type=one_of(value) if "|" in value else Kind(value, _NUMBER.parse if value == "N" else str)
+    )
+
+
+def _setting(usage: str, read: Callable[[str], object] | None = None) -> Decorator:
+    """The option of a setting in config/schema.py. It has no default, because its value may come from elsewhere."""
+    *flags, value = usage.split() if " " in usage else (usage, "")
+    key = _KEYS[flags[-1][2:].replace("-", "_")]
+    help = key.help + (f" ({key.variable})" if key.variable else "")
+    if not value:
+        return click.option(*flags, is_flag=True, help=help)
+    help += f"  [default: {key.default:g}]" if isinstance(key.default, float) else ""
+    return click.option(*flags, type=Kind(value, read or key.kind.parse), help=help)
+
+
+def _sqlite3(flag: str, name: str = "ignored", **more: Any) -> Decorator:
+    """An option of sqlite3, which is a whole word after one dash. It sets our option `name`."""
+    return click.option(flag, name, is_flag=True, hidden=True, expose_value=False, **more)
+
+
+def _elsewhere(flag: str, ours: str) -> Decorator:
+    def refuse(ctx: click.Context, _: click.Parameter, is_given: bool) -> None:
+        if is_given:
+            raise InterfaceError(f"dqshell has no option {flag}", advice=f"Here it is {ours}.")
+
+    return _sqlite3(flag, f"sqlite3_{flag[1:]}", callback=refuse, is_eager=True)
+
+
+def parameter(text: str) -> tuple[str, str]:
+    """The name and value of a parameter. The name may end with `:text` or `:null`."""
+    name, equals, value = text.partition("=")
+    plain, _, kind = name.rpartition(":")
+    is_null = plain != "" and kind == "null"
+    if not name or not (equals or is_null) or (plain and (kind not in ("text", "null") or (is_null and value))):
+        raise ValueError("NAME=VALUE, NAME:text=VALUE or NAME:null")
+    plain = plain or name
+    bare = plain[plain[0] in ":@$?" :]
+    if plain[0] == "?" or (bare.isdecimal() and bare == plain):
+        if not (bare.isdecimal() and bare.isascii() and bare[0] != "0" and int(bare) <= MOST_PARAMETERS):
+            raise ValueError(f"a name, or a number from 1 to {MOST_PARAMETERS}")
+    elif not bare or any(char.isascii() and not (char.isalnum() or char in "_$") for char in bare):
+        raise ValueError("a name of letters, digits, _ and $")
+    return name, value
+
+
+def is_to_be_run(word: str) -> bool:
+    """Whether this is SQL or a dot-command rather than the name of a database."""
+    if word.startswith("."):
+        return word[1:2].isalpha()
+    verb, *more = word.upper().replace(";", " ").replace("(", " ").split() or [""]
+    return verb in (VERBS if more else _ALONE)
+
+
+def is_address(word: str) -> bool:
+    """Whether this is a node's address, which many commands take, rather than SQL such as "SELECT:1"."""
+    host, _, port = word.rpartition(":")
+    return port.isdecimal() and host != "" and not any(map(str.isspace, word)) and not is_to_be_run(f"{host} {port}")
+
+
+def _certificate(text: str) -> str:
+    if is_to_be_run(text) and not os.path.exists(text):
+        raise ValueError("a certificate", 'Put SQL after the database, or use -e "SQL".')
+    return text
+
+
+def _mode(text: str) -> str:
+    if text.endswith(".sql"):
+        raise ValueError("a format", f"Use {shell_command('--read', text)}.")
+    return text
+
+
+cluster_option = click.option(
+    "-C",
+    "--cluster",
+    type=Kind("CLUSTER"),
+    help="a cluster by its name: one of the configuration file, or one that `dqshell profiles` shows (DQSHELL_CLUSTER)",
+)
+format_option = click.option(
+    "-f",
+    "--format",
+    type=Kind("MODE", _mode),
+    help=f"how results look, as for .mode: {', '.join(sorted(MODE_NAMES))}, or one of tabulate's",
+)
+directory_option = click.option(
+    "--directory",
+    type=Kind("DIR"),
+    help="use the data directory of a node, or a copy of one, instead of a running cluster",
+)
+yes_option = click.option("-y", "--yes", is_flag=True, help="answer all questions with yes")
+dry_run_option = click.option("--dry-run", is_flag=True, help="only show what would be done")
+force_option = click.option(
+    "--force", is_flag=True, help="ignore safety checks; this does not answer questions, as --yes does"
+)
+busy_timeout_option = _setting("--busy-timeout SECONDS")
+statement_timeout_option = click.option(
+    "--statement-timeout",
+    type=Kind("SECONDS", SECONDS.parse),
+    help="how long to wait for a statement at most; the node may go on with it  [default: none; in a script, 600 "
+    "without any answer]",
+)
+fresh_option, exactly_once_option = _setting("--fresh"), _setting("--exactly-once")
+
+# Groups that many commands share.
+_MODES = "ascii box column csv html json line list markdown quote table tabs".split()
+output_options = together(
+    format_option,
+    click.option("-H", "--headers", is_flag=True, help="show column names also where they are off by default"),
+)
+# Every command with -c or -s needs all of these, or click reads -csv as "-c sv".
+_sqlite3_options = together(
+    *(_sqlite3(f"-{mode}", "format", flag_value=mode) for mode in _MODES),
+    _sqlite3("-header", "headers"),
+    _sqlite3("-readonly", "readonly"),
+    *map(_sqlite3, ("-noheader", "-batch", "-bail", "-nofollow")),  # the default here
+    _elsewhere("-separator", "-e '.separator X'"),
+    _elsewhere("-nullvalue", "-e '.nullvalue X'"),
+    _elsewhere("-cmd", "-e"),
+    _elsewhere("-init", "--read FILE"),
+)
+message_options = together(
+    _sqlite3_options,
+    click.option(
+        "--errors", type=one_of("text|json"), help="how errors look on stderr: text, or json, one object a line"
+    ),
+    click.option("-q", "--quiet", is_flag=True, help="print only errors"),
+    click.option("-v", "--verbose", is_flag=True, help="print which nodes were asked, and what was retried"),
+    click.option("--log", type=Kind("FILE"), help="append all messages to this file, with the time"),
+)
+readonly_options = together(
+    _setting("--readonly"),
+    click.option(
+        "--no-readonly",
+        is_flag=True,
+        help="allow changes, even if the configuration or DQSHELL_READONLY says read-only",
+    ),
+)
+connection_options = together(
+    cluster_option,
+    _setting("-s --servers SERVERS"),
+    _setting("--transport TRANSPORT"),
+    _setting("-c --cert FILE", _certificate),
+    _setting("-k --key FILE"),
+    _setting("--ca FILE"),
+    _setting("--pin FILE"),
+    _setting("--server-name NAME"),
+    click.option("--insecure", is_flag=True, help="TLS: trust any server; only on a terminal"),
+    _setting("--timeout SECONDS"),
+    _setting("--wait SECONDS"),
+    readonly_options,
+    message_options,
+)
+data_options = together(cluster_option, message_options)  # for commands that read data directories
+change_options = together(yes_option, force_option, dry_run_option, connection_options)
+show_options = together(output_options, connection_options)
+sql_options = together(
+    connection_options,
+    output_options,
+    click.option(
+        "-e", "--execute", type=Kind("SQL"), multiple=True, help="run this SQL or dot-command, then exit; repeatable"
+    ),
+    directory_option,
+    click.option(
+        "--at",
+        type=Kind("ENTRY|TIME"),
+        help="with --directory: the databases as they were then, after an entry or at a time",
+    ),
+    click.option("--read", type=Kind("FILE"), multiple=True, help="run this script, then exit; repeatable"),
+    click.option(
+        "--param",
+        type=Kind("NAME=VALUE", parameter),
+        multiple=True,
+        help="a value for :NAME, @NAME or $NAME in statements (or for ?N): text, unless it is a number as SQLite "
+        "writes it, 'text' or x'blob'; NAME:text=VALUE is always text, and NAME:null is NULL",
+    ),
+    click.option("--transaction", is_flag=True, help="run all statements in one transaction: all are applied, or none"),
+    click.option(
+        "--resume-from",
+        type=Kind("N", setting_types.number(1, of=int).parse),
+        default=1,
+        help="begin with the Nth statement of the input",
+    ),
+    click.option("--keep-going", is_flag=True, help="go on after an error; the exit code is that of the first one"),
+    busy_timeout_option,
+    statement_timeout_option,
+    click.option("--no-create", is_flag=True, help="fail if the database does not exist, instead of creating it"),
+    fresh_option,
+    exactly_once_option,
+    click.option("--unsafe", is_flag=True, help="also send statements that are known to crash servers"),
+    yes_option,
+)
+
+
+# The options of `.mode` and -f. In this order: for the cells of tables, as in sqlite3; for columns as wide as all of
+# their cells; for numbers aligned as in sqlite3 3.53; for NULL, like `.nullvalue`; for integers that readers round; for
+# blobs; for csv and tsv, to keep spreadsheets from evaluating texts; for csv with the line ends of Unix.
+OF_MODES = (
+    *("--wrap N", "--wordwrap on|off", "--ww", "--quote", "--noquote", "--exact-widths", "--numbers left|right"),
+    *("--null TEXT", "--big-ints text|number", "--blobs hex|base64|text", "--formulas text|formula", "--lf"),
+)
+
+
+def choose(settings: Settings, text: str) -> None:
+    """Set the mode from a text like "box --wrap 20". Raises InterfaceError without changing anything."""
+    from .words import split_words
+
+    options, arguments = given_options(split_words(text, "mode"), list(map(dot_option, OF_MODES)), ".mode")
+    if len(arguments) > 2:
+        raise InterfaceError(f"{arguments[2]!r}: a mode is one word, and a table's name follows only in insert mode")
+    name, table = [*arguments, *(settings.mode, "table")[len(arguments) :]]
+    settings.set_mode(name, table, options)

@@ -1,0 +1,48 @@
+"""Warn about an insecure way to a cluster, and ask for the passphrase of a key."""
+
+from __future__ import annotations
+
+import os
+import termios
+from io import BufferedReader
+
+from ...config.settings import ChosenSettings
+from ...driver.transport import Tls, certificate
+from ...environment import Reader
+from ...errors import ConfigurationError
+
+
+def warnings(tls: Tls, chosen: ChosenSettings) -> list[str]:
+    """Notices about the certificates and keys."""
+    found = []
+    if tls.key and certificate.is_text(tls.key) and chosen.origin("key").startswith("--"):
+        found.append("other users can read the private key on the command line: use DQSHELL_KEY")
+    if tls.pin and os.path.exists(tls.pin) and not (pinned := certificate.read(tls.pin)[0]).is_current:
+        found.append(f"the pinned certificate has expired or is not valid yet, which --pin ignores: {pinned}")
+    key = tls.key or tls.cert
+    if key and os.path.exists(key) and os.stat(key).st_mode & 0o004:
+        found.append(f"all users of this machine can read the private key in {key} (use chmod o-r)")
+    return found
+
+
+def ask_passphrase(key: str) -> str:
+    """Ask for the passphrase of this key file on the terminal. Raises ConfigurationError if there is no terminal."""
+    try:
+        terminal = open("/dev/tty", "r+b", buffering=0)  # noqa: SIM115
+    except OSError:
+        raise ConfigurationError(
+            f"the key in {key} is encrypted, and there is no terminal to ask for its passphrase",
+            advice="Name a key without one, which `openssl pkey -in KEY -out PLAIN` makes.",
+        ) from None
+    with terminal:
+        before = termios.tcgetattr(terminal)
+        silent = list(before)
+        silent[3] &= ~termios.ECHO
+        try:
+            termios.tcsetattr(terminal, termios.TCSAFLUSH, silent)
+            terminal.write(f"Passphrase of {key}: ".encode())
+            line = BufferedReader(Reader(terminal.fileno(), closefd=False)).readline()
+        finally:
+            termios.tcsetattr(terminal, termios.TCSAFLUSH, before)
+            terminal.write(b"\n")
+    return line.decode("utf-8", "surrogateescape").rstrip("\n")

@@ -1,0 +1,41 @@
+"""Split a dot-command, or the value of -f, into words."""
+
+from __future__ import annotations
+
+import re
+
+from ...errors import InterfaceError
+
+# Compiled when the first line is split.
+_WORD = r"""\s*(?:'([^']*)'|"((?:[^"\\]|\\.)*)"|([^\s'"]\S*))"""
+_ESCAPE = r"\\([0-7]{1,3}|.)"
+_ESCAPED = {"a": "\a", "b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "v": "\v"}
+
+
+def split_words(line: str, command: str) -> list[str]:
+    """Split a line like sqlite3: quotes matter only at the start of a word, backslashes everywhere except in single
+    quotes."""
+    words = []
+    position = 0
+    while line[position:].strip():
+        word = re.match(_WORD, line[position:], re.DOTALL)
+        if word is None:
+            raise InterfaceError(f".{command}: a quote is not closed")
+        single, double, plain = word.groups()
+        words.append(re.sub(_ESCAPE, _unescaped, double or plain or "", flags=re.DOTALL) if single is None else single)
+        position += word.end()
+    return words
+
+
+def _unescaped(escape: re.Match[str]) -> str:
+    code = escape[1]
+    return chr(int(code, 8) & 0xFF) if code[0] in "01234567" else _ESCAPED.get(code, code)
+
+
+def quoted(word: str) -> str:
+    """Write a word of a dot-command so that `split_words` returns it as it is."""
+    if re.fullmatch(r"[\w./%-]+", word):
+        return word
+    if "'" not in word and "\n" not in word:
+        return f"'{word}'"
+    return '"' + re.sub(r'[\\"]', r"\\\g<0>", word).replace("\n", r"\n") + '"'

@@ -1,0 +1,1 @@
+"""Commands about dqshell itself: its configuration, its codes, its sandbox."""

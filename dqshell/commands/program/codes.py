@@ -1,0 +1,94 @@
+"""Explain exit codes, and the codes of servers' failures."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from inspect import getdoc
+
+import click
+
+from ...errors import EXIT_CODE_MEANINGS, ExitCode, InterfaceError, known_codes, meanings_of
+from ..framework import parsing
+from ..framework.call import Call
+from ..framework.parsing import Kind
+
+# SQLite's names of its primary codes, by number, and of the extended codes that dqlite's servers send.
+_PRIMARY = (
+    "OK ERROR INTERNAL PERM ABORT BUSY LOCKED NOMEM READONLY INTERRUPT IOERR CORRUPT NOTFOUND FULL CANTOPEN PROTOCOL "
+    "EMPTY SCHEMA TOOBIG CONSTRAINT MISMATCH MISUSE NOLFS AUTH FORMAT RANGE NOTADB NOTICE WARNING"
+).split()
+_OTHERS = {
+    0: "an empty statement",
+    100: "SQLITE_ROW",
+    101: "SQLITE_DONE",
+    266: "SQLITE_IOERR_READ",
+    275: "SQLITE_CONSTRAINT_CHECK",
+    517: "SQLITE_BUSY_SNAPSHOT",
+    522: "SQLITE_IOERR_SHORT_READ",
+    778: "SQLITE_IOERR_WRITE",
+    787: "SQLITE_CONSTRAINT_FOREIGNKEY",
+    1001: "DQLITE_PROTO",
+    1002: "DQLITE_NOTFOUND",
+    1005: "DQLITE_PARSE",
+    1299: "SQLITE_CONSTRAINT_NOTNULL",
+    1555: "SQLITE_CONSTRAINT_PRIMARYKEY",
+    1811: "SQLITE_CONSTRAINT_TRIGGER",
+    2067: "SQLITE_CONSTRAINT_UNIQUE",
+    2579: "SQLITE_CONSTRAINT_ROWID",
+    8202: "not leader, from servers before 1.0",
+    8458: "leadership lost, from servers before 1.0",
+    10250: "SQLITE_IOERR_NOT_LEADER",
+    10506: "SQLITE_IOERR_LEADERSHIP_LOST",
+}
+
+
+@click.command(cls=parsing.Command)
+@click.argument("code", type=Kind("CODE"), required=False)
+def errors(call: Call, code: str | None = None) -> None:
+    """Explain CODE: an exit code of dqshell, or the code of a server's failure. Without CODE, list all.
+
+    Examples:
+      dqshell errors 5
+      dqshell errors 10506
+    """
+    console = call.console
+    if code is None:
+        console.line("Exit codes of dqshell:")
+        for exit_code, meaning in EXIT_CODE_MEANINGS.items():
+            console.line(f"  {int(exit_code):>5}  {meaning}")
+        console.line("")
+        console.line("Codes of server failures (`dqshell errors CODE` explains one):")
+        for number in known_codes():
+            first = next(iter(meanings_of(number)))
+            console.line(f"  {number:>5}  {name_of(number)}: {(getdoc(first) or '').partition(chr(10))[0]}")
+        return
+    if not code.isdecimal():
+        raise InterfaceError(f"{code!r} is not a code", advice="Codes are numbers; `dqshell errors` lists them.")
+    paragraphs = list(_explained(int(code)))
+    if not paragraphs:
+        raise InterfaceError(f"{code} is neither an exit code nor a code that servers send")
+    console.line("\n\n".join(paragraphs))
+
+
+def _explained(code: int) -> Iterator[str]:
+    if code in EXIT_CODE_MEANINGS:
+        yield f"exit code {code}: {EXIT_CODE_MEANINGS[ExitCode(code)]}"
+    if not name_of(code):
+        return
+    for kind, condition in meanings_of(code).items():
+        lines = [f"code {code} from a server ({name_of(code)})" + (f", {condition}:" if condition else ":")]
+        lines += [f"  {line}" for line in (getdoc(kind) or "").splitlines() if line]
+        lines.append(f"  statement: {kind.outcome.value}; exit code {int(kind.exit_code)}; class {kind.__name__}")
+        if kind.advice:
+            lines.append(f"  what to do: {kind.advice}")
+        yield "\n".join(lines)
+
+
+def name_of(code: int) -> str:
+    """SQLite's or dqlite's name of a code. For an unknown extended code, that of its primary code."""
+    if code in _OTHERS:
+        return _OTHERS[code]
+    primary = code & 0xFF
+    if not code < 1 << 16 or primary >= len(_PRIMARY):
+        return ""
+    return f"SQLITE_{_PRIMARY[primary]}" + (", extended" if code != primary else "")

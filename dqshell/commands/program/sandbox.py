@@ -1,0 +1,179 @@
+"""Run a sandbox, and break its nodes: from the command line, and at its own prompt."""
+
+from __future__ import annotations
+
+import click
+
+from ...config.sandbox import default_directory
+from ...config.schema import number
+from ...driver import ROLE_NAMES, Session
+from ...errors import InterfaceError
+from ...sandbox.local import Sandbox
+from ...shell_command import shell_command
+from ..framework.call import Call
+from ..framework.catalog import COMMANDS as DECLARED
+from ..framework.dot_command import Command as DotCommand
+from ..framework.options import format_option, sql_options
+from ..framework.parsing import Command, Kind, options_of, read, together
+from ..prompt.catalog import COMMANDS, ClusterCommand
+from ..sql import run as sql
+from ..sql.interpreter import Interpreter
+
+DATABASE = "demo"
+LATENCY = 100  # ms; a new leader is found within about 2 s, instead of up to 10 s with dqlite's own timing
+
+_nodes_options = together(
+    click.option("--nodes", type=Kind("N", number(1, 9, int).parse), default=3, help="how many voters"),
+    click.option("--spares", type=Kind("N", number(0, 9, int).parse), default=0, help="how many spares besides"),
+    click.option(
+        "--port", type=Kind("PORT", number(1, 65535, int).parse), help="the first node's port; the others follow"
+    ),
+    click.option("--tls", is_flag=True, help="nodes use TLS, with a generated certificate"),
+)
+_dir_option = click.option("--dir", type=Kind("DIR"), help="where its data is  [default: in the state directory]")
+
+# What can be done to a node, and what is said about it then.
+_DONE = {
+    "kill": "was killed",
+    "pause": "is frozen",
+    "resume": "runs again",
+    "stop": "was stopped",
+    "start": "was started",
+    "wipe": "was killed, and its data deleted",
+}
+
+
+@click.command(cls=Command)
+@_nodes_options
+def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool) -> int:
+    """Start a throw-away cluster of real dqlite nodes on this machine, and open a shell on it.
+
+    It ends with the shell. `sandbox up` starts one that stays until `sandbox down`.
+
+    Examples:
+      dqshell sandbox
+      dqshell sandbox --nodes 5 --tls
+    """
+    sql_call = Call(call.environment, read(options_of(sql_options), []).params, prompt=call.prompt)  # without options
+    console = sql.console(sql_call, [])
+    console.notice(f"starting {nodes + spares} dqlite nodes on this machine ...")
+    with Sandbox.private(nodes, port=port, latency_ms=LATENCY, spares=spares, tls=tls) as cluster:
+        session = Session(cluster.addresses, DATABASE, network=cluster.network, listener=console, create=True)
+        interpreter = Interpreter(session, console, commands={**COMMANDS, **playground(cluster.directory)})
+        console.notice(
+            f"{', '.join(cluster.addresses)} are running, with an empty database '{DATABASE}'; "
+            "they end with this shell. Try .nodes, .kill N, .help"
+        )
+        if tls:
+            console.notice(f"from elsewhere: {_words_that_connect(cluster)}")
+        return sql.feed(interpreter, sql_call, [])
+
+
+def _words_that_connect(cluster: Sandbox) -> str:
+    """The command that opens a shell on this sandbox, which uses TLS."""
+    return shell_command("dqshell", "-s", ",".join(cluster.addresses), "-c", cluster.cert, "-k", cluster.key, DATABASE)
+
+
+def playground(directory: str) -> dict[str, DotCommand]:
+    """The commands for the nodes of the sandbox in this directory, as dot-commands."""
+    declared = {name: DECLARED[f"sandbox {name}"] for name in (*_DONE, "status")}
+    return {name: ClusterCommand(one, "Sandbox", dir=directory, address=None) for name, one in declared.items()}
+
+
+@click.command(cls=Command)
+@click.option(
+    "--latency",
+    type=Kind("MS", number(0, of=int).parse),
+    default=LATENCY,
+    help="milliseconds of latency to expect; an election takes 15 times that (0: dqlite's own timing)",
+)
+@_nodes_options
+@_dir_option
+def up(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool, latency: int, dir: str | None) -> None:
+    """Start a cluster that stays until `sandbox down`, and print its addresses.
+
+    Examples:
+      export DQSHELL_SERVERS=$(dqshell sandbox up)
+      dqshell -C sandbox
+    """
+    home = dir or default_directory()
+    cluster = Sandbox.create(home, nodes, port=port, latency_ms=latency, spares=spares, tls=tls)
+    call.environment.stdout.write(",".join(cluster.addresses) + "\n")
+    if tls:
+        call.console.notice(f"to connect: {_words_that_connect(cluster)}")
+
+
+def _open(directory: str | None) -> Sandbox:
+    return Sandbox.open(directory or default_directory())
+
+
+@click.command(cls=Command)
+@_dir_option
+@format_option
+def status(call: Call, *, dir: str | None) -> None:
+    """Show the nodes and their status.
+
+    Examples:
+      dqshell sandbox status
+    """
+    console = call.console
+    rows = [
+        (
+            status.number,
+            f"{status.id:x}" if console.is_for_a_person else str(status.id),  # the same as in `nodes`
+            status.address,
+            status.pid,
+            status.state,
+            None if status.role is None else ROLE_NAMES[status.role],
+            status.is_leader,
+        )
+        for status in _open(dir).status()
+    ]
+    console.show(("node", "id", "address", "pid", "state", "role", "leader"), rows)
+
+
+@click.command(cls=Command)
+@_dir_option
+def down(call: Call, *, dir: str | None) -> None:
+    """Kill all nodes and remove their data.
+
+    Examples:
+      dqshell sandbox down
+    """
+    _open(dir).down()
+
+
+@click.command(cls=Command)
+@click.argument("n", type=Kind("N"))
+@click.option("--address", type=Kind("127.0.0.1:PORT"), help="its new address, after `dqshell recover --move`")
+@_dir_option
+def start(call: Call, number: str, *, address: str | None, dir: str | None) -> None:
+    """Start node N again, with its data. N counts from 1.
+
+    Examples:
+      dqshell sandbox start 1
+    """
+    _do(call, "start", number, dir, *([address] if address else []))
+
+
+def _do(call: Call, name: str, number: str, directory: str | None, *more: str) -> None:
+    if not number.isdecimal():
+        raise InterfaceError(f"{number!r} is not the number of a node: .status shows them")
+    sandbox, node = _open(directory), int(number)
+    getattr(sandbox, name)(node, *more)
+    if call.at_prompt:  # on the command line, what works is silent
+        call.console.notice(f"node {node} ({sandbox.addresses[node - 1]}) {_DONE[name]}")
+
+
+def _acting(name: str) -> Command:
+    @click.argument("n", type=Kind("N"))
+    @_dir_option
+    def act(call: Call, number: str, *, dir: str | None) -> None:
+        _do(call, name, number, dir)
+
+    help, example = DECLARED[f"sandbox {name}"].help, shell_command("dqshell", "sandbox", name, "1")
+    text = f"{help[0].upper()}{help[1:]}. N counts from 1.\n\nExamples:\n  {example}"
+    return click.command(name, cls=Command, help=text)(act)
+
+
+kill, pause, resume, stop, wipe = map(_acting, ("kill", "pause", "resume", "stop", "wipe"))

@@ -1,0 +1,1 @@
+"""Dot-commands that the command line does not have."""

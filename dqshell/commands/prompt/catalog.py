@@ -1,0 +1,64 @@
+"""List the dot-commands: those of the prompt alone, and commands of the command line, on the session's cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from click import Option
+
+from ...errors import EXIT_CODE_MEANINGS, Error, ExitCode
+from ..framework.call import run_at_prompt
+from ..framework.catalog import COMMANDS as EVERYWHERE
+from ..framework.catalog import Entry, split
+from ..framework.dot_command import DECLARED, Command, Shell
+from ..framework.options import connection_options, output_options, yes_option
+from ..framework.parsing import options_of, together
+from . import data, program, session  # noqa: F401  they declare commands
+
+_GROUPS = ("Database", "Session", "Data", "Output", "Program")  # in the order of help, after "Cluster"
+
+# Settings of the session, and options for scripts. Only --wait is offered.
+_LEFT_OUT = {option.name for option in options_of(together(connection_options, output_options, yes_option))} - {"wait"}
+
+
+class ClusterCommand(Command):
+    """A command of the command line as a dot-command. Its module is imported when it is used.
+
+    `fixed`: the values of options that cannot be given.
+    """
+
+    offline, sets = True, False
+
+    def __init__(self, entry: Entry, group: str = "Cluster", **fixed: object) -> None:
+        self._entry, self._fixed = entry, fixed
+        self.name, self.group, self.action = entry.name.rpartition(" ")[2], group, self._call
+
+    arguments = property(lambda self: self._entry.load().arguments)
+    changes = property(lambda self: self._entry.load().changes)
+    text = property(lambda self: self._entry.load().text.partition("\n\nExamples:")[0])
+    help = property(lambda self: self._entry.help)
+
+    @property
+    def options(self) -> list[Option]:  # type: ignore[override]
+        return [option for option in self._entry.load().options if option.name not in _LEFT_OUT | self._fixed.keys()]
+
+    def run(self, shell: Shell, words: Sequence[str]) -> bool:
+        if self.name == "plan":
+            name, rest = split(["plan", *words])
+            if name != "plan":
+                return COMMANDS[name].run(shell, rest)
+        return super().run(shell, words)
+
+    def _call(self, shell: Shell, *arguments: str, **values: object) -> None:
+        """Run the command. An exit code that is not 0 is an error here."""
+        code = run_at_prompt(self._entry.load(), shell, *arguments, **self._fixed, **values)
+        if isinstance(code, ExitCode) and code is not ExitCode.OK:
+            error = Error(EXIT_CODE_MEANINGS[code])
+            error.exit_code = code
+            raise error
+
+
+COMMANDS: dict[str, Command] = {
+    **{name: ClusterCommand(declared) for name, declared in EVERYWHERE.items() if declared.at_prompt},
+    **{name: command for group in _GROUPS for name, command in DECLARED.items() if command.group == group},
+}

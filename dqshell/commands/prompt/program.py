@@ -1,0 +1,162 @@
+"""Dot-commands about the program itself: help, scripts, leaving."""
+
+from __future__ import annotations
+
+from functools import partial
+from io import BufferedReader
+
+from ...environment import Reader
+from ...errors import Cancelled, Error, InterfaceError
+from ...interrupts import look, sleep, wait_for_end
+from ...sql.script_file import open_script
+from ..framework.call import Quit
+from ..framework.dot_command import Shell, dot_command, named, on_off
+from ..framework.help import dot_explanation, dot_overview
+from .session import last_statement
+
+_TO_END = 0.25  # seconds for a shell command to end after Ctrl-C
+
+_command = partial(dot_command, "Program")
+
+
+@_command("help [COMMAND]", offline=True)
+def _help(shell: Shell, name: str | None = None) -> None:
+    """Show the commands, or explain one of them.
+
+    Examples:
+      .help
+      .help mode
+    """
+    width = shell.console.environment.width
+    lines = dot_overview(shell.commands, width)
+    if name is not None:
+        lines = dot_explanation(named(shell.commands, name), width)
+    for line in lines:
+        shell.console.line(line)
+
+
+@_command("quit [CODE]", offline=True)
+@_command("exit [CODE]", offline=True)
+def _quit(shell: Shell, code: str | None = None) -> None:
+    """Leave, with an exit code.
+
+    With --transaction, nothing is applied if CODE is not 0.
+    """
+    if code is not None:
+        if not code.isdecimal() or int(code) > 255:
+            raise InterfaceError(f"{code!r} is not an exit code")
+        shell.left_with = int(code)
+    raise Quit
+
+
+@_command("shell LINE", offline=True)
+@_command("system LINE", offline=True)
+def _shell(shell: Shell, line: str) -> None:
+    """Run a command of the system's shell."""
+    import subprocess
+
+    shell.console.flush()
+    process = subprocess.Popen(line, shell=True)
+    try:
+        code = wait_for_end(process)
+        if code:
+            look()  # Ctrl-C may have ended it before the wait noticed
+    except Cancelled:
+        sleep(_TO_END)  # it got the signal, too
+        process.kill()
+        shell.console.say("")  # the terminal shows ^C
+        raise
+    if code:
+        shell.console.notice(f"exit code {code}")
+
+
+@_command("edit [STATEMENT]")
+def _edit(shell: Shell, statement: str = "") -> bool | None:
+    """Change the last statement in $EDITOR, and run it.
+
+    Nothing is run if you change nothing, or delete everything.
+    """
+    import subprocess
+    from tempfile import NamedTemporaryFile
+
+    last = last_statement(shell)
+    text = statement or (f"{last};\n" if last else "")
+    variables = shell.console.environment.variables
+    editor = variables.get("VISUAL") or variables.get("EDITOR") or "vi"
+    with NamedTemporaryFile("w", suffix=".sql", encoding="utf-8", errors="surrogateescape") as file:
+        file.write(text)
+        file.flush()
+        code = wait_for_end(subprocess.Popen(["/bin/sh", "-c", f'{editor} "$1"', editor, file.name]))
+        with open(file.name, encoding="utf-8", errors="surrogateescape") as changed:
+            new = changed.read()
+    if code:
+        raise Error(f"{editor} ended with {code}, and nothing was run")
+    if not new.strip() or new == text:
+        shell.console.notice("nothing was changed, and nothing was run")
+        return None
+    shell.console.line(new.rstrip())
+    return shell.run(new)
+
+
+@_command("print [TEXT...]", offline=True)
+def _print(shell: Shell, *words: str) -> None:
+    """Print a text."""
+    shell.console.line(" ".join(words))
+
+
+@_command("read FILE")
+def _read(shell: Shell, path: str) -> bool:
+    """Run the statements and commands in a file.
+
+    FILE may be |COMMAND, whose output is run.
+
+    Examples:
+      .read people.sql
+      .read '|zcat people.sql.gz'
+    """
+    if not path.startswith("|"):
+        with open_script(path) as file:
+            return shell.run_lines(file, path)
+    import subprocess
+
+    process = subprocess.Popen(path[1:], shell=True, stdout=subprocess.PIPE)
+    assert process.stdout is not None
+    with process.stdout as output:
+        goes_on = shell.run_lines(BufferedReader(Reader(output.fileno(), closefd=False)), path)
+    code = wait_for_end(process)
+    if goes_on and code:
+        raise Error(f"{path[1:]!r} ended with {code}")
+    return goes_on
+
+
+@_command("bail on|off", offline=True, sets=True)
+def _bail(shell: Shell, flag: str) -> None:
+    """Stop a script at its first error, or go on."""
+    shell.options.keeps_going = not on_off(flag)
+
+
+@_command("parameter init|list|set|unset|clear [NAME] [VALUE]", sets=True)
+def _parameter(shell: Shell, what: str, *rest: str) -> None:
+    """The values of parameters in statements.
+
+    set gives the parameter NAME, which begins with : @ $ or ?, the value of an SQL expression, or plain text if it is
+    not one. unset removes it, clear removes all, list shows all, init is not needed.
+
+    Examples:
+      .parameter set :id 7
+      .parameter set @name "'Ada'"
+      .parameter list
+    """
+    if what == "list":
+        for line in shell.parameters.lines():
+            shell.console.line(line)
+    elif what == "clear":
+        shell.parameters.clear()
+    elif what == "set" and len(rest) == 2:
+        shell.parameters.set(rest[0], rest[1], shell.session)
+    elif what == "unset" and len(rest) == 1:
+        shell.parameters.unset(*rest)
+    elif what in ("set", "unset"):
+        raise InterfaceError("usage: .parameter set NAME VALUE, or .parameter unset NAME")
+    elif what != "init":
+        raise InterfaceError(f"{what!r}: expected init, list, set, unset or clear")

@@ -1,0 +1,260 @@
+"""Dot-commands about the session: its connection, its settings, and its statements."""
+
+from __future__ import annotations
+
+from functools import partial
+from time import localtime, strftime
+
+from ...cluster.target import Target
+from ...config import servers
+from ...config.schema import FLAG, SHELL, Setting
+from ...driver.statement import names
+from ...errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted, counted
+from ...interrupts import sleep
+from ...output.report import shortened
+from ...sql.parameters import argument
+from ..framework.dot_command import Shell, check_free, dot_command
+from ..framework.options import choose
+from . import queries
+
+_command = partial(dot_command, "Session")
+
+
+@_command("show", offline=True)
+def _show(shell: Shell) -> None:
+    """Show the session and the settings for results."""
+    session, settings = shell.session, shell.console.settings
+    facts = {
+        "database": session.database,
+        "node": session.node or "not connected",
+        "servers": ", ".join(session.addresses),
+        "transaction": session.transaction.state.value,
+        "read-only": _on_off(session.readonly),
+        "exactly-once": _on_off(session.exactly_once),
+        "bail": _on_off(not shell.options.keeps_going),
+        "headers": _on_off(settings.headers),
+        "mode": str(settings.mode),
+        "nullvalue": _quoted(settings.nullvalue),
+        "separator": f"{_quoted(settings.separator)} {_quoted(settings.row_separator)}",
+        "width": " ".join(map(str, settings.widths)),
+    }
+    for name, value in facts.items():
+        shell.console.line(f"{name:>12}: {value}")
+
+
+def _on_off(flag: bool) -> str:
+    return "on" if flag else "off"
+
+
+def _quoted(text: str) -> str:
+    return '"' + text.encode("unicode_escape").decode().replace('"', '\\"') + '"'
+
+
+@_command("cluster", offline=True)
+def _cluster(shell: Shell) -> None:
+    """The members, as go-dqlite's shell prints them."""
+    from ..cluster.nodes import cluster
+
+    cluster(shell.console, Target.of(shell.session))
+
+
+@_command("last [N]", offline=True)
+def _last(shell: Shell, number: str = "10") -> None:
+    """Show the outcome of the last statements.
+
+    Applied, not applied or unknown, on which node, and when. Statements inside an open transaction are pending: their
+    outcome is that of the COMMIT.
+    """
+    if not number.isdecimal():
+        raise InterfaceError(f"{number!r}: expected a number")
+    console = shell.console
+    width = max(console.environment.width - 70, 20) if console.is_for_a_person else 100
+    rows = [
+        (
+            strftime("%H:%M:%S", localtime(done.began)),
+            done.outcome.value if done.outcome is not None else "pending",
+            done.node,
+            round(done.seconds * 1000, 1),
+            done.changed if done.changed is not None else done.rows,
+            shortened(done.statement.sql, width),
+        )
+        for done in shell.recent.last(int(number), shell.session.transaction)
+    ]
+    console.show(("time", "outcome", "node", "ms", "rows", "statement"), rows)
+
+
+@_command("use DATABASE", sets=True)
+def _use(shell: Shell, database: str) -> None:
+    """Switch to another database of the cluster.
+
+    Examples:
+      .use library
+    """
+    check_free(shell)
+    shell.use(shell.session.elsewhere(database))
+
+
+@_command("connect [SERVERS] [DATABASE]", sets=True)
+def _connect(shell: Shell, where: str | None = None, database: str | None = None) -> None:
+    """Connect now, or to another cluster.
+
+    SERVERS is anything that -s accepts. The new cluster is reached in the same way as this one, for example with the
+    same certificates.
+
+    Examples:
+      .connect
+      .connect 10.0.0.1:9001,10.0.0.2:9001 library
+    """
+    if where is not None:
+        check_free(shell)
+        given = servers.read_dsn(where, ".connect") if where.startswith(servers.SCHEME) else {"servers": where}
+        if others := given.keys() - {"servers", "database"}:
+            raise InterfaceError(
+                f".connect uses this cluster's settings, which {', '.join(sorted(others))} might change",
+                advice="Start another dqshell with -s instead.",
+            )
+        database = str(given.get("database", shell.session.database)) if database is None else database
+        session = shell.session.elsewhere(database, servers.read(str(given["servers"])).addresses)
+        if not shell.reads_script:  # if a failure went unnoticed, the following statements would go to the old cluster
+            session.connect()
+        shell.use(session)
+        shell.console.cluster, shell.console.prompt_color = "", "none"  # belong to the old cluster
+    shell.session.connect()
+
+
+@_command("timeout MS", offline=True, sets=True)
+def _timeout(shell: Shell, milliseconds: str) -> None:
+    """Milliseconds to retry while another writer holds the database.
+
+    Examples:
+      .timeout 2000
+    """
+    if not milliseconds.isdecimal():
+        raise InterfaceError(f"{milliseconds!r}: expected milliseconds")
+    shell.session.limits.busy = int(milliseconds) / 1000
+
+
+@_command("reconnect")
+def _reconnect(shell: Shell) -> None:
+    """Close the connection, and find the leader again."""
+    if shell.session.transaction.is_open:
+        shell.console.confirm("the open transaction would be lost")
+    shell.session.reconnect("the connection was closed on request")
+    shell.session.temporary.forget()
+
+
+@_command("set [SETTING] [VALUE]", offline=True, sets=True)
+def _set(shell: Shell, name: str | None = None, value: str | None = None) -> None:
+    """Show settings of the prompt, or change one until you leave.
+
+    For permanent changes, use the configuration file. exactly_once is for the session: see --exactly-once.
+
+    Examples:
+      .set
+      .set confirm off
+      .set pager ''
+      .set keys vi
+      .set exactly_once on
+    """
+    preferences = shell.console.preferences
+    settings: dict[str, Setting | None] = {known: preferences[known] for known in SHELL}
+    settings["exactly_once"] = shell.session.exactly_once
+    if name is not None and name not in settings:
+        raise InterfaceError(f"there is no setting {name!r}; there are: {', '.join(sorted(settings))}")
+    if name is None or value is None:
+        for known, present in sorted(settings.items()):
+            if name in (None, known):
+                shown = _on_off(present) if isinstance(present, bool) else present or ""
+                shell.console.line(f"{known:>12}: {shown}")
+    elif name == "exactly_once":
+        try:
+            shell.session.exactly_once = FLAG.parse(value) is True
+        except ValueError as error:
+            raise InterfaceError(f"{name}: expected {error}, not {value!r}") from None
+    else:
+        if name == "mode":
+            choose(shell.console.settings, value)
+        preferences.set(name, value)
+
+
+@_command("save NAME [STATEMENT]", offline=True)
+def _save(shell: Shell, name: str, statement: str = "") -> None:
+    """Save the last statement, or this one, under a name.
+
+    It is saved in its own file in the data directory. .run runs it.
+
+    Examples:
+      .save busy
+      .save old SELECT * FROM jobs WHERE started < ?1
+    """
+    sql = statement or last_statement(shell)
+    if not sql:
+        raise InterfaceError("there is no last statement to save")
+    shell.console.notice(f"saved in {queries.save(name, sql)}")
+
+
+def last_statement(shell: Shell) -> str:
+    """The SQL of the last statement; "" if there is none."""
+    last = shell.recent.last(1, shell.session.transaction)
+    return last[0].statement.sql if last else ""
+
+
+@_command("run [QUERY] [ARGUMENT...]")
+def _run(shell: Shell, query: str | None = None, *arguments: str) -> bool | None:
+    """Run a named query, or list them.
+
+    Arguments are the values of ?1, ?2, ...: numbers, NULL, or texts. Queries come from .save, and from the section
+    [queries] of the configuration.
+
+    Examples:
+      .run
+      .run old 2024-01-01
+    """
+    if query is None:
+        for name in queries.names(shell.console.preferences):
+            shell.console.line(f"{name:<16}  {' '.join(queries.find(name, shell.console.preferences).split())}")
+        return None
+    sql = queries.find(query, shell.console.preferences)
+    expected, given = len(names(sql)), len(arguments)
+    if expected != given and (given or not shell.parameters):
+        raise InterfaceError(f"{query} needs {counted(expected, 'argument')}, but got {given}")
+    if not given:
+        return shell.run(sql)
+    values = [None if text.upper() == "NULL" else argument(text) for text in arguments]
+    shell.execute(sql, values)
+    return None
+
+
+@_command("watch SECONDS STATEMENT")
+def _watch(shell: Shell, seconds: str, sql: str) -> None:
+    """Repeat a statement until Ctrl-C.
+
+    It continues after the loss of a leader. Any other failure ends it, and so does an unknown outcome.
+
+    Examples:
+      .watch 2 SELECT count(*) FROM jobs
+    """
+    try:
+        pause = float(seconds)
+    except ValueError:
+        pause = 0.0
+    if not 0.1 <= pause <= 1e6:
+        raise InterfaceError(f"{seconds!r}: expected a number of seconds, 0.1 or more")
+    try:
+        while True:
+            shell.console.line(strftime("-- %H:%M:%S"))
+            shell.console.flush()  # show the last result while the next answer is slow
+            try:
+                shell.execute(sql.rstrip().rstrip(";"))
+            except Interrupted:
+                shell.interrupted = True
+                return
+            except Error as error:
+                if error.exit_code not in (ExitCode.NO_LEADER, ExitCode.NOT_APPLIED):
+                    raise
+                shell.console.error(error)
+            shell.console.done()
+            sleep(pause)
+    except Cancelled:
+        shell.interrupted = True
+        shell.console.say("")  # the terminal shows ^C

@@ -1,0 +1,1 @@
+"""The command that runs SQL, and the interpreter of its input."""

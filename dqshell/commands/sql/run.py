@@ -1,0 +1,241 @@
+"""Run SQL from the command line, from files, from a pipe, or at the prompt."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING
+
+import click
+
+from ...driver import Search, Session
+from ...driver.databases import exists
+from ...driver.statement import names
+from ...errors import Cancelled, ConfigurationError, Error, ExitCode
+from ...output.console import Console
+from ...output.report import shortened
+from ...shell_command import shell_command
+from ...sql.script_file import check_script
+from ..framework import parsing
+from ..framework.call import Call, Quit, open_console
+from ..framework.catalog import COMMANDS
+from ..framework.options import is_address, is_to_be_run, sql_options
+from ..framework.parsing import ORDER, Kind
+from .interpreter import Interpreter
+
+if TYPE_CHECKING:
+    from ..framework.dot_command import Command
+
+
+_BEGIN = """To begin:
+  dqshell sandbox                    try everything on a throw-away cluster
+  dqshell -s 10.0.0.1:9001 nodes     show your cluster
+  dqshell -s 10.0.0.1:9001 DATABASE  open a prompt; add SQL to run it and exit
+  dqshell --help                     list all commands
+DQSHELL_SERVERS and DQSHELL_DATABASE set the defaults."""
+
+
+def console(call: Call, statements: Sequence[str]) -> Console:
+    """The console for the options of `call`. `statements`: the SQL on the command line."""
+    if not _is_prompt(call, statements):
+        return open_console(call.environment, call.values, is_sql=True)
+    return open_console(call.environment, call.values, call.prompt.console_class(), is_sql=True)
+
+
+def _is_prompt(call: Call, statements: Sequence[str]) -> bool:
+    return call.environment.stdin_is_terminal and not (statements or call.values["execute"] or call.values["read"])
+
+
+@click.command(cls=parsing.Command)
+@click.argument("database", type=Kind("DATABASE"), required=False)
+@click.argument("sql", type=Kind("SQL"), nargs=-1)
+@sql_options
+def sql(call: Call, *words: str) -> int:
+    """Run SQL: at a prompt, from arguments, from files, or from stdin.
+
+    The word "sql" is only needed if a database has the name of a command.
+
+    Examples:
+      dqshell library
+      dqshell -f csv -H library "SELECT * FROM books"
+      dqshell library --param year=1996 "SELECT * FROM books WHERE year = :year"
+      dqshell library --transaction --read authors.sql --read books.sql
+      dqshell -C prod -e "SELECT count(*) FROM books"
+    """
+    if _is_offline(call, words):
+        return _run_offline(call, words)
+    if words and not call.named and _is_server(call, words):
+        _check_behind_server(words)
+        call.values["servers"], words = words[0], words[1:]
+    chosen = call.chosen
+    if words and is_to_be_run(words[0]) and call.database:
+        words = (call.database, *words)
+    database = words[0] if words else call.database
+    _check_words(call, database, words)
+    statements = words[1:]
+    call.console = output = console(call, statements)
+    output.cluster = chosen.name or ""
+    output.prompt_color = chosen.text("prompt_color") or "none"
+    if call.database != database:
+        output.usual_database = call.database or ""
+    session = call.session(database)
+    interpreter = _interpreter(call, statements, session)
+    by_default = bool(words) and not call.named  # then the first word may be a mistyped command
+    is_alone = (_is_prompt(call, statements) or statements) and not any(map(is_to_be_run, statements))
+    if by_default and is_alone:
+        _check_that_it_is_meant(session)
+    try:
+        code = feed(interpreter, call, statements)
+    except OSError:  # the output is closed, or the disk is full
+        interpreter.session.close()
+        raise
+    did_nothing = code == 0 and interpreter.reads_script and not interpreter.has_begun
+    if did_nothing and by_default:  # otherwise, a mistyped `health` in a probe would always succeed
+        _check_that_it_is_meant(session)
+    return code
+
+
+def _is_server(call: Call, words: Sequence[str]) -> bool:
+    """Whether the first word names servers. If others are known, it is a database, unless another one follows."""
+    if not (is_address(words[0]) or words[0].startswith(("dqlite://", "file://"))):
+        return False
+    return not call.names_cluster or (len(words) > 1 and not is_to_be_run(words[1]))
+
+
+def _check_behind_server(words: Sequence[str]) -> None:
+    """Raise ConfigurationError if a command, rather than a database, follows the servers at the beginning."""
+    if words[1:] and words[1] in COMMANDS:
+        raise ConfigurationError(
+            f"a command begins with its name, not with {words[0]!r}",
+            advice=f"Type: {shell_command('dqshell', '-s', *words)}",
+        )
+
+
+def _check_words(call: Call, database: str | None, words: Sequence[str]) -> None:
+    """Raise ConfigurationError if there is no database, or if the words cannot be a database and SQL."""
+    needs_none = bool(call.chosen["servers"]) and _is_prompt(call, words)  # .use opens one
+    if database is None and not needs_none:
+        raise ConfigurationError("no database given", advice=_BEGIN)
+    if database is not None and is_to_be_run(database):
+        raise ConfigurationError(
+            f"{shortened(database)!r} is not the name of a database",
+            advice="Put the database's name before it, or use -e SQL.",
+        )
+    if words[1:] and is_address(words[1]):
+        from ..framework.unknown_words import probable_command
+
+        meant = probable_command(words[0])
+        raise ConfigurationError(
+            f"{shortened(words[0])!r} is not a command, and {words[1]!r} is not SQL",
+            advice=f"Did you mean {meant}?" if meant else "See dqshell --help.",
+        )
+
+
+def _is_offline(call: Call, words: Sequence[str]) -> bool:
+    """Whether to use files instead of a cluster: an option says so, or the database is an SQLite file, and no option
+    names a cluster. If the environment does, only a path with a slash is a file."""
+    if call.values["directory"] is not None or call.values["at"] is not None:
+        return True
+    if not words or not os.path.isfile(words[0]):
+        return False
+    from ...past.opened import is_sqlite_file
+
+    if call.values["cluster"] or call.values["servers"] or (call.names_cluster and "/" not in words[0]):
+        return False
+    return is_sqlite_file(words[0])
+
+
+def _run_offline(call: Call, words: Sequence[str]) -> int:
+    """Run SQL on files instead of a cluster."""
+    from ...past.opened import session_on
+    from .offline import OFFLINE_COMMANDS, open_offline
+
+    values = call.values
+    values["servers"] = values["servers"] or "none"
+    database = words[0] if words and not is_to_be_run(words[0]) else ""
+    statements = words[1:] if database else words
+    database = database or call.database or ""
+    path = values["directory"] or database
+    if values["at"] is not None and values["directory"] is None:
+        path = call.data_directories()[0]
+    call.console = output = console(call, statements)
+    output.prompt_color = call.chosen.text("prompt_color") or "none"
+    with open_offline(output, path, database, values["at"]) as data:
+        readonly = bool(data.readonly) or _is_prompt(call, statements) or call.readonly
+        with session_on(data.node, database or os.path.basename(path), output, readonly=readonly) as session:
+            call.environment.in_flight = session.in_flight
+            code = feed(_interpreter(call, statements, session, OFFLINE_COMMANDS), call, statements)
+        if code == ExitCode.OK:
+            data.write_changes(output, may_shrink=values["unsafe"])
+        elif code == ExitCode.REFUSED and data.readonly:
+            output.notice(f"nothing can be changed: {data.readonly}")
+        elif data.node.has_changed():
+            output.notice(f"nothing was written to {path}")
+    return code
+
+
+def _interpreter(
+    call: Call, statements: Sequence[str], session: Session, commands: Mapping[str, Command] | None = None
+) -> Interpreter:
+    """The interpreter for the options of `call`. Raises ConfigurationError."""
+    values = call.values
+    if values["transaction"] and values["keep_going"]:
+        raise ConfigurationError("--transaction and --keep-going exclude each other: all is applied, or nothing")
+    return Interpreter(
+        session,
+        call.console,
+        commands=commands,
+        keep_going=values["keep_going"],
+        one_transaction=values["transaction"],
+        first=values["resume_from"],
+        in_script=not _is_prompt(call, statements),
+    )
+
+
+def _check_that_it_is_meant(session: Session) -> None:
+    """Raise ConfigurationError if the database does not exist and its name probably means something else."""
+    from ..framework.unknown_words import mistaken_database
+
+    if (error := mistaken_database(session.database)) and not _exists(session):
+        raise error
+
+
+def _exists(session: Session) -> bool:
+    """Whether the cluster has the session's database, as far as this can be checked. Does not create it."""
+    try:
+        with Search(session.addresses, session.network).run(session.limits.wait) as leader:
+            return exists(session.database, leader.address, leader.cluster(), session.network)
+    except Error:
+        return False
+
+
+def feed(interpreter: Interpreter, call: Call, statements: Sequence[str]) -> int:
+    """Run the input selected by the options."""
+    values = call.values
+    for name, value in values["param"]:
+        interpreter.parameters.give(name, value)
+    texts = [*statements, *values["execute"]]
+    if not values["read"] and any(map(names, texts)):
+        interpreter.parameters.check(texts)
+    for name in values["read"]:
+        check_script(name)
+    if _is_prompt(call, statements):
+        for option, is_given in ("--transaction", values["transaction"]), ("--resume-from", values["resume_from"] != 1):
+            if is_given:
+                raise ConfigurationError(f"{option} is only for scripts")
+        try:
+            call.prompt.run(interpreter)
+        except Cancelled:
+            pass  # an open transaction must still be reported
+        return interpreter.finish()
+    inputs = [("execute", text) for text in statements]
+    given = {option: iter(values[option]) for option in ("execute", "read")}
+    inputs += [(option, next(given[option])) for option in values.get(ORDER, ()) if option in given]
+    try:
+        if inputs:
+            all((interpreter.run if option == "execute" else interpreter.run_file)(text) for option, text in inputs)
+        else:
+            interpreter.run_lines(call.environment.stdin)
+    except Quit:
+        pass
+    return interpreter.finish()

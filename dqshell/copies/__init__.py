@@ -1,0 +1,1 @@
+"""Copy databases out of a cluster and back: dump, backup, restore."""

@@ -1,0 +1,231 @@
+"""Make and verify backups: a file that sqlite3 can open, and a manifest beside it.
+
+A backup comes from a node, whose WAL is merged into the main file, or from a data directory, without asking its node.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import sqlite3
+from contextlib import closing
+from dataclasses import asdict, dataclass
+from hashlib import sha256
+from time import gmtime, strftime, time
+from typing import BinaryIO
+
+from .. import __version__, small_files
+from ..cluster.progress import Progress
+from ..cluster.target import Target
+from ..datadir.data_owner import owner_of, steady
+from ..datadir.data_places import DataPlace
+from ..datadir.inspect import own_member
+from ..datadir.page_file import PageFile, check, check_integrity
+from ..draft import Draft, close, explained
+from ..driver import Connection
+from ..errors import Error, Interrupted, ProgrammingError, Refused
+from ..interrupts import look
+from ..shell_command import shell_command
+from ..storage.directory import DataDirectory, read_directory
+from ..storage.header import SCHEMA_VERSION
+from ..storage.pages import Sizes
+from ..storage.source import PIECE
+from .dump import fetch, no_database
+
+
+@dataclass(frozen=True)
+class Manifest:
+    """The description of a backup.
+
+    database  its name
+    node      the address of the node that it came from
+    role      the node's role: "leader", "voter", ...
+    time      when it was requested (UTC, ISO 8601)
+    size      in bytes
+    sha256    in hex
+    dqshell   the version of dqshell
+    """
+
+    database: str
+    node: str
+    role: str
+    time: str
+    size: int
+    sha256: str
+    dqshell: str
+
+
+def publish(main: Draft, note: Draft, progress: Progress, database: str, node: str, role: str, at: float) -> Manifest:
+    """Give a backup and its manifest, which is written into `note`, their names. `at`: its time, in seconds since 1970.
+
+    Raises Error; then neither has a name.
+    """
+    size, digest = _measured(main.partial, progress)
+    time = strftime("%Y-%m-%dT%H:%M:%SZ", gmtime(at))
+    manifest = Manifest(database, node, role, time, size, digest, __version__)
+    note.file.write(f"{json.dumps(asdict(manifest), indent=2)}\n".encode())
+    note.sync()
+    main.publish()
+    note.publish()
+    return manifest
+
+
+def back_up(
+    connection: Connection, database: str, path: str, *, role: str, progress: Progress, leader_of: Target | None = None
+) -> Manifest:
+    """Copy the node's database to the file `path`, and its description to PATH.json.
+
+    At the end, both files exist, or neither. `leader_of`: see `dump`.
+    Raises Refused if a file exists, NotLeader, Error if the copy fails its check, and otherwise as `fetch` does.
+    """
+    for log in (path + "-wal", path + "-journal"):
+        if os.path.lexists(log):  # SQLite would use it for the new file, and damage that
+            raise Refused(f"{log} is in the way", advice="Choose another name for the backup, or remove that.")
+    begun = time()
+    with Draft(path) as main, Draft(path + ".json") as note:
+        wal_path = main.partial + "-wal"
+        try:
+            wal = _private(wal_path)
+            try:
+                fetch(connection, database, main.file, wal, progress, leader_of)
+            finally:
+                close(wal)
+            _merge(main.partial, progress)
+            # A SELECT with a wrong database name leaves an empty file.
+            if not any(os.pread(main.file.fileno(), 4, SCHEMA_VERSION)):
+                raise no_database(connection, database)
+        finally:
+            for leftover in (wal_path, main.partial + "-shm", main.partial + "-journal"):
+                if os.path.lexists(leftover):
+                    os.unlink(leftover)
+        return publish(main, note, progress, database, connection.address, role, begun)
+
+
+def _private(path: str) -> BinaryIO:
+    """Create a file that only its owner can read and write."""
+    with explained("write", path):
+        if os.path.lexists(path):
+            os.unlink(path)
+        return open(path, "x+b", opener=lambda path, flags: os.open(path, flags, 0o600))
+
+
+def _merge(path: str, progress: Progress) -> None:
+    """Merge the WAL into the main file, and remove it. Raises Error."""
+    try:
+        with closing(sqlite3.connect(path, isolation_level=None)) as connection:
+            progress("merging the WAL")
+            connection.execute("PRAGMA synchronous=OFF")  # the whole file is synced afterwards
+            connection.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
+            mode = connection.execute("PRAGMA journal_mode=DELETE").fetchone()[0]
+            if mode != "delete":
+                raise Error(f"the WAL could not be merged into {path}: the journal mode remains {mode}")
+            check_integrity(connection, path, progress)
+    except sqlite3.Error as error:
+        raise Error(f"the copy cannot be used: {error}", advice="`dump` takes the files as they are.") from None
+
+
+class _Extraction(Sizes):
+    """Writes the pages of one database to a file."""
+
+    def __init__(self, database: str, file: BinaryIO) -> None:
+        super().__init__()
+        self.database = database
+        self.copy = PageFile(file)
+
+    def restart(self) -> None:
+        super().restart()
+        self.copy.clear()
+
+    def wants(self, database: str, number: int) -> bool:
+        return number == 1 or database == self.database
+
+    def take(self, database: str, number: int, page: bytes) -> None:
+        super().take(database, number, page)
+        if database == self.database:
+            self.copy.write(number, page)
+
+
+def extract(place: DataPlace, database: str, path: str, progress: Progress) -> tuple[Manifest, DataDirectory]:
+    """Copy a database from a data directory to the file `path`, with a manifest. The node may run.
+
+    Returns also what was found in the directory. Raises Refused if a file exists, and Error if the directory does not
+    have the database. If the database is damaged, the readable part is written without a manifest, and Error is raised,
+    too.
+    """
+    begun = time()
+    with Draft(path) as main, Draft(path + ".json") as note:
+        pages = _Extraction(database, main.file)
+        progress(f"reading {place.shown}")
+        with explained("copy", place.shown):
+            with steady(place.files) as (files, why_running):
+                found = read_directory(files, pages)
+            found.files = place.files
+            if database in pages.bytes and not pages.bytes[database]:
+                what = f"{place.shown} has nothing in the database {database!r}: it was deleted, or never used"
+                raise ProgrammingError(what)
+            if database not in pages.bytes:
+                names = ", ".join(sorted(pages.bytes)) or "none"
+                raise ProgrammingError(f"{place.shown} has no database {database!r}", advice=f"Its databases: {names}.")
+            pages.copy.finish()
+        try:
+            check(main.partial, progress)
+        except Interrupted:
+            raise
+        except Error as error:
+            main.publish()
+            what = error.message.partition(": ")[2] or error.message
+            salvage = shell_command("sqlite3", "--", path, ".recover")
+            advice = f"Try another member's directory. This prints the rows that are left as SQL: {salvage}"
+            raise Error(f"{path} has a damaged copy of {database}: {what}", advice=advice) from None
+        member = own_member(found, owner_of(place.files))
+        node, state = member.address if member else place.shown, "running" if why_running else "stopped"
+        return publish(main, note, progress, database, node, state, begun), found
+
+
+def read_manifest(path: str) -> Manifest:
+    """Read the manifest of the backup at `path`. Raises Error."""
+    name = path + ".json"
+    try:
+        with explained("read", name):
+            return Manifest(**json.loads(small_files.read(name)))
+    except (ValueError, TypeError):
+        raise Error(f"{name} is not the manifest of a backup") from None
+
+
+def has_manifest(path: str) -> bool:
+    """Whether the file has a manifest."""
+    try:
+        read_manifest(path)
+    except Error:
+        return False
+    return True
+
+
+def verify(path: str, progress: Progress) -> Manifest:
+    """Compare a backup with its manifest, and let SQLite check it. Returns the manifest. Raises Error if anything is
+    wrong."""
+    manifest = read_manifest(path)
+    size, digest = _measured(path, progress)
+    if (size, digest) != (manifest.size, manifest.sha256):
+        what = f"{size} bytes, {manifest.size} when it was made" if size != manifest.size else f"sha256 {digest}"
+        forget = shell_command("rm", "--", f"{path}.json")
+        raise Error(
+            f"{path} is not the original backup: {what}",
+            advice="It was changed since, or damaged. If you have changed it yourself, for example with VACUUM, remove "
+            f"its description, and restore it again:\n{forget}",
+        )
+    check(path, progress)
+    return manifest
+
+
+def _measured(path: str, progress: Progress) -> tuple[int, str]:
+    """The size of a file in bytes, and its SHA-256 in hex. Raises Error."""
+    digest = sha256()
+    size = 0
+    progress(f"computing the checksum of {path}")
+    with explained("read", path), open(path, "rb") as file:
+        while piece := file.read(PIECE):
+            look()
+            size += len(piece)
+            digest.update(piece)
+    return size, digest.hexdigest()

@@ -1,0 +1,310 @@
+"""Restore an SQLite file into a database of a running cluster: in one transaction if it fits, otherwise in batches.
+
+The leader keeps everything that a transaction has written in memory until its COMMIT, which becomes one entry in the
+log of every node. If that is too large, the leader loses the leadership. So large files are restored in batches, but
+only into a database without tables. Until the end, a table marks the database as unfinished.
+
+If the session has commit tokens (exactly_once), they settle a COMMIT without an answer, and a transaction that was lost
+with its leader is repeated. Batches need them. The table of tokens is never restored or dropped, because old tokens
+would give wrong answers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import partial
+from time import monotonic
+from typing import TYPE_CHECKING, Any
+
+from ..cluster.progress import Progress
+from ..driver import Result, Session, Value
+from ..driver.bulk import Bulk, most_rows
+from ..driver.exactly_once.token import TABLE
+from ..driver.state import Transaction
+from ..driver.statement import Statement, quoted
+from ..errors import (
+    Abandoned,
+    Cancelled,
+    Error,
+    ExitCode,
+    Interrupted,
+    NoLeader,
+    Outcome,
+    OutcomeUnknown,
+    ReadCutOff,
+    Refused,
+    TransactionLost,
+)
+
+if TYPE_CHECKING:
+    from .sqlite_file import SqliteFile, StoredTable
+
+
+LARGEST = 16 << 20
+"""The largest size in bytes that is restored in one transaction."""
+
+UNFINISHED = "dqshell_restore_unfinished"
+
+_INDEXED = 1_000_000  # rows of a table whose index is created quickly enough not to cost the leadership
+_NAMED = 10  # tables that a message names
+_TELL = 0.1  # seconds between two progress messages
+
+
+def plan(session: Session, source: SqliteFile, force: bool) -> Restore:
+    """Compare the file with the database. Raises Refused if something must not be replaced."""
+    if any(table.name == UNFINISHED for table in source.tables):
+        raise Refused(f"{source.path} holds only part of an earlier restore: it has a table {UNFINISHED}")
+    restore = Restore(source, session, _tables_and_views(session))
+    if not restore.replaces:
+        return restore
+    has = f"database {session.database!r} is not empty: it has {_listed(restore.replaces)}"
+    if restore.in_batches:
+        raise Refused(
+            f"{has}; and {source.path} is too large ({source.size / 1e6:.0f} MB) to replace that in one transaction",
+            advice="Restore it into a database that does not exist yet.",
+        )
+    if not force:
+        raise Refused(has, advice="Restore into another name; --force replaces all that is there.")
+    return restore
+
+
+class _WithoutForeignKeys:
+    """A session whose transactions do not enforce foreign keys, although servers do by default.
+
+    The setting belongs to the connection, and cannot be changed inside a transaction.
+    """
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self._off = Statement("PRAGMA foreign_keys=OFF")
+        self._off.is_local = False  # we set it for every transaction, so it is not lost with the connection
+
+    @property
+    def exactly_once(self) -> bool:
+        return self._session.exactly_once
+
+    @property
+    def transaction(self) -> Transaction:
+        return self._session.transaction
+
+    def run(self, sql: str | Statement, params: Sequence[Value] = (), **options: Any) -> Result:
+        if sql != "BEGIN IMMEDIATE":
+            return self._session.run(sql, params, **options)
+        while True:
+            try:
+                self._session.run(self._off)
+            except ReadCutOff:
+                self._session.run(self._off)  # for the next leader
+            result = self._session.run("BEGIN IMMEDIATE")
+            if not self.value("PRAGMA foreign_keys"):
+                return result
+            self._session.run("ROLLBACK")  # it was begun on a new connection
+
+    def value(self, sql: str) -> Value:
+        """The first value in the first row."""
+        rows = self._session.run(sql).fetchall()
+        return rows[0][0] if rows else None
+
+
+class Restore:
+    """A restore of the file `source`. `replaces`: tables and views that are dropped first."""
+
+    def __init__(self, source: SqliteFile, session: Session, replaces: Sequence[str]) -> None:
+        self.source = source
+        self.database = session.database
+        self.replaces = list(replaces)
+        self.in_batches = source.size > LARGEST
+        self._session = _WithoutForeignKeys(session)
+        self._progress: Progress = str
+        self._told = 0.0
+        self._done = 0  # rows that were read
+        self._applied = self._doubtful = 0  # rows in batches: committed, and possibly committed
+        self._total = sum(table.count for table in source.tables)
+
+    def __str__(self) -> str:
+        tables = [table for table in self.source.tables if not table.is_shadow]
+        count = f"{len(tables)} table" + "s" * (len(tables) != 1)
+        rows = sum(table.count for table in tables)
+        how = "in batches" if self.in_batches else "in one transaction"
+        text = f"{self.source.path} ({count}, {rows} row{'s' * (rows != 1)}) is restored into {self.database}, {how}"
+        if self.replaces:
+            text += f"; all that {self.database} has now is dropped: {_listed(self.replaces)}"
+        return text
+
+    def carry_out(self, progress: Progress) -> int:
+        """Restore the file. Returns the number of rows. Raises Error; for a single transaction, its outcome is that of
+        the whole restore."""
+        self._progress = progress
+        if self.in_batches:
+            self._restore_in_batches()
+        else:
+            self._restore_at_once()
+        return self._done
+
+    def _restore_at_once(self) -> None:
+        try:
+            self._commit(self._everything, again=self._session.exactly_once)
+        except TransactionLost as error:
+            error.advice = f"{self.database} is as it was. It is safe to run the restore again."
+            raise
+        except OutcomeUnknown as error:
+            if not self._session.exactly_once:
+                error.advice = (
+                    f"All of it was applied, or nothing. Look at the tables of {self.database}, once a write to it has "
+                    "succeeded, before you run it again."
+                )
+            raise
+
+    def _restore_in_batches(self) -> None:
+        begun = False
+        try:
+            self._commit(self._begin_batches, again=True)
+            begun = True
+            self._fill()
+            for rows, sql in self.source.indexes:
+                if rows <= _INDEXED:
+                    self._commit(partial(self._make, [sql]), again=True)
+            self._commit(self._finish_batches, again=True)
+        except (Error, Cancelled) as error:
+            if not begun and (isinstance(error, Cancelled) or error.outcome is Outcome.NOT_APPLIED):
+                raise
+            why = str(error).partition("; ")[0]  # the rest concerns only one of many statements
+            doubt = f" to {self._applied + self._doubtful}" if self._doubtful else ""
+            stopped = Error(
+                f"the restore stopped after {self._applied}{doubt} of {self._total} rows: {why}; {self.database} may "
+                f"hold a part of it, and then a table {UNFINISHED}",
+                advice="Restore it into another name.",
+            )
+            if isinstance(error, (Cancelled, Abandoned, Interrupted)):
+                stopped.exit_code = ExitCode.INTERRUPTED
+            elif isinstance(error, NoLeader):
+                stopped.exit_code = ExitCode.NO_LEADER
+            raise stopped from None
+
+    def _commit(self, work: Callable[[], None], again: bool) -> None:
+        """Do the work in a transaction. If that is certainly lost, repeat it if `again` allows it."""
+        session = self._session
+        while True:
+            try:
+                session.run("BEGIN IMMEDIATE")
+                work()
+                self._progress("waiting for a majority to confirm it")
+                session.run("COMMIT")
+            except TransactionLost as error:
+                if not again:
+                    raise
+                again = False
+                if session.transaction.is_lost:
+                    session.run("ROLLBACK")
+                self._progress(f"once more, from the beginning: {error.message}")
+            else:
+                return
+
+    def _everything(self) -> None:
+        self._done = 0
+        self._check_and_drop()
+        self._make_tables()
+        self._fill()
+        self._make([sql for _, sql in self.source.indexes])
+        self._finish()
+
+    def _begin_batches(self) -> None:
+        self._check_and_drop()
+        self._session.run(f"CREATE TABLE {UNFINISHED} (file TEXT)")
+        self._session.run(f"INSERT INTO {UNFINISHED} VALUES (?)", [self.source.path])
+        self._make_tables()
+        # Create the indexes of large tables now. Updating them is slow, but creating them later would take too long.
+        self._make([sql for rows, sql in self.source.indexes if rows > _INDEXED])
+
+    def _finish_batches(self) -> None:
+        self._finish()
+        self._session.run(f"DROP TABLE {UNFINISHED}")
+
+    def _check_and_drop(self) -> None:
+        """Check that nothing has changed since the plan was made, now that nobody else can write."""
+        if _tables_and_views(self._session) != self.replaces:
+            raise Refused(
+                f"the tables of {self.database} have changed in the meantime",
+                advice="Look at them, then try again.",
+            )
+        found = _objects(self._session)
+        for kind in ("trigger", "view", "table"):
+            for found_kind, name in found:
+                if found_kind == kind:
+                    self._session.run(f"DROP {kind} IF EXISTS {quoted(name)}")
+
+    def _make_tables(self) -> None:
+        for table in self.source.tables:  # virtual tables come first, because they create their shadow tables
+            if table.is_shadow:
+                self._session.run(table.sql.replace("CREATE TABLE", "CREATE TABLE IF NOT EXISTS", 1))
+                self._session.run(f"DELETE FROM {quoted(table.name)}")
+            else:
+                self._session.run(table.sql)
+
+    def _make(self, statements: Sequence[str]) -> None:
+        for sql in statements:
+            self._progress(f"making {' '.join(sql.split())[:60]}")
+            self._session.run(sql)
+
+    def _fill(self) -> None:
+        for table in self.source.tables:
+            if not table.is_virtual:
+                self._copy(table.name, table.columns)
+        if self.source.has_statistics:
+            self._session.run("ANALYZE sqlite_schema")  # creates the table
+            self._replace("sqlite_stat1", ["tbl", "idx", "stat"])
+        if self.source.has_sequence:
+            self._replace("sqlite_sequence", ["name", "seq"])
+
+    def _replace(self, table: str, columns: Sequence[str]) -> None:
+        """Replace the content of one of SQLite's own tables."""
+        before = self._done, self._applied, self._doubtful
+        self._session.run(f"DELETE FROM {table}")
+        self._copy(table, columns)
+        self._done, self._applied, self._doubtful = before
+
+    def _copy(self, table: str, columns: Sequence[str]) -> None:
+        bulk = Bulk(self._session, quoted(table), columns=columns, careless=True)  # type: ignore[arg-type]
+        try:
+            for rows in self.source.rows(table, columns, most_rows(len(columns))):
+                for row in rows:
+                    bulk.add(row)
+                self._done += len(rows)
+                if monotonic() - self._told > _TELL:
+                    self._told = monotonic()
+                    self._progress(f"restoring {table}: {self._done} of {self._total} rows")
+            bulk.flush()
+        finally:
+            self._applied += bulk.applied
+            self._doubtful = bulk.doubtful
+
+    def _finish(self) -> None:
+        """Do everything after the data, beginning with the comparison."""
+        for table in self.source.tables:
+            if not table.is_virtual:
+                self._compare(table)
+        self._make(self.source.views)
+        self._make(self.source.triggers)
+        for name, value in self.source.settings.items():
+            self._session.run(f"PRAGMA {name}={value}")
+
+    def _compare(self, table: StoredTable) -> None:
+        self._progress(f"counting the rows of {table.name}")
+        count = self._session.value(f"SELECT count(*) FROM {quoted(table.name)}")
+        if count != table.count:
+            raise Error(f"table {table.name} would have {count!r} rows, and has {table.count} in {self.source.path}")
+
+
+def _listed(names: Sequence[str]) -> str:
+    more = len(names) - _NAMED
+    return ", ".join(names[:_NAMED]) + (f" and {more} more" if more > 0 else "")
+
+
+def _objects(session: Session | _WithoutForeignKeys) -> list[tuple[str, str]]:
+    """Type and name of everything in a database, except SQLite's own tables and that of the commit tokens."""
+    found = session.run("SELECT type, name FROM sqlite_schema WHERE name NOT LIKE 'sqlite\\_%' ESCAPE '\\'")
+    return [(str(kind), str(name)) for kind, name in found.fetchall() if name != TABLE]
+
+
+def _tables_and_views(session: Session | _WithoutForeignKeys) -> list[str]:
+    return [name for kind, name in _objects(session) if kind in ("table", "view")]

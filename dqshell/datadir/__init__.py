@@ -1,0 +1,1 @@
+"""Inspect and recover the data directories of stopped nodes."""

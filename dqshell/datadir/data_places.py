@@ -1,0 +1,193 @@
+"""Find dqlite's data directories at a path, below it, or in a tar archive, without unpacking that if possible."""
+
+from __future__ import annotations
+
+import errno
+import os
+import re
+import zlib
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from lzma import LZMAError
+from posixpath import dirname, normpath, split
+from typing import TYPE_CHECKING, BinaryIO
+
+from ..draft import cannot, explained, free_space, scratch_file
+from ..errors import Error, reason_of
+from ..interrupts import look
+from ..storage.files import Folder, open_part
+from ..storage.source import PIECE
+from .packed import PackedFolder, is_packed
+from .recover_directory import is_put_aside
+
+if TYPE_CHECKING:
+    import tarfile
+
+
+_DATA = re.compile(
+    r"([0-9]{16}-[0-9]{16}|snapshot-[0-9]+-[0-9]+-[0-9]+)(\.packed)?|open-[0-9]+|metadata[12]|dqlite-lock", re.ASCII
+)
+_BESIDE = ("info.yaml", "cluster.yaml", "local.db", "daemon.yaml", "server-info", "sandbox.json")  # they tell the owner
+
+_DEPTH = 4  # directories; products keep it up to three below their own
+_MOST = 2000  # directories to search
+_SPARE = 1 << 24  # bytes that stay free on the disk
+
+
+class DataPlace:
+    """A data directory: its `files`, its real `path`, which is "" in an archive, and how to show it (`shown`)."""
+
+    def __init__(self, path: str, shown: str, files: Folder | None = None) -> None:
+        self.path = path
+        self.shown = shown
+        self.files = files or (PackedFolder(path) if is_packed(path) else Folder(path))
+
+
+@contextmanager
+def find_data(paths: Sequence[str]) -> Iterator[list[DataPlace]]:
+    """Find all data directories at or below these paths, or in these archives, which stay open until the end.
+
+    Raises Error if a path has no data.
+    """
+    with ExitStack() as stack:
+        places: dict[str, DataPlace] = {}
+        for path in paths:
+            archive = _archive_of(path)
+            found = _inside(_Archive(archive, stack), archive, path) if archive else _below(path)
+            for place in found:
+                places.setdefault(os.path.realpath(place.path or place.shown), place)
+        yield list(places.values())
+
+
+def _below(top: str) -> list[DataPlace]:
+    """The directory itself if it contains data, otherwise all below it that do, except copies kept by recoveries.
+    Raises Error."""
+    found: list[DataPlace] = []
+    denied: Error | None = None
+    waiting = [(top, 0)]
+    for path, depth in waiting:  # the list grows during the loop
+        look()
+        try:
+            with os.scandir(path) as entries:
+                below = {entry.name: entry.is_dir(follow_symlinks=False) for entry in entries}
+        except OSError as error:
+            denied = denied or cannot("read", path, error, sudo=True)
+            continue
+        if any(map(_DATA.fullmatch, below)):
+            found.append(DataPlace(path, path))
+        elif depth <= _DEPTH and len(waiting) < _MOST:
+            inner = sorted(name for name, is_directory in below.items() if is_directory and not is_put_aside(name))
+            waiting += [(os.path.join(path, name), depth + 1) for name in inner]
+    if not found:
+        raise denied or _no_data(top)
+    return found
+
+
+def _archive_of(path: str) -> str:
+    """The archive that a path names, or leads into, as in all.tar.gz/node1; "" for others."""
+    while path and not os.path.lexists(path):
+        path = os.path.dirname(path.rstrip("/"))
+    return path if os.path.isfile(path) else ""
+
+
+def _inside(archive: _Archive, shown: str, wanted: str) -> list[DataPlace]:
+    """The data directories in an archive, at or below the path `wanted`, the outermost ones first. Raises Error."""
+    folders = {folder for folder, name in map(split, archive.parts) if _DATA.fullmatch(name)}
+    paths = {shown + folder.rstrip("/"): folder for folder in sorted(folders, key=lambda one: (one.count("/"), one))}
+    found = [path for path in paths if f"{path}/".startswith(f"{wanted.rstrip('/')}/")]
+    if not found:
+        raise _no_data(wanted)
+    present = [path for path in found if not any(map(is_put_aside, paths[path].split("/")))]
+    return [DataPlace("", path, _ArchivedFolder(archive, paths[path])) for path in present or found]
+
+
+def _no_data(shown: str) -> Error:
+    return Error(f"{shown} contains no dqlite data", advice="Name the directory with the files metadata1 and open-1.")
+
+
+class _Archive:
+    """An open archive. `parts`: where each wanted file begins in `file`, and its size, by its path in the archive.
+
+    An uncompressed archive is read where it is. From a compressed one, the wanted files are copied into a temporary
+    file. The `stack` closes them. Raises Error.
+    """
+
+    def __init__(self, path: str, stack: ExitStack) -> None:
+        import tarfile
+
+        self.parts: dict[str, tuple[int, int]] = {}
+        self.times: dict[str, float] = {}  # of all members
+        with explained("read", path, sudo=True):
+            self.file: BinaryIO = stack.enter_context(open(path, "rb"))  # noqa: SIM115
+        try:
+            try:
+                with tarfile.open(path, "r:") as tar:
+                    self._read(tar, is_plain=True)
+            except tarfile.ReadError:
+                self.parts.clear()
+                self.file = stack.enter_context(scratch_file())
+                with tarfile.open(path) as tar:
+                    self._read(tar, is_plain=False)
+        except OSError as error:
+            advice = "Set TMPDIR to a larger disk." if error.errno == errno.ENOSPC else None
+            raise Error(f"cannot unpack {path}: {reason_of(error)}", advice=advice) from None
+        except (tarfile.TarError, EOFError, zlib.error, LZMAError) as error:
+            raise Error(
+                f"cannot unpack {path}: {error}", advice="Unpack what can be read with tar, and name that directory."
+            ) from None
+
+    def _read(self, tar: tarfile.TarFile, *, is_plain: bool) -> None:
+        for member in tar:
+            look()
+            path = normpath("/" + member.name)
+            name = path.rpartition("/")[2]
+            is_wanted = (_DATA.match(name) or name in _BESIDE) and ".." not in member.name.split("/")
+            self.times[path] = member.mtime
+            if member.islnk():  # the same file under a second name, as `recover` makes them
+                if found := self.parts.get(normpath("/" + member.linkname)):
+                    self.parts[path] = found
+            elif not member.isfile() or not is_wanted:
+                continue
+            elif is_plain and not member.issparse():
+                self.parts[path] = member.offset_data, member.size
+            else:
+                self.parts[path] = self._copy(tar, member), member.size
+
+    def _copy(self, tar: tarfile.TarFile, member: tarfile.TarInfo) -> int:
+        """Append a file to the temporary one. Returns where it begins there."""
+        if member.size + _SPARE > free_space(self.file):
+            raise OSError(errno.ENOSPC, f"the disk has too little space for {member.name}: {member.size / 1e6:.0f} MB")
+        start = self.file.seek(0, os.SEEK_END)
+        source = tar.extractfile(member)
+        assert source is not None
+        with source:
+            while piece := source.read(PIECE):
+                look()
+                while piece:
+                    piece = piece[self.file.write(piece) :]
+        return start
+
+
+class _ArchivedFolder(Folder):
+    """The files of one directory in an archive."""
+
+    def __init__(self, archive: _Archive, folder: str) -> None:
+        super().__init__("")
+        self._archive = archive
+        self._folder = folder
+
+    @property
+    def name(self) -> str:
+        return self._folder.rpartition("/")[2]
+
+    def names(self) -> list[str]:
+        return sorted(path.rpartition("/")[2] for path in self._archive.parts if dirname(path) == self._folder)
+
+    def open(self, name: str) -> BinaryIO:
+        found = self._archive.parts.get(normpath(f"{self._folder}/{name}"))
+        if found is None:
+            raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), name)
+        return open_part(self._archive.file.fileno(), *found)
+
+    def modified(self, name: str) -> float:
+        return self._archive.times[normpath(f"{self._folder}/{name}")]

@@ -1,0 +1,227 @@
+"""Inspect the data directories of nodes, and find the newest. Nothing is ever written there."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing
+from dataclasses import dataclass
+
+from ..cluster.progress import Progress
+from ..driver import VOTER
+from ..driver.servers import ABORTS_ON_WAL, READS_ONE_COMPRESSION, Releases
+from ..errors import reason_of
+from ..storage.configuration import StoredMember
+from ..storage.damage import Finding
+from ..storage.directory import DataDirectory, Position, read_directory
+from ..storage.files import Folder
+from ..storage.names import LOCK
+from ..storage.pages import Sizes
+from .data_owner import CLUSTER, INCUS, INFO, Owner, owner_of, product_of, read, steady, why_running
+from .data_places import DataPlace
+from .diagnosis import ODD_ENTRY, WRONG_PAGES, Diagnosis, Diagnostician, remark
+from .page_file import Copies
+
+_SEGMENT = 8 << 20
+
+
+@dataclass
+class Inspection:
+    """The findings about one directory.
+
+    member     the node that it belongs to, if known
+    running    whether a node uses the directory; None if unclear
+    reason     why it seems so
+    databases  their sizes in bytes
+    newest     no other directory has a newer log
+    alone      the first and last entry that the newest directory does not have
+    notes      facts that are not damage
+    strange    it has no member in common with the newest directory
+    """
+
+    place: DataPlace
+    found: DataDirectory
+    member: StoredMember | None
+    running: bool | None
+    reason: str
+    databases: dict[str, int]
+    damage: list[Diagnosis]
+    notes: list[Diagnosis]
+    newest: bool = False
+    alone: tuple[int, int] | None = None
+    strange: bool = False
+
+
+def inspect(
+    place: DataPlace, library: Callable[[], str] = str, progress: Progress = str, cluster: str | None = None
+) -> Inspection:
+    """Inspect a directory. `library`: returns the version of libdqlite on this machine, or "". `cluster`: the product
+    that the user named.
+
+    Raises OSError if the directory cannot be read.
+    """
+    with steady(place.files) as (files, reason), closing(Copies()) as copies:
+        # The databases of a running node are not copied for SQLite, because that could slow it.
+        sizes = Sizes() if reason else copies
+        found = read_directory(files, sizes) if reason else read_and_check(files, copies, progress)
+    found.files = place.files
+    owner = owner_of(place.files)
+    member = own_member(found, owner)
+    explain = Diagnostician(found, member, place.shown)
+    damage = [explain.diagnose(finding) for finding in [*found.damage, *_check_app_files(found.files)]]
+    notes = [remark(finding) for finding in found.notes]
+    if not copies.complete:
+        finding = Finding("", "unchecked", "SQLite did not check the databases")
+        notes.append(Diagnosis(finding, "There is too little free space to copy them.", "Set TMPDIR to a larger disk."))
+    if found.snapshot:
+        version = library()
+        release = Releases(version, version)
+        if found.snapshot.wal and version and release.may(ABORTS_ON_WAL):
+            finding = Finding(found.snapshot.file, "format", "it has a WAL, as nodes before dqlite 1.17 wrote it")
+            means = f"Nodes abort on it at every start with libdqlite {version}, which this machine has."
+            damage.append(Diagnosis(finding, means, "Install another release of libdqlite."))
+        if not found.snapshot.compressed and product_of(owner, found, place.shown, cluster) != INCUS:
+            finding = Finding(found.snapshot.file, "format", "it is not compressed")
+            means = (
+                "Nodes do not start from it with dqlite 1.18.3 or later, unless their program turns compression off."
+            )
+            advice = "An older dqlite starts, and writes a new one after some 1,000 changes."
+            may_start = not version or not release.may(READS_ONE_COMPRESSION)
+            (notes if may_start else damage).append(Diagnosis(finding, means, advice))
+    running: bool | None = bool(reason)
+    if place.path:
+        notes += _check_free_space(found)
+        if not reason and member and not os.path.exists(os.path.join(place.path, LOCK)):
+            reason = why_running(place.path, [member.address])  # older nodes have no lock
+            running = None if reason else False
+    return Inspection(place, found, member, running, reason, sizes.bytes, damage, notes)
+
+
+def read_and_check(files: Folder, copies: Copies, progress: Progress) -> DataDirectory:
+    """Read a directory, and let SQLite check `copies` of its databases. Adds a finding for each damaged one.
+
+    Checksums do not show if a node wrote wrong data. libdqlite 1.17.0 to 1.18.1 does that if there are several
+    databases: pages of one end up in the snapshot of another. Raises OSError.
+    """
+    found = read_directory(files, copies)
+    flaws = copies.find_flaws(progress) if found.has_all_pages and found.last.index else {}
+    found.damage += [Finding(f"database {name}", WRONG_PAGES, f"SQLite says: {flaw}") for name, flaw in flaws.items()]
+    return found
+
+
+def own_member(found: DataDirectory, owner: Owner) -> StoredMember | None:
+    """The node that a directory belongs to, if known."""
+    if len(found.members) == 1:
+        return found.members[0]
+    return next((one for one in found.members if one.id == owner.id or one.address == owner.address), None)
+
+
+def has_several_voters(found: DataDirectory) -> bool:
+    """Whether a majority may lack the last entries. Nothing in a directory tells."""
+    return sum(member.role == VOTER for member in found.members) > 1
+
+
+def _check_free_space(found: DataDirectory) -> Iterator[Diagnosis]:
+    """Nodes allocate 8 MB for each new segment, and write a whole snapshot before they delete an old one."""
+    disk = os.statvfs(found.path)
+    free = disk.f_bavail * disk.f_frsize
+    needed = 2 * _SEGMENT + max([one.size for one in found.snapshots], default=0)
+    if free < needed:
+        finding = Finding("", "full", f"the disk has {free / 1e6:.1f} MB of free space")
+        yield Diagnosis(finding, f"The node needs {needed / 1e6:.0f} MB to continue.", "Make room before it starts.")
+
+
+def _check_app_files(files: Folder) -> Iterator[Finding]:
+    """Check the files of go-dqlite's `app`: info.yaml identifies the node, and cluster.yaml lists the others. Both
+    exist, or neither. Without them, its program does not start."""
+    there = [name for name in (INFO, CLUSTER) if name in files.names()]
+    if len(there) == 1:
+        yield Finding(CLUSTER if there == [INFO] else INFO, "missing", f"there is only {there[0]}")
+    for name in there:
+        if what := _flaw(files, name):
+            yield Finding(name, "corrupt", what)
+
+
+def _flaw(files: Folder, name: str) -> str:
+    """The problem with one of these files, or ""."""
+    import yaml
+
+    try:
+        data = read(files, name)
+        if not data.strip(b"\0 \r\n"):
+            return "it is empty"
+        content = yaml.safe_load(data)
+    except OSError as error:
+        return f"it cannot be read: {reason_of(error)}"
+    except yaml.YAMLError:
+        return "it is not YAML"
+    nodes = [content] if name == INFO else content
+    has_addresses = isinstance(nodes, list) and all(isinstance(one, dict) and one.get("Address") for one in nodes)
+    return "" if nodes and has_addresses else "it has no address"
+
+
+def compare(inspections: Sequence[Inspection]) -> Inspection:
+    """Mark the newest directory, and note what the others have that it lacks. Returns the newest."""
+    newest = newest_of(inspections)
+    addresses = {member.address for member in newest.found.members}
+    for one in inspections:
+        one.newest = age(one.found) == age(newest.found)
+        one.alone = only_in(one.found, newest.found)
+        own = {member.address for member in one.found.members}
+        one.strange = bool(own and addresses) and own.isdisjoint(addresses)
+    kin = [one for one in inspections if not one.strange]
+    for one, odd in zip(kin, find_odd_entries([one.found for one in kin]), strict=True):
+        if odd:
+            one.damage.append(Diagnostician(one.found, one.member, one.place.shown).diagnose(odd))
+    return newest
+
+
+def newest_of(inspections: Sequence[Inspection]) -> Inspection:
+    """The first one with the newest log."""
+    return max(inspections, key=lambda one: age(one.found))
+
+
+def age(found: DataDirectory) -> Position:
+    """The position that nodes compare in an election: the greater term wins, then the greater index.
+
+    dqlite's own recovery (raft_recover) ends the log with an entry of term 1. Then the terms before it count.
+    """
+    return Position(max([found.last.term, *(one.term for one in found.terms)]), found.last.index)
+
+
+def only_in(one: DataDirectory, newest: DataDirectory) -> tuple[int, int] | None:
+    """The entries that only the first directory has. Two logs are equal up to any entry with the same term in both."""
+    index = one.last.index
+    while index > 0:
+        terms = one.term_at(index), newest.term_at(index)
+        if terms[0] is None or (terms[1] is None and index <= newest.last.index):
+            break  # the entry is in a snapshot, which has no terms
+        if terms[0] == terms[1]:
+            break
+        index -= 1
+    return (index + 1, one.last.index) if index < one.last.index else None
+
+
+def find_odd_entries(directories: Sequence[DataDirectory]) -> list[Finding | None]:
+    """The finding for each directory: its first entry that differs from the one in most others, although index and term
+    are equal. If only two differ, either may be wrong.
+
+    Raft rules this out, and no node notices it. But if the disk of a leader with libdqlite 1.11.1 is full, it sends an
+    entry to the others, fails to write it itself, and uses its index again. Then one log lacks a transaction.
+    """
+    for index in sorted(set().union(*(one.entries for one in directories))):
+        contents = [one.entries.get(index) for one in directories]
+        known = [content for content in contents if content]
+        if len({term for term, _ in known}) < len(set(known)):
+            what = f"entry {index} differs from the other directories, although its term is the same"
+            return [
+                Finding(_file_of(one, index), ODD_ENTRY, what)
+                if content and 2 * known.count(content) <= len(known)
+                else None
+                for one, content in zip(directories, contents, strict=True)
+            ]
+    return [None] * len(directories)
+
+
+def _file_of(found: DataDirectory, index: int) -> str:
+    return next((one.file for one in found.segments if one.first <= index <= one.last), "")

@@ -1,0 +1,317 @@
+"""Replace a data directory by a recovered one in a single step, and keep the old one beside it.
+
+    DIR                 the directory that the node uses
+    DIR.new-TIME        the new directory while it is being made; worthless if that was killed
+    DIR.before-TIME     DIR as it was before a recovery
+    DIR.undone-TIME     a recovery that was undone
+
+Everything is written and verified before anything in DIR changes. Then the system exchanges two names (renameat2 with
+RENAME_EXCHANGE). So at any moment, DIR is either the old directory or the new one. Until then, the file UNFINISHED
+marks the new one. Nodes never write to closed segments and snapshots, so both directories share these files.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import errno
+import os
+import re
+import shutil
+import stat
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager, suppress
+from time import gmtime, strftime
+from typing import BinaryIO
+
+from ..draft import cannot, explained, lock, sync_directory
+from ..errors import Cancelled, Error, Interrupted, Outcome, Refused, reason_of
+from ..interrupts import look
+from ..storage.directory import read_directory
+from ..storage.files import Folder
+from ..storage.names import LOCK, META, closed_segments, open_segments, snapshot_names
+from ..storage.recovery import RecoveredLog
+from ..storage.segments import FIRST_BATCH
+from ..storage.source import PIECE
+from .packed import SUFFIX
+
+UNFINISHED = "dqshell-unfinished"
+NEW, BEFORE, UNDONE = ".new-", ".before-", ".undone-"
+ASIDE = ".aside"
+
+_EXCHANGE = 2  # RENAME_EXCHANGE
+_HERE = -100  # AT_FDCWD
+_NOT_SUPPORTED = (errno.EINVAL, errno.ENOSYS, errno.ENOTSUP)
+
+
+def replace(directory: str, source: Folder, log: RecoveredLog, texts: Mapping[str, str]) -> str:
+    """Put `log`, made from the files in `source`, into a node's directory. Returns the path of the old directory.
+
+    Everything else in the directory is kept, except the files in `texts`, which get new content. Raises Error: then the
+    directory is unchanged, unless the error's outcome says that it was applied.
+    """
+    directory = os.path.realpath(directory)
+    before = _unused_name(directory, BEFORE)
+    done = False
+    try:
+        with _claimed(directory):
+            try:
+                _clean_up(directory)
+                new = _unused_name(directory, NEW)
+                _make(new, directory, source, log, texts)
+                _verify(new, log)
+                os.rename(new, before)
+                exchange(directory, before)
+                done = True
+            finally:
+                # The new directory already has this name.
+                done = done or os.path.exists(os.path.join(directory, UNFINISHED))
+                _clean_up(directory)
+    except BaseException as error:
+        raise _explained(error, directory, before, done) from None
+    return before
+
+
+def put_back(directory: str) -> None:
+    """Restore a directory's name if a process was killed while it exchanged names step by step. Raises Error."""
+    directory = os.path.realpath(directory)
+    if not os.path.lexists(directory):
+        for path in _beside(directory, BEFORE, ASIDE)[:1]:
+            with explained("rename", path):
+                os.rename(path, directory)
+
+
+def _clean_up(directory: str) -> None:
+    """Remove incomplete directories, and the mark of a completed one. Failures do no harm."""
+    with suppress(OSError):
+        for path in _beside(directory, BEFORE):
+            if os.path.exists(os.path.join(path, UNFINISHED)):
+                os.rename(path, _unused_name(directory, NEW))
+        for path in _beside(directory, NEW):
+            shutil.rmtree(path, ignore_errors=True)
+        os.unlink(os.path.join(directory, UNFINISHED))
+
+
+def _explained(error: BaseException, directory: str, before: str, done: bool) -> BaseException:
+    """The error, extended by the state of the directory."""
+    state = f"{directory} is recovered; the old directory is {before}" if done else f"{directory} is as it was"
+    if isinstance(error, Cancelled):
+        error = Interrupted(f"interrupted; {state}")
+    elif isinstance(error, OSError):
+        error = Error(f"cannot write {error.filename or before}: {reason_of(error)}; {state}")
+    if done and isinstance(error, Error):
+        error.outcome = Outcome.APPLIED
+    return error
+
+
+def undo(directory: str, before: str) -> str:
+    """Restore a directory as it was before a recovery. Returns the new path of the recovered one.
+
+    Raises Error; then nothing was changed.
+    """
+    directory = os.path.realpath(directory)
+    with _claimed(directory):
+        undone = _unused_name(directory, UNDONE)
+        with explained("rename", before):
+            exchange(directory, before)
+            os.rename(before, undone)
+            sync_directory(os.path.dirname(directory))
+    return undone
+
+
+@contextmanager
+def _claimed(directory: str) -> Iterator[None]:
+    """Keep a node from starting in the directory (from dqlite 1.16.5 on), and another dqshell from changing it. Raises
+    Refused."""
+    if os.path.ismount(directory):
+        raise Refused(
+            f"{directory} is where a disk is mounted, so it cannot be replaced",
+            advice="Copy it to a neighbouring directory, recover the copy, and copy the files back.",
+        )
+    with ExitStack() as stack:
+        for path in (directory, os.path.join(directory, LOCK)):
+            try:
+                descriptor = os.open(path, os.O_RDONLY)
+                stack.callback(os.close, descriptor)
+                lock(descriptor)
+            except FileNotFoundError:
+                continue
+            except BlockingIOError:
+                raise Refused(f"{directory} is in use: its node, or another dqshell, holds a lock") from None
+            except OSError as error:
+                raise cannot("lock", path, error) from None
+        yield
+
+
+def mark_of(before: str) -> str:
+    """The end of an old directory's name, from BEFORE on."""
+    return before[before.rindex(BEFORE) :]
+
+
+def copies_before(directory: str) -> list[str]:
+    """The old versions of a directory, the latest first."""
+    return [path for path in _beside(directory, BEFORE) if not os.path.exists(os.path.join(path, UNFINISHED))]
+
+
+def is_put_aside(name: str) -> bool:
+    """Whether a recovery has given the directory this name."""
+    return any(mark in name for mark in (NEW, BEFORE, UNDONE))
+
+
+def _beside(directory: str, mark: str, end: str = "") -> list[str]:
+    """The directories beside it with this mark in their names, the latest first."""
+    parent, name = os.path.split(os.path.realpath(directory))
+    pattern = re.compile(re.escape(name + mark) + r"\d{8}-\d{6}(-\d+)?" + re.escape(end))
+    try:
+        found = sorted(filter(pattern.fullmatch, os.listdir(parent)), reverse=True)
+    except OSError:
+        return []
+    return [os.path.join(parent, one) for one in found]
+
+
+def exchange(one: str, other: str) -> None:
+    """Exchange the names of two directories. Raises OSError."""
+    renameat2 = getattr(ctypes.CDLL(None, use_errno=True), "renameat2", None)  # glibc has it
+    if renameat2 is None or renameat2(_HERE, os.fsencode(one), _HERE, os.fsencode(other), _EXCHANGE) != 0:
+        code = errno.ENOSYS if renameat2 is None else ctypes.get_errno()
+        if code not in _NOT_SUPPORTED:
+            raise OSError(code, os.strerror(code), one)
+        _exchange_in_steps(one, other)
+    sync_directory(os.path.dirname(one))
+
+
+def _exchange_in_steps(one: str, other: str) -> None:
+    """For file systems that cannot exchange names at once, such as NFS, and ZFS before 2.2.
+
+    If this is killed halfway, `one` does not exist, and both directories are beside it.
+    """
+    aside = other + ASIDE
+    os.rename(one, aside)
+    try:
+        os.rename(other, one)
+    except BaseException:
+        os.rename(aside, one)
+        raise
+    os.rename(aside, other)
+
+
+def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Mapping[str, str]) -> None:
+    os.mkdir(new, 0o700)
+    _write(os.path.join(new, UNFINISHED), b"", None)
+    names = os.listdir(directory)
+    data = _data_files(names)
+    first = min(data, key=lambda name: (not name.startswith("metadata"), name), default=None)
+    model = os.path.join(directory, first) if first else None  # new files get its owner and mode
+    for name in names:
+        if name not in data and name not in texts and name != UNFINISHED:
+            _copy(os.path.join(directory, name), os.path.join(new, name))
+    for name, text in texts.items():
+        there = os.path.join(directory, name)
+        _write(os.path.join(new, name), text.encode(), there if os.path.exists(there) else model)
+    ours = type(source) is Folder and os.path.realpath(source.path) == directory  # no archive of either kind
+    for kept in log.kept:
+        old, path = os.path.join(directory, kept.source), os.path.join(new, kept.name)
+        if kept.part or not (ours and _link(old, path)):
+            with source.open(kept.source) as file:
+                _copy_content(file, path, old if ours else model, kept.part)
+    for name, content in log.written.items():
+        _write(os.path.join(new, name), content, model)
+    _take_access(new, directory)
+    sync_directory(new)
+
+
+def _verify(new: str, log: RecoveredLog) -> None:
+    """Read everything that was written again. Raises Error."""
+    found = read_directory(new)
+    if found.damage or found.last != log.last or found.members != log.members:
+        what = "; ".join(f"{one.file}: {one.what}" for one in found.damage) or f"it ends with entry {found.last.index}"
+        raise Error(f"the written files are wrong: {what}", advice="The disk may be failing.")
+
+
+def _data_files(names: Iterable[str]) -> set[str]:
+    """The files of dqlite's log and snapshots, including leftovers, and those of an archive."""
+    packed = {name for name in names if name.endswith(SUFFIX)}
+    names = set(names)
+    found = {one.file for one in closed_segments(names)} | set(open_segments(names))
+    found |= {end for one in snapshot_names(names) for end in (one.file, one.file + META)}
+    found |= {name for name in names if name.startswith(("tmp-", "corrupt-", "metadata"))}
+    return (found & names) | packed
+
+
+def _link(old: str, new: str) -> bool:
+    try:
+        os.link(old, new)
+    except OSError as error:
+        if error.errno in (errno.EPERM, errno.EXDEV, errno.EMLINK, *_NOT_SUPPORTED):
+            return False
+        raise
+    return True
+
+
+def _copy(old: str, new: str) -> None:
+    """Copy a file that is not dqlite's, with owner and mode. Skip sockets and pipes, which programs recreate."""
+    mode = os.lstat(old).st_mode
+    if stat.S_ISLNK(mode):
+        os.symlink(os.readlink(old), new)
+        _copy_owner(new, old)
+    elif stat.S_ISDIR(mode):
+        os.mkdir(new)
+        for name in os.listdir(old):
+            _copy(os.path.join(old, name), os.path.join(new, name))
+        _take_access(new, old)
+        sync_directory(new)
+    elif stat.S_ISREG(mode):
+        with open(old, "rb") as source:
+            _copy_content(source, new, old)
+
+
+def _copy_content(source: BinaryIO, new: str, model: str | None, part: tuple[int, int] | None = None) -> None:
+    """Copy a file, or part of a segment. Owner, mode and times are taken from `model`."""
+    with open(new, "xb") as target:
+        end = source.seek(0, os.SEEK_END)
+        source.seek(0)
+        if part:
+            target.write(source.read(FIRST_BATCH))
+            source.seek(part[0])
+            end = part[1]
+        while (left := end - source.tell()) > 0:
+            look()
+            piece = source.read(min(left, PIECE))
+            if not piece:
+                raise OSError(errno.EIO, "a file became shorter", new)
+            target.write(piece)
+        target.flush()
+        if model:
+            _take_access(new, model)
+        os.fsync(target.fileno())
+
+
+def _write(path: str, content: bytes, model: str | None) -> None:
+    with open(path, "xb") as file:
+        file.write(content)
+        file.flush()
+        if model:
+            _take_access(path, model)
+            os.utime(path)
+        os.fsync(file.fileno())
+
+
+def _take_access(path: str, model: str) -> None:
+    """Copy owner, mode, access lists and labels from another file or directory."""
+    _copy_owner(path, model)
+    shutil.copystat(model, path)
+
+
+def _copy_owner(path: str, model: str) -> None:
+    there = os.lstat(model)
+    if (there.st_uid, there.st_gid) != (os.geteuid(), os.getegid()):
+        os.chown(path, there.st_uid, there.st_gid, follow_symlinks=False)
+
+
+def _unused_name(directory: str, mark: str) -> str:
+    """An unused name beside the directory, which contains the time."""
+    name = directory + mark + strftime("%Y%m%d-%H%M%S", gmtime())
+    path, number = name, 1
+    while os.path.lexists(path):
+        number += 1
+        path = f"{name}-{number}"
+    return path

@@ -1,0 +1,225 @@
+"""A recovered directory takes the place of the old one at once, or not at all."""
+
+from __future__ import annotations
+
+import errno
+import os
+import signal
+import subprocess
+import sys
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import TYPE_CHECKING
+
+import pytest
+
+from dqshell.datadir import recover_directory
+from dqshell.datadir.recover_directory import UNFINISHED, copies_before, put_back, replace, undo
+from dqshell.errors import Cancelled, Error, Interrupted, Outcome, Refused
+from dqshell.storage.configuration import StoredMember
+from dqshell.storage.directory import read_directory
+from dqshell.storage.recovery import recover_log
+from tests.storage.build import Home
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+MEMBERS = (StoredMember(1, "127.0.0.1:9001", 0),)
+LAST = 100  # by then all is done
+EVENTS = ("open", "os.", "shutil.", "fcntl.", "ctypes.")
+
+
+@pytest.fixture
+def home() -> Iterator[Path]:
+    """A directory with all kinds of files. In memory where that can be: it is brought to the disk again and again."""
+    memory = "/dev/shm"
+    with TemporaryDirectory(dir=memory if os.access(memory, os.W_OK) else None) as temporary:
+        yield populated(Path(temporary, "data"))
+
+
+def populated(home: Path) -> Path:
+    home.mkdir(0o750)
+    data = Home(home)
+    data.snapshot(3)
+    data.closed(1, 5)
+    data.opened(1, 6, 7)
+    (home / "cluster.yaml").write_text("old")
+    (home / "cluster.key").write_text("secret")
+    (home / "cluster.key").chmod(0o400)
+    (home / "inside").mkdir()
+    (home / "inside" / "file").write_text("kept")
+    (home / "link").symlink_to("cluster.key")
+    return home
+
+
+def recover(home: Path) -> str:
+    found = read_directory(str(home))
+    return replace(str(home), found.files, recover_log(found, MEMBERS), {"cluster.yaml": "new"})
+
+
+def state(home: Path) -> str:
+    """Whether it is all old or all new."""
+    found = read_directory(str(home))
+    assert not found.damage
+    text = (home / "cluster.yaml").read_text()
+    assert (found.last.index, text) in ((7, "old"), (8, "new"))
+    assert (home / "inside" / "file").read_text() == "kept"
+    return text
+
+
+def test_everything_else_stays_as_it_is(home: Path) -> None:
+    if os.geteuid() == 0:
+        for path in (home, home / "metadata1", home / "cluster.yaml", home / "open-1"):
+            os.chown(path, 1234, 5678)
+    before = Path(recover(home))
+    assert state(home) == "new"
+    assert state(before) == "old"
+    assert copies_before(str(home)) == [str(before)]
+    assert home.stat().st_mode & 0o777 == 0o750
+    assert (home / "cluster.key").stat().st_mode & 0o777 == 0o400
+    assert (home / "link").readlink() == Path("cluster.key")
+    if os.geteuid() == 0:
+        [written] = home.glob("*8-*8")
+        for path in (home, written, home / "metadata2", home / "cluster.yaml", *home.glob("*6-*7")):
+            assert (path.stat().st_uid, path.stat().st_gid) == (1234, 5678), path
+
+
+def test_it_can_be_taken_back(home: Path) -> None:
+    before = recover(home)
+    undone = undo(str(home), before)
+    assert state(home) == "old"
+    assert state(Path(undone)) == "new"
+    assert copies_before(str(home)) == []
+
+
+def run_until(home: Path, number: int, event: Callable[[], None]) -> tuple[int, str]:
+    """Recover in a process of its own, in which `event` happens at the Nth thing that it asks of the system; its exit
+    code, and what it says."""
+    output = home.parent / "said"
+    found = read_directory(str(home))
+    log = recover_log(found, MEMBERS)
+    pid = os.fork()
+    if pid == 0:
+        left = number
+
+        def hook(name: str, _arguments: object) -> None:
+            nonlocal left
+            if name.startswith(EVENTS):
+                left -= 1
+                if left == 0:
+                    event()
+
+        code = 70
+        try:
+            signal.alarm(60)
+            said = "done"
+            sys.addaudithook(hook)
+            try:
+                replace(str(home), found.files, log, {"cluster.yaml": "new"})
+            except Error as error:
+                said = f"{error.outcome.name} {error}"
+            left = 0
+            output.write_text(said)
+            code = 0
+        finally:
+            os._exit(code)
+    return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]), output.read_text() if output.exists() else ""
+
+
+def fail() -> None:
+    raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+
+
+def interrupt() -> None:
+    raise Cancelled("interrupted")
+
+
+def kill() -> None:
+    os.kill(os.getpid(), signal.SIGKILL)
+
+
+@pytest.mark.parametrize("event", [fail, interrupt, kill])
+def test_whatever_happens_it_is_the_old_directory_or_the_new_one(home: Path, event: Callable[[], None]) -> None:
+    number, seen = 0, set()
+    while True:
+        number += 1
+        assert number < 1000
+        code, said = run_until(home, number, event)
+        now = state(home)
+        seen.add(now)
+        if event is kill:
+            assert code in (0, -signal.SIGKILL)
+        else:
+            assert code == 0
+            assert said == "done" or (said.split()[0] == "APPLIED") == (now == "new"), (number, said)
+        for before in copies_before(str(home)):
+            undo(str(home), before)
+        assert state(home) == "old"
+        if said == "done" and code == 0 and number > LAST:
+            break
+        (home.parent / "said").unlink(missing_ok=True)
+    assert seen == {"old", "new"}
+    recover(home)
+    assert not [path for path in home.parent.glob("data.before-*") if (path / UNFINISHED).exists()]
+
+
+def test_a_file_system_that_cannot_exchange_names(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(recover_directory, "_EXCHANGE", 1 << 20)  # no such flag
+    before = recover(home)
+    assert (state(home), state(Path(before))) == ("new", "old")
+    undo(str(home), before)
+    assert state(home) == "old"
+
+
+def test_killed_between_two_renames_the_old_directory_gets_its_name_back(
+    home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(recover_directory, "_EXCHANGE", 1 << 20)
+    number = 0
+    while home.exists():
+        number += 1
+        assert run_until(home, number, kill)[0] == -signal.SIGKILL
+    put_back(str(home))
+    assert state(home) == "old"
+    recover(home)
+    assert state(home) == "new"
+
+
+def test_two_do_not_recover_one_directory_at_a_time(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def verify(*_: object) -> None:
+        with pytest.raises(Refused, match="is in use"):
+            recover(home)
+        assert len(list(home.parent.glob("data.new-*"))) == 1
+
+    monkeypatch.setattr(recover_directory, "_verify", verify)
+    recover(home)
+    assert state(home) == "new"
+
+
+def test_a_full_disk_changes_nothing(tmp_path: Path) -> None:
+    if os.geteuid() != 0 or subprocess.run(["unshare", "-m", "true"], check=False, capture_output=True).returncode:
+        pytest.skip("nothing can be mounted here")
+    mounted = tmp_path / "disk"
+    mounted.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=80k", "tmpfs", mounted], check=True)
+    try:
+        home = mounted / "data"
+        home.mkdir()
+        Home(home).closed(1, 5)
+        (home / "big").write_bytes(bytes(40_000))
+        with pytest.raises(Error, match=r"no space left on device; .* is as it was") as failed:
+            recover(home)
+        assert failed.value.outcome is Outcome.NOT_APPLIED
+        assert read_directory(str(home)).last.index == 5
+        assert os.listdir(mounted) == ["data"]
+        with pytest.raises(Refused, match="where a disk is mounted"):
+            recover(mounted)
+    finally:
+        subprocess.run(["umount", mounted], check=True)
+
+
+def test_an_interrupt_says_what_became_of_it(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(recover_directory, "_verify", lambda *_: interrupt())
+    with pytest.raises(Interrupted, match=f"interrupted; {home} is as it was"):
+        recover(home)
+    assert os.listdir(home.parent) == ["data"]

@@ -1,3 +1,0 @@
-"""The module behind `signal`, for mypy."""
-
-from signal import *  # noqa: F403
