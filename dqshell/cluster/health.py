@@ -212,9 +212,9 @@ def _about_the_members(node: Node, authority: Node, view: View) -> str:
             others = ", ".join(member.address for member in node.members)
             return f"{node.address} belongs to another cluster: {others}"
         if any(member.address == node.address for member in node.members):
-            if view.product is None:
+            if view.product is None or not view.product.takes_in_again:
                 return f"{node.address} thinks it is a member, but was removed: stop it, and delete its data"
-            remove = view.product.command("cluster", "remove", "NAME")
+            remove = view.product.remove_command("", node.address, is_lost=False)
             return f"{node.address} was removed, but {view.product.title} takes it in again. For good, run: {remove}"
         if found := _about_an_unlisted_one(node, view):
             return found

@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING
 
 from ..driver import ROLE_NAMES, SPARE, VOTER, ServerInfo
 from ..errors import Error, InterfaceError
-from ..shell_command import shell_command
 from .quorum import DRAINED_WEIGHT, Member, majority
 
 if TYPE_CHECKING:
+    from ..products import Product
     from ..storage.configuration import StoredMember
 
 
@@ -83,7 +83,7 @@ class View:
     """The cluster as its nodes describe it at one moment. Members come first, in the order of the leader's list.
 
     `authority`: the node whose list is used: the leader, or else the node that most lists have as a voter. `product`:
-    what manages the members. `names`: returns its names for them, with their addresses.
+    what runs the nodes. `names`: returns its names for them, by address, and may ask the leader for that.
     """
 
     def __init__(self, nodes: Sequence[Node], authority: Node | None = None) -> None:
@@ -149,8 +149,9 @@ class View:
         """
         wanted = wanted.lower().removeprefix("0x")
         found = [node for node in self.nodes if wanted in node.names] or self._numbered(wanted)
-        if not found and (address := self.names().get(wanted)):
-            found = [node for node in self.nodes if node.address == address]
+        if wanted and not found:
+            names = self.names()
+            found = [node for node in self.nodes if names.get(node.address, "").lower() == wanted]
         if wanted and not found:  # an empty shell variable names no node, even if there is only one
             found = [node for node in self.nodes if any(name.startswith(wanted) for name in node.names)]
         if len(found) == 1:
@@ -171,9 +172,14 @@ class View:
         return [ports[sorted(ports, key=int)[int(wanted) - 1]]]
 
 
-def find_member(members: Iterable[ServerInfo | StoredMember], wanted: str) -> str:
-    """The address of the member that `wanted` names (see View.find). Raises InterfaceError."""
-    return View([Node(member.address, member.id) for member in members]).find(wanted).address
+def find_member(
+    members: Iterable[ServerInfo | StoredMember], wanted: str, names: Mapping[int, str] | None = None
+) -> str:
+    """The address of the member that `wanted` names (see View.find). `names`: the product's, by id. Raises
+    InterfaceError."""
+    view = View([Node(member.address, member.id) for member in members])
+    view.names = lambda: {node.address: (names or {}).get(node.id or 0, "") for node in view.nodes}
+    return view.find(wanted).address
 
 
 def moved_leader(leader: Node) -> ServerInfo | None:
@@ -203,27 +209,3 @@ def leads_its_own(node: Node, nodes: Sequence[Node]) -> bool:
     followers = {one.address for one in nodes if one.named_leader == node.address}
     following = sum(member.id == node.named_id or member.address in followers for member in voters)
     return following >= majority(len(voters))
-
-
-class Product:
-    """A product that manages the members of its cluster itself, and takes back what others change.
-
-    LXD and Incus have their own list of members, in the database db.bin. Every few seconds, they compare it with
-    dqlite's: a member that was removed is added again (after 8 s, seen on LXD 5.0.2 and Incus 7.0.2), and the votes are
-    distributed as cluster.max_voters says.
-    """
-
-    def __init__(self, title: str, tool: str) -> None:
-        self.title = title
-        self._tool = tool
-
-    def command(self, *words: str) -> str:
-        return shell_command(self._tool, *words)
-
-
-_PRODUCTS = {"lxd": Product("LXD", "lxc"), "incus": Product("Incus", "incus")}
-
-
-def manager(transport: str) -> Product | None:
-    """The product that manages the members of clusters which are reached in this way, if there is one."""
-    return _PRODUCTS.get(transport)

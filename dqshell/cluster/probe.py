@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Callable, Collection, Iterable, Sequence
+from functools import cache, partial
 from time import monotonic
 
 from ..driver import VOTER, Connection, Listener, Network
@@ -12,7 +13,7 @@ from ..driver.leader import believed, is_same
 from ..driver.transport.dial import Dial, split_address
 from ..errors import Error, InterfaceError, NodeUnreachable, NoLeader
 from ..interrupts import sleep
-from .node import Node, View, find_member, leads_its_own, manager, mistaken, moved_leader
+from .node import Node, View, find_member, leads_its_own, mistaken, moved_leader
 from .target import Target
 
 # Nodes that have delayed a command, by address, with the reason. They are still asked in the background, but
@@ -85,10 +86,18 @@ def look(
         wider = _merged(_answers([one.address for one in others], network, timeout, silence, wait_rule))
         if wider.authority is not None and is_same(servers, others, wider.authority.members):
             view = wider
-    view.product = manager(network.transport)
+    view.product = network.product
+    if network.product is not None:
+        view.names = cache(partial(_names, view, network))
     if listener is not None:
         listener.detail(f"asked all nodes: {'; '.join(view.report())}")
     return view
+
+
+def _names(view: View, network: Network) -> dict[str, str]:
+    from .product_members import ask, names_in  # only the clusters of products need it
+
+    return names_in(view, ask(view, network))
 
 
 def _answers(

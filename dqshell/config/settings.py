@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from difflib import get_close_matches
 from functools import partial
 from typing import TYPE_CHECKING
@@ -22,6 +22,7 @@ from .servers import GivenServers
 
 if TYPE_CHECKING:
     from .file import ConfigFile
+    from .profiles import Profile
 
 
 CONFIG = "DQSHELL_CONFIG"
@@ -141,8 +142,13 @@ def named(options: Mapping[str, object], variables: Mapping[str, str]) -> str | 
     return None if options.get("servers") is not None else variables.get(NAME) or None
 
 
-def cluster(options: Mapping[str, object], variables: Mapping[str, str], file: ConfigFile | None) -> ChosenSettings:
-    """The settings for the chosen cluster. Raises ConfigurationError."""
+def cluster(
+    options: Mapping[str, object],
+    variables: Mapping[str, str],
+    file: ConfigFile | None,
+    profiles: Sequence[Profile] = (),
+) -> ChosenSettings:
+    """The settings for the chosen cluster. `profiles`: the names that need no file. Raises ConfigurationError."""
     given: dict[str, Setting] = {}
     exported: dict[str, Setting] = {}
     for key in CLUSTER.values():
@@ -164,7 +170,7 @@ def cluster(options: Mapping[str, object], variables: Mapping[str, str], file: C
     chosen.add(given, lambda key: _option(key, given[key]))
     chosen.add(exported, lambda key: CLUSTER[key].variable)
     if chosen.name is not None:
-        _add_named(chosen, chosen.name, variables, file)
+        _add_named(chosen, chosen.name, variables, file, profiles)
     return chosen
 
 
@@ -173,14 +179,20 @@ def _option(key: str, value: Setting) -> str:
     return f"--{name.replace('_', '-')}"
 
 
-def _add_named(chosen: ChosenSettings, name: str, variables: Mapping[str, str], file: ConfigFile | None) -> None:
+def _add_named(
+    chosen: ChosenSettings,
+    name: str,
+    variables: Mapping[str, str],
+    file: ConfigFile | None,
+    profiles: Sequence[Profile],
+) -> None:
     """Add the settings with this name in the file, and those of the product with this name."""
-    from .profiles import ALL, Absent, Denied
+    from .profiles import Absent, Denied
 
     clusters = file.clusters if file is not None else {}
     if file is not None and name in clusters:
         chosen.add(clusters[name], lambda key: file.where("clusters", name, key), True, os.path.dirname(file.path))
-    profile = next((profile for profile in ALL if profile.name == name), None)
+    profile = next((profile for profile in profiles if profile.name == name), None)
     if profile is not None:
         found = profile.static
         try:
@@ -188,10 +200,11 @@ def _add_named(chosen: ChosenSettings, name: str, variables: Mapping[str, str], 
         except (Absent, Denied) as error:
             if chosen["servers"] is None:  # otherwise, the product's cluster need not be on this machine
                 advice = "Try sudo." if isinstance(error, Denied) else error.advice or _SURVEY
-                raise ConfigurationError(f"{profile.title} is not reached from here: {error}", advice=advice) from None
+                message = f"{profile.description} is not reached from here: {error}"
+                raise ConfigurationError(message, advice=advice) from None
         chosen.add(found, lambda _: f"profile {name}", True)
     elif name not in clusters:
-        known = [*sorted(clusters), *(profile.name for profile in ALL)]
+        known = [*sorted(clusters), *(profile.name for profile in profiles)]
         close = get_close_matches(name, known, 1)
         advice = f"Did you mean {close[0]}?" if close else f"There are: {', '.join(known)}."
         raise ConfigurationError(f"there is no cluster {name!r}", advice=advice)

@@ -1,12 +1,11 @@
-"""Find out which node a data directory belongs to, and whether that node runs. Correct LXD's own list of members.
+"""Find out which node a data directory belongs to, and whether that node runs.
 
-dqlite's own files do not tell. The files beside them do, and each product has its own:
+dqlite's own files do not tell. The files beside them do:
 
     go-dqlite's app   info.yaml (this node) and cluster.yaml (the members) in the directory itself
-    microcluster      the same, and ../daemon.yaml
-    LXD, Incus        ../local.db, an SQLite database with the table raft_nodes
     dqlite_server     server-info in the directory itself (the C API of libdqlite that keeps its own list of nodes)
     dqshell sandbox   ../sandbox.json
+    products          see `Product.own_address` and `Product.local_members`
 """
 
 from __future__ import annotations
@@ -14,80 +13,63 @@ from __future__ import annotations
 import errno
 import json
 import os
-import shutil
 import socket
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field
-from sqlite3 import Connection, connect
-from sqlite3 import Error as SqliteError
 
-from .. import small_files
+from .. import products, small_files
 from ..draft import lock
-from ..errors import reason_of
-from ..shell_command import shell_command
-from ..storage.configuration import StoredMember
+from ..products import PLAIN, Product
 from ..storage.directory import DataDirectory
 from ..storage.files import Folder, HeldFolder
 from ..storage.names import LOCK
-from .page_file import open_database, scratch_database
 
-APP, MICROCLUSTER, LXD, BARE = "app", "microcluster", "lxd", "bare"
-
-# Products, as -C names them; LXD is one, too.
-MICROK8S, K8S, INCUS, K8SD, MICROCLOUD = "microk8s", "k8s", "incus", "k8sd", "microcloud"
-_PRODUCTS = {MICROK8S: APP, K8S: APP, LXD: LXD, INCUS: LXD}
-_PRODUCTS |= dict.fromkeys((K8SD, MICROCLOUD, "microovn", "microceph"), MICROCLUSTER)
-
+APP, BARE = "app", "bare"
 INFO, CLUSTER = "info.yaml", "cluster.yaml"
-LOCAL = "local.db"
 
 
 @dataclass(frozen=True)
 class Owner:
-    """The node that a directory belongs to. `kind`: APP, MICROCLUSTER, LXD (also Incus), or BARE for a program that
-    uses libdqlite directly.
+    """The node that a directory belongs to. `kind`: APP for go-dqlite's app, or BARE for a program without its files.
 
-    `id` is 0 and `address` "" if unknown. `names`: the product's names for the members, by id.
+    `id` is 0 and `address` "" if unknown. `family`: the product whose files are beside the directory, or one like it.
+    `names`: its names for the members, by address.
     """
 
     kind: str
     id: int = 0
     address: str = ""
-    names: Mapping[int, str] = field(default_factory=dict)
+    family: Product = PLAIN
+    names: Mapping[str, str] = field(default_factory=dict)
 
 
 def owner_of(files: Folder) -> Owner:
     """Find the owner of a data directory, as far as possible. Changes nothing."""
-    if _exists(files, f"../{LOCAL}"):
-        return _lxd_member(files)
-    if _exists(files, "../daemon.yaml"):
-        return Owner(MICROCLUSTER, *_recorded(files, _read_info))
+    family = products.by_files(files)
+    try:
+        members = family.local_members(files)
+    except OSError:
+        members = []
+    names = {member.address: member.name for member in members if member.name}
     if _exists(files, INFO):
-        return Owner(APP, *_recorded(files, _read_info))
-    return Owner(BARE, *_recorded(files, _read_server_info, _read_sandbox))
+        return Owner(APP, *_recorded(files, _read_info), family, names)
+    if address := family.own_address(files):
+        return Owner(BARE, next((one.id or 0 for one in members if one.address == address), 0), address, family, names)
+    return Owner(BARE, *_recorded(files, _read_server_info, _read_sandbox), family, names)
 
 
-def product_of(owner: Owner, found: DataDirectory, shown: str, named: str | None) -> str:
-    """The product that a directory belongs to, or the owner's kind.
+def product_of(owner: Owner, found: DataDirectory, shown: str, named: str | None) -> Product:
+    """The product that a directory belongs to, or PLAIN.
 
     `named`: the user's choice with -C, which counts, because the directory may be a copy. Otherwise its path tells, in
     `shown` if it is in an archive.
     """
-    if named in _PRODUCTS:
-        return str(named)
-    parts = os.path.realpath(found.path or shown).replace("k8s-dqlite", K8S).split("/")
-    for product, kind in _PRODUCTS.items():
-        if kind == owner.kind and product in parts:
-            return product
-    if owner.kind == LXD and found.snapshot and not found.snapshot.compressed:
-        return INCUS  # LXD compresses them
-    return owner.kind
-
-
-def is_microcluster(product: str) -> bool:
-    """Whether the product is made with microcluster, and so keeps its members in more places than dqlite's."""
-    return product == MICROCLUSTER or _PRODUCTS.get(product) == MICROCLUSTER
+    if product := products.by_name(named):
+        return product
+    if owner.kind == BARE and owner.family is PLAIN:
+        return PLAIN
+    return products.by_path(owner.family, found.path or shown, not found.snapshot or found.snapshot.compressed)
 
 
 def _exists(files: Folder, name: str) -> bool:
@@ -138,28 +120,6 @@ def _read_sandbox(files: Folder) -> tuple[int, str]:
     nodes = json.loads(read(files, "../sandbox.json"))["nodes"]
     names = {os.path.basename(one["home"]): one for one in nodes}  # the sandbox may be a copy at another path
     return int(names[files.name]["id"]), str(names[files.name]["address"])
-
-
-def _lxd_member(files: Folder) -> Owner:
-    try:
-        with closing(_open_local(files)) as local:
-            rows = local.execute("SELECT id, address, name FROM raft_nodes").fetchall()
-            found = local.execute("SELECT value FROM config WHERE key = 'cluster.https_address'").fetchone()
-    except (OSError, SqliteError):
-        return Owner(LXD)
-    own = str(found[0]) if found else ""
-    id = next((int(row[0]) for row in rows if row[1] == own), 0)
-    return Owner(LXD, id, own, {int(row[0]): str(row[2]) for row in rows})
-
-
-def _open_local(files: Folder) -> Connection:
-    """Open the SQLite database of LXD or Incus for reading. Raises OSError, sqlite3.Error."""
-    if files.path:
-        return open_database(local_database(files.path), timeout=1.0)
-    file, connection = scratch_database()
-    with file:
-        file.write(read(files, f"../{LOCAL}", small_files.QUOTES_SQL))
-    return connection
 
 
 def why_running(directory: str, addresses: Iterable[str]) -> str:
@@ -225,52 +185,3 @@ def _is_taken(address: str) -> bool:
     except OSError as error:
         return error.errno == errno.EADDRINUSE
     return False
-
-
-def correct_members(directory: str, mark: str, members: Sequence[StoredMember], names: Mapping[int, str]) -> None:
-    """Replace the members in the database of LXD or Incus beside a data directory. Keep the old file, with `mark` after
-    its name.
-
-    After a recovery, a node leads that may have been a stand-by. dqlite knows that, but the product still finds the old
-    role in this table, and refuses `cluster list`, `add` and `remove`. Its own recovery replaces the table's rows, too.
-
-    Raises OSError, sqlite3.Error.
-    """
-    path = local_database(directory)
-    kept = path + mark
-    shutil.copy2(path, kept)
-    there = os.stat(path)
-    os.chown(kept, there.st_uid, there.st_gid)
-    _replace_members(path, [(one.id, one.address, one.role, names.get(one.id, "")) for one in members])
-
-
-def put_members_back(directory: str, mark: str) -> str:
-    """Restore the members from the file that `correct_members` has kept. Returns why that failed, or ""."""
-    path = local_database(directory)
-    if not os.path.exists(path + mark):
-        return ""
-    try:
-        with closing(connect(path + mark)) as old:
-            _replace_members(path, old.execute("SELECT id, address, role, name FROM raft_nodes").fetchall())
-    except OSError as error:
-        return reason_of(error)
-    except SqliteError as error:
-        return str(error)
-    return ""
-
-
-def correction_by_hand(directory: str, id: int) -> str:
-    """The command that does the same for a cluster of one member."""
-    sql = f"DELETE FROM raft_nodes WHERE id <> {id}; UPDATE raft_nodes SET role = 0"
-    return shell_command("sqlite3", "--", os.path.join(os.path.dirname(directory), LOCAL), sql)
-
-
-def local_database(directory: str) -> str:
-    """The database beside a data directory."""
-    return os.path.join(os.path.dirname(os.path.realpath(directory)), LOCAL)
-
-
-def _replace_members(path: str, rows: Sequence[tuple[object, ...]]) -> None:
-    with closing(connect(path, timeout=1.0)) as local, local:
-        local.execute("DELETE FROM raft_nodes")
-        local.executemany("INSERT INTO raft_nodes (id, address, role, name) VALUES (?, ?, ?, ?)", rows)

@@ -12,6 +12,7 @@ from lzma import LZMAError
 from posixpath import dirname, normpath, split
 from typing import TYPE_CHECKING, BinaryIO
 
+from .. import products
 from ..draft import cannot, explained, free_space, scratch_file
 from ..errors import Error, reason_of
 from ..interrupts import look
@@ -27,7 +28,9 @@ if TYPE_CHECKING:
 _DATA = re.compile(
     r"([0-9]{16}-[0-9]{16}|snapshot-[0-9]+-[0-9]+-[0-9]+)(\.packed)?|open-[0-9]+|metadata[12]|dqlite-lock", re.ASCII
 )
-_BESIDE = ("info.yaml", "cluster.yaml", "local.db", "daemon.yaml", "server-info", "sandbox.json")  # they tell the owner
+# Files that tell the owner.
+_BESIDE = {"info.yaml", "cluster.yaml", "server-info", "sandbox.json"}
+_BESIDE |= {split(product.beside)[1] for product in products.ALL if product.beside}
 
 _DEPTH = 4  # directories; products keep it up to three below their own
 _MOST = 2000  # directories to search

@@ -17,7 +17,7 @@ from ..storage.directory import DataDirectory, Position, read_directory
 from ..storage.files import Folder
 from ..storage.names import LOCK
 from ..storage.pages import Sizes
-from .data_owner import CLUSTER, INCUS, INFO, Owner, owner_of, product_of, read, steady, why_running
+from .data_owner import CLUSTER, INFO, Owner, owner_of, product_of, read, steady, why_running
 from .data_places import DataPlace
 from .diagnosis import ODD_ENTRY, WRONG_PAGES, Diagnosis, Diagnostician, remark
 from .page_file import Copies
@@ -80,7 +80,7 @@ def inspect(
             finding = Finding(found.snapshot.file, "format", "it has a WAL, as nodes before dqlite 1.17 wrote it")
             means = f"Nodes abort on it at every start with libdqlite {version}, which this machine has."
             damage.append(Diagnosis(finding, means, "Install another release of libdqlite."))
-        if not found.snapshot.compressed and product_of(owner, found, place.shown, cluster) != INCUS:
+        if not found.snapshot.compressed and product_of(owner, found, place.shown, cluster).compresses:
             finding = Finding(found.snapshot.file, "format", "it is not compressed")
             means = (
                 "Nodes do not start from it with dqlite 1.18.3 or later, unless their program turns compression off."

@@ -6,38 +6,24 @@ import os
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, suppress
-from dataclasses import dataclass, field, replace
-from sqlite3 import Error as SqliteError
+from dataclasses import dataclass, field
 
+from .. import products
 from ..cluster.node import find_member
+from ..cluster.product_members import tables_of, tables_sql
 from ..cluster.progress import Progress
 from ..cluster.quorum import majority
 from ..draft import explained
-from ..driver import ROLE_NAMES, STANDBY, VOTER
+from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER
 from ..errors import Error, InterfaceError
+from ..products import PLAIN, Product
+from ..products.facts import Recovered, Tables
 from ..shell_command import shell_command
 from ..storage.configuration import StoredMember
 from ..storage.directory import DataDirectory
 from ..storage.recovery import recover_log
 from . import recover_directory
-from .data_owner import (
-    APP,
-    BARE,
-    CLUSTER,
-    INCUS,
-    INFO,
-    K8S,
-    K8SD,
-    LXD,
-    MICROCLOUD,
-    MICROK8S,
-    Owner,
-    correct_members,
-    correction_by_hand,
-    owner_of,
-    product_of,
-    why_running,
-)
+from .data_owner import APP, BARE, CLUSTER, INFO, Owner, owner_of, product_of, why_running
 from .data_places import DataPlace
 from .diagnosis import ODD_ENTRY, WRONG_PAGES
 from .inspect import age, find_odd_entries, only_in, own_member, read_and_check
@@ -46,28 +32,19 @@ from .recover_directory import mark_of
 
 _SHOWN = 5  # damaged places
 
-# How to start and stop a node of each product, and how to add one.
-_COMMANDS = {
-    MICROK8S: ("microk8s start", "microk8s stop", "microk8s add-node"),
-    K8S: ("snap start k8s", "snap stop k8s", "k8s get-join-token"),
-    LXD: ("systemctl start lxd", "systemctl stop lxd.socket lxd", "lxc cluster add"),
-    INCUS: ("systemctl start incus", "systemctl stop incus.socket incus", "incus cluster add"),
-}
-_HOMES = {LXD: "/var/lib/lxd", INCUS: "/var/lib/incus"}
-_TOOLS = {LXD: "lxc", INCUS: "incus"}
-_SNAP = "/var/snap/lxd/common/lxd"
-
 
 @dataclass
 class Home:
     """A data directory and its node. `path`: "" if it is in an archive. `id` is 0 if unknown. `shown`: the path as the
-    user wrote it."""
+    user wrote it. `names`: the product's names for the members, by id. `tables`: those of its database."""
 
     path: str
     shown: str
     found: DataDirectory
     owner: Owner
     id: int
+    names: Mapping[int, str] = field(default_factory=dict)
+    tables: Tables = field(default_factory=dict)
 
     @property
     def has_sound_databases(self) -> bool:
@@ -83,13 +60,14 @@ class Home:
 @dataclass
 class Recovery:
     """The newest log, in `source`, is put into the directory `target`. `before`: the present members. `after`: those of
-    the new cluster, with the target's node as the only voter, which leads immediately, and all others as stand-bys.
+    the new cluster, with the target's node as the only voter, which leads immediately, and the remaining ones as
+    stand-bys. Lost members are spares if the product must remove them itself.
 
-    `product`: see `product_of`. `losses`: data that is or may be lost. `dangers`: reasons not to do it. `is_listed`:
-    the product's own list of members is correct, too.
+    `losses`: data that is or may be lost. `dangers`: reasons not to do it. `corrected`: the product's own files that
+    were changed, too; None if that failed, or was not tried yet.
     """
 
-    product: str
+    product: Product
     homes: list[Home]
     source: Home
     target: Home
@@ -97,12 +75,16 @@ class Recovery:
     after: tuple[StoredMember, ...]
     losses: list[str] = field(default_factory=list)
     dangers: list[str] = field(default_factory=list)
-    is_listed: bool = False
+    corrected: list[str] | None = None
+
+    @property
+    def kept(self) -> list[StoredMember]:
+        return [member for member in self.after if member.role != SPARE]
 
     @property
     def lost(self) -> list[StoredMember]:
         """The members that are left out."""
-        kept = {member.id for member in self.after}
+        kept = {member.id for member in self.kept}
         return [member for member in self.before if member.id not in kept]
 
     @property
@@ -111,15 +93,21 @@ class Recovery:
         old = {member.id: member for member in self.before}
         return [(old[member.id], member) for member in self.after if member.address != old[member.id].address]
 
+    @property
+    def for_the_product(self) -> Recovered:
+        names = {id: name for home in [*self.homes, self.source] for id, name in home.names.items()}
+        return Recovered(self.target.path, self.kept, self.lost, [new for _, new in self.moved], names)
+
     def lines(self) -> list[str]:
         """The whole plan as text."""
-        members = ", ".join(f"{one.address} ({ROLE_NAMES[one.role]})" for one in self.after)
+        members = ", ".join(f"{one.address} ({ROLE_NAMES[one.role]})" for one in self.kept)
         lines = [f"newest data: {self.source.shown}, {self.source.position}"]
         lines += [f"also read: {home.shown}, {home.position}" for home in self.homes if home is not self.source]
         lines.append(f"new cluster: {members}")
         lines += [f"new address: {new.address} instead of {old.address}" for old, new in self.moved]
         if self.lost:
-            lines.append(f"left out: {', '.join(member.address for member in self.lost)}")
+            spares = f"; spares until {self.product.title} removes them" if self.product.keeps_lost else ""
+            lines.append(f"left out: {', '.join(member.address for member in self.lost)}{spares}")
         data = f" with the data of {self.source.shown}" if self.source is not self.target else ""
         lines.append(f"to be written: {self.target.shown}{data}; the old directory is kept beside it")
         return lines + self.losses
@@ -155,19 +143,29 @@ def read_home(place: DataPlace, progress: Progress = str) -> Home:
     owner = owner_of(place.files)
     with explained("read", place.shown), closing(Copies()) as copies:
         found = read_and_check(place.files, copies, progress)
-        if owner.kind == LXD:  # its own list of members often lacks their names
-            names = dict(copies.rows("db.bin", "SELECT address, name FROM nodes"))
-            known = {one.id: names[one.address] for one in found.members if one.address in names}
-            owner = replace(owner, names={**owner.names, **known})
+        tables, names = _product_tables(copies, owner)
     member = own_member(found, owner)
     shown = os.path.realpath(place.path) if os.path.basename(place.shown) in (".", "..") else place.shown
-    return Home(place.path, shown, found, owner, member.id if member else owner.id)
+    by_id = {one.id: names[one.address] for one in found.members if one.address in names}
+    return Home(place.path, shown, found, owner, member.id if member else owner.id, by_id, tables)
+
+
+def _product_tables(copies: Copies, owner: Owner) -> tuple[Tables, dict[str, str]]:
+    """The tables of the product's database, and its names for the members, by address. Its files often lack them."""
+    names = dict(owner.names)
+    for family in products.ALL:
+        tables = tables_of(copies.rows(family.database, tables_sql(family.member_tables)))
+        if sql := family.members_sql(tables):
+            with suppress(ValueError, TypeError, AttributeError):
+                names |= {one.address: one.name for one in map(family.member, copies.rows(family.database, sql))}
+            return tables, names
+    return {}, names
 
 
 def plan(homes: Sequence[Home], keep: Sequence[str], moves: Mapping[str, str], cluster: str | None = None) -> Recovery:
     """Choose the newest directory, and plan the new cluster.
 
-    `keep` and the keys of `moves` name members by address, id, or a prefix of either. `cluster`: the product that the
+    `keep` and the keys of `moves` name members by address, id, name, or a prefix. `cluster`: the product that the
     user named. Raises InterfaceError, Refused.
     """
     for home, odd in zip(homes, find_odd_entries([home.found for home in homes]), strict=True):
@@ -186,8 +184,8 @@ def plan(homes: Sequence[Home], keep: Sequence[str], moves: Mapping[str, str], c
     if not before:
         raise Error(f"{source.shown} does not say who the members are")
     by_address = {member.address: member for member in before}
-    moving = {by_address[find_member(before, wanted)].id: address for wanted, address in moves.items()}
-    kept = [by_address[find_member(before, wanted)] for wanted in keep]
+    moving = {by_address[find_member(before, wanted, source.names)].id: address for wanted, address in moves.items()}
+    kept = [by_address[find_member(before, wanted, source.names)] for wanted in keep]
     if len({member.id for member in kept}) < len(kept):
         raise InterfaceError("a node is named twice")
     if unkept := [one.address for one in before if one.id in moving and one not in kept]:
@@ -199,6 +197,11 @@ def plan(homes: Sequence[Home], keep: Sequence[str], moves: Mapping[str, str], c
         for one in sorted(kept, key=lambda one: one.id != target.id)
     )
     product = product_of(target.owner, target.found, target.shown, cluster)
+    if product.keeps_lost:
+        after += tuple(StoredMember(one.id, one.address, SPARE) for one in before if one not in kept)
+    addresses = [one.address for one in after]
+    if twice := next((address for address in addresses if addresses.count(address) > 1), None):
+        raise InterfaceError(f"two members would have the address {twice}", advice="Choose another one with --move.")
     recovery = Recovery(product, list(homes), source, target, before, after)
     recovery.losses = _losses(recovery)
     recovery.dangers = _dangers(recovery)
@@ -264,8 +267,8 @@ def _losses(recovery: Recovery) -> list[str]:
 
 def _dangers(recovery: Recovery) -> list[str]:
     dangers = []
-    if recovery.target.owner.kind == LXD and recovery.moved:
-        dangers.append("LXD and Incus keep addresses in databases of their own, too, which are not changed")
+    if recovery.moved and (objection := recovery.product.move_objection(recovery.source.tables)[0]):
+        dangers.append(objection)
     if recovery.source.found.damage:
         dangers.append(f"{recovery.source.shown} is damaged")
     return dangers + [f"a node runs: {why}" for why in running(recovery.homes)]
@@ -283,71 +286,35 @@ def carry_out(recovery: Recovery) -> str:
     log = recover_log(recovery.source.found, recovery.after)
     target = recovery.target
     before = recover_directory.replace(target.path, recovery.source.found.files, log, recovery.texts())
-    if target.owner.kind == LXD:
-        with suppress(OSError, SqliteError):  # then the next steps say how to do it
-            correct_members(target.path, mark_of(before), recovery.after, target.owner.names)
-            recovery.is_listed = True
+    with suppress(OSError):  # then the next steps say how to do it
+        recovery.corrected = recovery.product.correct_files(recovery.for_the_product, mark_of(before))
     return before
-
-
-def commands(product: str, directory: str) -> tuple[str, str, str]:
-    """The product's commands to start, stop and add a node; "" for unknown ones."""
-    if product == LXD and "/snap/" in directory:
-        return "snap start lxd", "snap stop lxd", "lxc cluster add"
-    return _COMMANDS.get(product, ("", "", ""))
-
-
-def own_command(product: str, directory: str) -> str:
-    """The recovery command of a product that keeps its members elsewhere, too; "" if it has none."""
-    if product == K8SD:
-        state = os.path.dirname(os.path.realpath(directory)) if directory else "/var/snap/k8s/common/var/lib/k8sd/state"
-        return shell_command("/snap/k8s/current/bin/k8sd", "cluster-recover", f"--state-dir={state}")
-    return "microcloud cluster recover" if product == MICROCLOUD else ""
 
 
 def next_steps(recovery: Recovery) -> Iterator[str]:
     """The next steps, in order."""
-    product, target = recovery.product, recovery.target
-    first, *others = recovery.after
-    start, _, join = commands(product, target.path)
-
-    def named(*members: StoredMember) -> str:
-        names = target.owner.names
-        return ", ".join(f"{one.address} ({names[one.id]})" if names.get(one.id) else one.address for one in members)
-
-    if product == K8S:
-        yield "Canonical Kubernetes has a second cluster. For its command, run: dqshell -C k8sd inspect"
-    if home := _HOMES.get(product):
-        path = os.path.realpath(target.path)
-        if f"{home}/" not in path and f"{_SNAP}/" not in path:
-            what = "database" if target.owner.kind == LXD else "database/global"
-            where = f"{home} or {_SNAP}" if product == LXD else home
-            yield f"If this is a copy, put it back on {named(first)} as {what} in {where}."
-        if not recovery.is_listed:
-            yield f"Run there, while it is stopped: {correction_by_hand(f'{home}/database/global', first.id)}"
+    product, target, done = recovery.product, recovery.target, recovery.for_the_product
+    first, *others = recovery.kept
+    start, named = product.service(target.path).start, done.named
+    yield from product.steps_before_start(done, recovery.corrected is not None)
     yield f"Start {named(first)}{start and f': {start}'}. It leads within seconds."
     if others and recovery.moved and target.owner.kind == APP:
         # go-dqlite's app refuses to start, or finds no other node, if these files have old addresses.
         yield f"Copy {os.path.join(target.path, CLUSTER)} into the data directory of {named(*others)}."
-        for _, moved in recovery.moved:
+        for moved in done.moved:
             if moved.id != first.id:
-                yield f"Write 'Address: {moved.address}' into {INFO} of that node."
+                yield f"Write 'Address: {moved.address}' into {INFO} of {named(moved)}."
     if others:
+        yield from product.steps_for_others(done)
         yield f"Start {named(*others)}, with the data as it is."
     if lost := recovery.lost:
         yield f"Delete the data of {named(*lost)} before {'it starts' if len(lost) == 1 else 'they start'} again."
-    for one in lost:
-        if home:
-            name = target.owner.names.get(one.id, one.address)
-            remove = shell_command(_TOOLS[product], "cluster", "remove", "--force", "--yes", name)
-            yield f"Run at once, before it is listed again: {remove}"
-        elif product == MICROK8S:
-            yield f"Run: {shell_command('microk8s', 'remove-node', one.address.rpartition(':')[0], '--force')}"
-    if product == BARE:
+    yield from product.steps_for_lost(done)
+    if product is PLAIN and target.owner.kind == BARE:
         here = ("dqshell", "-s", first.address)
         for one in others:
             yield f"When it has caught up, run: {shell_command(*here, 'assign', one.address, 'voter')}"
         yield f"Add new nodes: {shell_command(*here, 'add', 'ADDRESS', '--id', 'ID', '--role', 'voter')}"
     else:
-        how = f": {join}" if join else ", as the program does it"
+        how = f": {product.add_command()}" if product.add_command() else ", as the program does it"
         yield f"Add new nodes{how}. The product makes voters of them."

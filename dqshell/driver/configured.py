@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING
 
 from ..config import settings
 from ..config.schema import CLUSTER
@@ -13,6 +14,10 @@ from ..errors import ConfigurationError, Refused
 from . import transport
 from .transport import Tls
 from .transport.dial import Dial, check_address
+
+if TYPE_CHECKING:
+    from ..config.file import ConfigFile
+    from ..products import Product
 
 
 def choose(servers: str, options: Mapping[str, object]) -> ChosenSettings:
@@ -32,7 +37,29 @@ def choose(servers: str, options: Mapping[str, object]) -> ChosenSettings:
     if servers:
         given["servers" if ":" in servers else "cluster"] = servers
     file = settings.load(os.environ) if settings.named(given, os.environ) is not None else None
-    return settings.cluster(given, os.environ, file)
+    return select(given, os.environ, file)
+
+
+def select(options: Mapping[str, object], variables: Mapping[str, str], file: ConfigFile | None) -> ChosenSettings:
+    """The settings for the cluster that the options choose, which may be a product's. Raises ConfigurationError."""
+    if settings.named(options, variables) is None:
+        return settings.cluster(options, variables, file)
+    from ..products import PROFILES
+
+    return settings.cluster(options, variables, file, PROFILES)
+
+
+def product_of(chosen: ChosenSettings, variables: Mapping[str, str]) -> Product | None:
+    """The product of the chosen cluster, by its name or its transport. It has a `home` if its files here were used."""
+    transport = chosen.text("transport") or "tcp"
+    if chosen.name is None and transport in ("tcp", "tls"):
+        return None
+    from .. import products
+
+    product = products.by_name(chosen.name)
+    if product is None:
+        return products.by_transport(transport)
+    return product.here(variables) if chosen.origin("servers").startswith("profile ") else product
 
 
 def usable(servers: GivenServers) -> list[str]:

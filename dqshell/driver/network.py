@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 from ..errors import Refused
 from ..wire.messages import ServerInfo
@@ -10,19 +11,24 @@ from .connection import Connection
 from .remembered import Remembered
 from .transport.dial import Dial, dial
 
+if TYPE_CHECKING:
+    from ..products import Product
+
 SILENCE = 600.0  # seconds; no honest statement on a database in memory is known to take this long
 
 
 class Network:
     """Connects to nodes through `dial`: plain TCP and unix sockets, or another `transport`. Each step with a node may
-    take `timeout` seconds. `remembered`: where to look for other members if the named servers do not answer."""
+    take `timeout` seconds. `remembered`: where to look for other members if the named servers do not answer.
+    `product`: what runs the nodes, if that is known."""
 
-    __slots__ = ("dial", "remembered", "timeout", "transport")
+    __slots__ = ("dial", "product", "remembered", "timeout", "transport")
 
     def __init__(self, timeout: float = 5.0, dial_: Dial | None = None, transport: str = "") -> None:
         self.timeout = timeout
         self.dial = dial_ or dial
         self.transport = transport
+        self.product: Product | None = None
         self.remembered: Remembered | None = None
 
     def connect(self, address: str, timeout: float | None = None) -> Connection:

@@ -11,9 +11,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from .. import small_files
 from ..wire.messages import VOTER, ServerInfo
 
-# Databases of Kubernetes, LXD and Juju. They always exist, and may be too large to copy.
-_OF_PRODUCTS = frozenset(("k8s", "db.bin", "controller"))
-
 
 class _Lines:
     """The lines of the file `path`. It begins anew when it has more than `most` bytes."""
@@ -87,8 +84,13 @@ class Databases:
         self._usual = list(usual)
 
     def has(self, name: str, members: Sequence[ServerInfo]) -> bool:
-        """Whether the cluster with these members is known to have the database."""
-        return name in _OF_PRODUCTS or name in self._found(members)
+        """Whether the cluster with these members is known to have the database. Those of products always exist, and
+        may be too large to copy."""
+        if name in self._found(members):
+            return True
+        from ..products import DATABASES
+
+        return name in DATABASES
 
     def has_anywhere(self, name: str) -> bool:
         """Whether any cluster is known to have the database."""

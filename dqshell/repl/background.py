@@ -68,7 +68,7 @@ class Background:
             session = self.interpreter.session
             usual = session.network
             network = Network(min(_STEP, usual.timeout), usual.dial, usual.transport)
-            network.remembered = usual.remembered
+            network.remembered, network.product = usual.remembered, usual.product
             view = probe.look(session.addresses, network)
             if not self._is_ended:
                 self.console.view = view

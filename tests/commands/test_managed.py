@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell import products
 from dqshell.cluster.target import Target
 from dqshell.commands.framework.operator import Operator
 from dqshell.driver import SPARE, VOTER, Network, Session
@@ -28,7 +29,9 @@ def lxd(cluster: Sandbox) -> Iterator[Target]:
         session.run("CREATE TABLE nodes_roles (node_id INTEGER, role INTEGER)")
         for number, address in enumerate(_ADDRESSES, 1):
             session.run("INSERT INTO nodes VALUES (?, ?, ?)", (number, f"m {number}", address))
-        yield Target(cluster.addresses, Network(transport="lxd"))
+        network = Network()
+        network.product = products.by_name("lxd")
+        yield Target(cluster.addresses, network)
         session.run("DROP TABLE nodes")
         session.run("DROP TABLE nodes_roles")
 

@@ -9,6 +9,7 @@ import pytest
 
 from dqshell.config import settings
 from dqshell.config.file import ConfigFile
+from dqshell.driver.configured import select
 from dqshell.errors import ConfigurationError
 from tests.facts import Facts
 
@@ -26,7 +27,7 @@ FILE = ConfigFile("config.toml", TEXT)
 
 
 def cluster(options: dict[str, object] | None = None, **variables: str) -> ChosenSettings:
-    return settings.cluster(options or {}, variables, FILE)
+    return select(options or {}, variables, FILE)
 
 
 def told(found: ChosenSettings, *keys: str) -> list[tuple[object, str]]:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import json
 import sqlite3
 from contextlib import closing
 from typing import TYPE_CHECKING
 
 import pytest
+import yaml
 
 from dqshell.storage.configuration import Configuration, StoredMember
 from tests.cli.program import within
@@ -153,3 +155,39 @@ def test_microceph_has_no_command_of_its_own(tmp_path: Path) -> None:
     assert refused.code == 7
     assert "cluster recover" not in refused.stderr
     assert within(*words, "--force").code == 0
+
+
+def microceph(root: Path) -> Path:
+    """The state directory of the member m1."""
+    state = "/var/snap/microceph/common/state"
+    directory = data(root, f"{state}/database")
+    app_files(directory)
+    write(root, f"{state}/daemon.yaml", "name: m1\naddress: 192.0.2.1:9\nservers: {}\n")
+    for number in 1, 2, 3:
+        write(root, f"{state}/truststore/m{number}.yaml", f"name: m{number}\naddress: 192.0.2.{number}:9\n")
+    return directory.parent
+
+
+def test_lost_members_stay_as_spares_until_microceph_removes_them(tmp_path: Path) -> None:
+    directory = microceph(tmp_path) / "database"
+    done = within("recover", str(directory), "--keep", "m1", "--force", "--yes")
+    assert "Run: microceph cluster remove --force m2\n" in done.stdout
+    assert "Run: microceph cluster remove --force m3\n" in done.stdout
+    [found] = json.loads(within("inspect", "-f", "json", str(directory)).stdout)
+    assert [member["role"] for member in found["members"]] == ["voter", "spare", "spare"]
+    assert [node["Role"] for node in yaml.safe_load((directory / "cluster.yaml").read_text())] == [0, 2, 2]
+
+
+def test_a_new_address_goes_into_all_files_of_microceph_and_is_undone(tmp_path: Path) -> None:
+    state, new = microceph(tmp_path), "[2001:db8::1]:9"
+    names = "daemon.yaml", "truststore/m1.yaml", "database/info.yaml"
+    before = [(state / name).read_text() for name in names]
+    words = ["recover", str(state / "database"), "--keep", "m1", "--force", "--yes", "--move"]
+    assert within(*words, "m1=192.0.2.2:9").code == 2  # the spare has it
+    assert within(*words, f"m1={new}").code == 0
+    for name in names:
+        assert new in yaml.safe_load((state / name).read_text()).values()
+    assert f"address = '{new}' WHERE name = 'm1';" in (state / "patch.global.sql").read_text()
+    assert within("recover", "--undo", str(state / "database"), "--yes").code == 0
+    assert [(state / name).read_text() for name in names] == before
+    assert not (state / "patch.global.sql").exists()

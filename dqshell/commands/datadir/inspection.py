@@ -13,7 +13,6 @@ from ...datadir.data_places import find_data
 from ...datadir.diagnosis import Diagnosis
 from ...datadir.inspect import Inspection, compare, has_several_voters, newest_of
 from ...datadir.inspect import inspect as read
-from ...datadir.recovery import own_command
 from ...driver import ROLE_NAMES
 from ...errors import Error, ExitCode, reason_of
 from ...output.console import Cell, Fields
@@ -66,7 +65,7 @@ def inspect(call: Call, *directories: str, format: str | None) -> ExitCode:
             for line in _comparison(inspections, newest):
                 console.line(line)
         product = product_of(owner_of(newest.place.files), newest.found, newest.place.shown, cluster)
-        if command := own_command(product, newest.place.path):
+        if command := product.recover_command(newest.place.path):
             console.line("If a majority is lost for good, run this on the machine with the newest data:")
             console.line(f"  {command}")
     return ExitCode.FAILED if any(one.damage for one in inspections) else ExitCode.OK

@@ -8,20 +8,12 @@ from collections.abc import Sequence
 import click
 
 from ...datadir import recover_directory
-from ...datadir.data_owner import (
-    INCUS,
-    LXD,
-    MICROCLUSTER,
-    is_microcluster,
-    local_database,
-    product_of,
-    put_members_back,
-)
+from ...datadir.data_owner import product_of
 from ...datadir.data_places import DataPlace, find_data
 from ...datadir.inspect import age
-from ...datadir.recovery import Home, Recovery, carry_out, commands, next_steps, own_command, plan, read_home, running
+from ...datadir.recovery import Home, Recovery, carry_out, next_steps, plan, read_home, running
 from ...driver.transport.dial import check_address
-from ...errors import InterfaceError, Refused
+from ...errors import InterfaceError, Refused, reason_of
 from ...output.console import Console
 from ..framework.call import Call
 from ..framework.options import data_options, dry_run_option, force_option, readonly_options, yes_option
@@ -35,7 +27,7 @@ from ..sql.offline import show_steps
     "--keep",
     type=Kind("NODE,NODE"),
     multiple=True,
-    help="the remaining nodes, by address or id, or the beginning of one; repeatable",
+    help="the remaining nodes, by address, id or name, or the beginning of one; repeatable",
 )
 @click.option(
     "--move", type=Kind("NODE=ADDRESS"), multiple=True, help="give a remaining node a new address; repeatable"
@@ -112,8 +104,8 @@ def _carry_out(console: Console, recovery: Recovery, force: bool) -> None:
     before = carry_out(recovery)
     show_steps(console, f"recovered: {shown}", list(next_steps(recovery)))
     console.notice(f"the directory as it was before: {_as_named(shown, before)}")
-    if recovery.is_listed:
-        console.notice(f"the members were also corrected in {local_database(recovery.target.path)}")
+    if recovery.corrected:
+        console.notice(f"the members were also corrected in {', '.join(recovery.corrected)}")
     _warn_shell(console, before)
 
 
@@ -138,8 +130,10 @@ def _undo(console: Console, directory: str, dry_run: bool) -> None:
     console.confirm(f"Put {before.shown} back")
     undone = recover_directory.undo(directory, before.path)
     console.line(f"{directory} is in the state before the recovery")
-    if flaw := put_members_back(directory, recover_directory.mark_of(before.path)):
-        console.notice(f"the members in {local_database(directory)} could not be restored: {flaw}")
+    try:
+        now.owner.family.restore_files(directory, recover_directory.mark_of(before.path))
+    except OSError as error:
+        console.notice(f"the members in the product's files beside it could not be restored: {reason_of(error)}")
     console.notice(f"the directory as it was until now: {_as_named(directory, undone)}")
     _warn_shell(console, undone)
 
@@ -161,10 +155,10 @@ def _warn_shell(console: Console, old: str) -> None:
 
 def _remedy(recovery: Recovery) -> str:
     if any(danger.startswith("a node runs") for danger in recovery.dangers):
-        _, stop, _ = commands(recovery.product, recovery.target.path)
+        stop = recovery.product.service(recovery.target.path).stop
         return f"Stop all nodes first{stop and f': {stop}'}. --force does it anyway."
-    if recovery.moved and recovery.target.owner.kind == LXD:
-        return f"Use `{'incus admin' if recovery.product == INCUS else 'lxd'} cluster edit` on this machine."
+    if recovery.moved and (instead := recovery.product.move_objection(recovery.source.tables)[1]):
+        return instead
     return "--force does it anyway."
 
 
@@ -172,13 +166,8 @@ def _check_product(homes: Sequence[Home], cluster: str | None, force: bool) -> N
     """Raise Refused for a product that keeps its members elsewhere, too."""
     newest = max(homes, key=lambda home: age(home.found))
     product = product_of(newest.owner, newest.found, newest.shown, cluster)
-    if not is_microcluster(product):
-        return
     what = f"{newest.shown} belongs to a product that keeps its members elsewhere, too"
-    if command := own_command(product, newest.path):
+    if command := product.recover_command(newest.path):
         raise Refused(what, advice=f"Use its own command, on the machine with the newest data: {command}")
-    if not force:
-        advice = "It has no command to recover from this. --force changes only dqlite's list of members."
-        if product == MICROCLUSTER:
-            advice = "Name the product: -C microcloud, k8sd, microovn or microceph."
+    if not force and (advice := product.recovery_objection()):
         raise Refused(what, advice=advice)

@@ -11,7 +11,7 @@ from ...config import settings
 from ...config.schema import CLUSTER as KEYS
 from ...config.settings import ChosenSettings
 from ...driver import Limits, Network, Session
-from ...driver.configured import credentials, dialer, usable
+from ...driver.configured import credentials, dialer, product_of, select, usable
 from ...driver.network import SILENCE
 from ...driver.remembered import Databases, Remembered
 from ...environment import Environment
@@ -101,11 +101,11 @@ class Call:
         """The settings of the selected cluster. If none was named, but one is known, ask whether to use it."""
         variables = self.environment.variables
         file = settings.load(variables) if settings.named(self.values, variables) is not None else None
-        chosen = settings.cluster(self.values, variables, file)
+        chosen = select(self.values, variables, file)
         if chosen["servers"] is None and file is None:
             file = settings.load(variables)
             if name := self._offered(file):
-                chosen = settings.cluster({**self.values, "cluster": name}, variables, file)
+                chosen = select({**self.values, "cluster": name}, variables, file)
         self._check_readonly(chosen)
         return chosen
 
@@ -115,14 +115,14 @@ class Call:
         Raises Refused if the user does not, and ConfigurationError, which lists what is known, if nobody can be asked,
         or if we may not read the files.
         """
-        from ...config.profiles import survey
+        from ...products import survey
 
         here, denied = survey(self.environment.variables)
         known = {name: f"{name!r} in the configuration file" for name in file.clusters} if file is not None else {}
         for profile in here:
-            known.setdefault(profile.name, f"{profile.title} on this machine")
+            known.setdefault(profile.name, f"{profile.description} on this machine")
         if not known and denied:
-            reasons = "; ".join(f"{profile.title} may be on this machine: {error}" for profile, error in denied)
+            reasons = "; ".join(f"{profile.description} may be on this machine: {error}" for profile, error in denied)
             raise ConfigurationError(f"no servers given; {reasons}", advice="Try sudo, or use -s host:port.")
         if not known:
             return None
@@ -162,6 +162,7 @@ class Call:
             for notice in notices:
                 console.notice(notice)
         network = Network(chosen.seconds("timeout"), dial, chosen.text("transport") or "")
+        network.product = product_of(chosen, self.environment.variables)
         network.remembered = Remembered(settings.remembered())
         return Target(addresses, network, chosen.seconds("wait"), servers.listed)
 
@@ -208,7 +209,7 @@ class Call:
 
     def data_directories(self) -> list[str]:
         """Those of the product on this machine that -C names."""
-        from ...config.profiles import data_directories
+        from ...products import data_directories
 
         return data_directories(self.environment.variables, self.product)
 

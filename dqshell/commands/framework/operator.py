@@ -1,7 +1,6 @@
 """Share the steps of all changes to the cluster: show the plan, confirm or refuse it, carry it out, report.
 
-Refuse or mention what the cluster's product takes back (see Product in cluster/node.py). LXD 6.8 has the role
-control-plane: if three members have it, only these can vote (lxd/cluster/membership.go, IsControlPlaneActive).
+Refuse or mention what the cluster's product takes back, or would be broken by.
 """
 
 from __future__ import annotations
@@ -9,20 +8,16 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 
-from ...cluster import drains
+from ...cluster import drains, product_members
 from ...cluster.change import carry_out, survey
-from ...cluster.node import View, manager
+from ...cluster.node import View
 from ...cluster.plan import Plan, TransferStep, after_steps, remedy
 from ...cluster.quorum import Member, Standing
 from ...cluster.target import Target
 from ...cluster.transfer import consequence
 from ...driver import SPARE
-from ...errors import Cancelled, Error, Interrupted, NoLeader, Outcome, Refused
+from ...errors import Cancelled, Error, NoLeader, Outcome, Refused
 from ...output.console import Console
-
-_CONTROL_PLANE = 3  # the role's number in nodes_roles
-_ENOUGH = 3  # members with that role
-_MEMBERS = f"SELECT address, name, id IN (SELECT node_id FROM nodes_roles WHERE role = {_CONTROL_PLANE}) FROM nodes"
 
 
 class Operator:
@@ -37,15 +32,15 @@ class Operator:
         self.force = force
         self.dry_run = dry_run
         self.done: list[str] = []
+        self._view = View([])  # the latest
 
     def survey(self, patient: bool = False) -> View:
         """The cluster, with a leader that a majority names. `patient`: wait for a majority.
 
         Raises NoLeader, Refused (there are several clusters).
         """
-        view = survey(self.target, self.console, patient)
-        view.names = self._names
-        return view
+        self._view = survey(self.target, self.console, patient)
+        return self._view
 
     def members(self, patient: bool = False) -> tuple[View, list[Member]]:
         """The same, and its members, with drained ones marked."""
@@ -119,52 +114,40 @@ class Operator:
     # Clusters that a product manages.
 
     def check(self, change: str, address: str) -> None:
-        """Raise Refused if the product would take this change of a member back. `change`: add, remove or assign."""
-        product = manager(self.target.network.transport)
-        if product is None or self.force:
+        """Raise Refused if the product would take this change of a member back, or be broken by it. `change`: add,
+        remove or assign."""
+        product = self.target.network.product
+        if product is None or not product.manages or self.force:
             return
         if change == "add":
-            why, words = "prepares new members itself", ("cluster", "add", "NAME")
+            why, advice = "prepares new members itself", f"Run: {product.add_command()}"
         elif change == "remove":
-            name = next((name for at, name, _ in self._listed() if at == address), "NAME")
-            why, words = f"would take {address} in again within seconds", ("cluster", "remove", name)
+            found = self._membership()
+            product, listed = found.product or product, found.at(address)
+            if found.members and listed is None:
+                return  # only dqlite knows it
+            why = f"would keep {address} in its own list, and may then refuse new members"
+            if product.takes_in_again:
+                why = f"would take {address} in again within seconds"
+            is_lost = any(node.address == address and not node.is_online for node in self._view.nodes)
+            advice = f"Run: {product.remove_command(listed.name if listed else '', address, is_lost)}"
         else:
             why = f"chooses the voters itself, and would change {address} back within seconds"
-            words = ("config", "set", "cluster.max_voters=N")
-        advice = f"Run: {product.command(*words)}\n  --force does it anyway."
-        raise Refused(f"not done: {product.title} {why}", advice=advice)
+            advice = product.about_roles()
+        raise Refused(f"not done: {product.title} {why}", advice=f"{advice}\n  --force does it anyway.")
 
     def warn_if_taken_back(self, roles: Iterable[tuple[str, int]]) -> None:
-        """Say which of these new roles, by address, LXD takes away again because of its role control-plane."""
+        """Say which of these new roles, by address, the product takes away again because of its own roles."""
         new = [address for address, role in roles if role != SPARE]
-        product = manager(self.target.network.transport)
-        if not new or product is None:
+        product = self.target.network.product
+        if not new or product is None or not product.has_roles:
             return
-        voting = [address for address, _, is_able in self._listed() if is_able]
-        losing = [address for address in new if address not in voting]
-        if len(voting) >= _ENOUGH and losing:
-            self.console.notice(
-                f"{product.title} will take this back within seconds: {' and '.join(losing)} cannot vote without the "
-                f"role control-plane, which {', '.join(voting)} have"
-            )
+        found = self._membership()
+        if found.product and (why := found.product.demotes(found.members, new)):
+            self.console.notice(f"{found.product.title} will take this back within seconds: {why}")
 
-    def _names(self) -> dict[str, str]:
-        """The members' names in LXD or Incus, in lower case, with their addresses; empty for other clusters."""
-        if manager(self.target.network.transport) is None:
-            return {}
-        return {name.lower(): address for address, name, _ in self._listed()}
-
-    def _listed(self) -> list[tuple[str, str, bool]]:
-        """Address, name, and whether it has the role control-plane, for each member in the product's own list. Empty if
-        that cannot be read."""
-        try:
-            with self.target.session("db.bin", self.console, readonly=True, create=True) as session:
-                rows = session.run(_MEMBERS).fetchall()
-        except Interrupted:
-            raise
-        except Error:
-            return []
-        return [(str(address), str(name), bool(able)) for address, name, able in rows]
+    def _membership(self) -> product_members.Membership:
+        return product_members.ask(self._view if self._view.nodes else self.survey(), self.target.network)
 
 
 def member(view: View, members: Sequence[Member], wanted: str) -> Member:

@@ -9,12 +9,13 @@ from pathlib import Path
 
 import click
 
-from ... import directories
+from ... import directories, products
 from ...cluster.health import GREEN, Health
-from ...config import profiles as products
 from ...config import settings
 from ...config.file import ConfigFile, Problem, read
+from ...config.profiles import Absent, Denied
 from ...config.schema import CLUSTER, SHELL, Key, Setting, is_fingerprint
+from ...driver.configured import select
 from ...driver.reply import are_compiled
 from ...driver.transport.certificate import described, is_pem, where_from
 from ...errors import ConfigurationError, Error, ExitCode, InterfaceError
@@ -40,7 +41,7 @@ def config(call: Call) -> None:
     """
     console, variables = call.console, call.environment.variables
     file = settings.load(variables)
-    chosen = settings.cluster(call.values, variables, file)
+    chosen = select(call.values, variables, file)
     prompt = settings.Preferences(variables)
     where = settings.locate(variables) or "none"
     names = f", with the clusters {', '.join(sorted(file.clusters))}" if file is not None and file.clusters else ""
@@ -109,7 +110,7 @@ def _of_values(call: Call, file: ConfigFile) -> Iterator[Problem]:
         if "servers" in values and not missing:
             trial = Call(call.environment, {})
             try:
-                trial.chosen = settings.cluster({"cluster": name}, {}, file)
+                trial.chosen = select({"cluster": name}, {}, file)
                 trial.reach(quietly=True)
             except Error as error:
                 yield error.message, ("clusters", name, "servers")
@@ -124,13 +125,13 @@ def profiles(call: Call) -> None:
       sudo dqshell profiles
     """
     rows = []
-    for profile in products.ALL:
+    for profile in products.PROFILES:
         state, reason, values = "found", None, dict(profile.static)
         try:
             values = profile.find(call.environment.variables)
-        except products.Absent as error:
+        except Absent as error:
             state, reason = "not found", str(error)
-        except products.Denied as error:
+        except Denied as error:
             state, reason = "permission denied", f"{error} (try sudo)"
         rows.append((profile.name, state, *map(values.get, ("servers", "transport", "database")), reason))
     call.console.show(("name", "state", "servers", "transport", "database", "reason"), rows)

@@ -9,19 +9,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
+from ...config.schema import TRANSPORTS
 from ...errors import ConfigurationError
 from .dial import Dial, Tls, dial
 
 __all__ = ["TRANSPORTS", "Tls", "dialer"]
-
-# Paths at which a server upgrades an HTTPS request to dqlite. The first one that is not answered with 404 is used.
-_UPGRADES = {
-    "lxd": ("/internal/database",),
-    "incus": ("/internal/database",),
-    "microcluster": ("/core/internal/database", "/cluster/internal/database"),  # version 3 and later; earlier versions
-}
-
-TRANSPORTS = ("tcp", "tls", *_UPGRADES)
 
 
 def dialer(
@@ -47,8 +39,9 @@ def dialer(
 
     if transport == "tls":
         return Client(tls, passphrase).dial
+    from ...products import UPGRADES
     from .upgrade import Upgrade
 
-    # LXD and Incus use only TLS 1.3, and every member shows clients the same cluster certificate.
-    client = Client(tls, passphrase, newest_only=transport != "microcluster")
-    return Upgrade(client.dial, _UPGRADES[transport], http_hosts or {}).dial
+    upgrade = UPGRADES[transport]
+    client = Client(tls, passphrase, newest_only=upgrade.tls_1_3)
+    return Upgrade(client.dial, upgrade.paths, http_hosts or {}).dial

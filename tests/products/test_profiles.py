@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.config import settings
+from dqshell import products
 from dqshell.config.file import ConfigFile
-from dqshell.config.profiles import ALL, Absent, Denied
+from dqshell.config.profiles import Absent, Denied
+from dqshell.driver.configured import select
 from dqshell.errors import ConfigurationError
 from tests.config.machines import MICROK8S, closed, go_dqlite, juju, lxd, microcluster, public, write
 
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
 
 
 def find(name: str, root: Path, **variables: str) -> dict[str, Setting]:
-    profile = next(profile for profile in ALL if profile.name == name)
+    profile = next(profile for profile in products.PROFILES if profile.name == name)
     return profile.find({"DQSHELL_ROOT": str(root), **variables})
 
 
@@ -148,7 +149,7 @@ def test_an_agent_that_is_no_controller_is_not_found(conf: str, tmp_path: Path) 
         find("juju", tmp_path)
 
 
-@pytest.mark.parametrize("profile", ALL[:-1], ids=lambda profile: profile.name)
+@pytest.mark.parametrize("profile", products.ALL, ids=lambda profile: profile.name)
 def test_on_a_bare_machine_nothing_is_found_and_the_places_are_named(profile: object, tmp_path: Path) -> None:
     name = profile.name  # type: ignore[attr-defined]
     with pytest.raises(Absent, match=f"^no {tmp_path}/var/"):
@@ -194,7 +195,7 @@ def test_a_leftover_directory_does_not_hide_one_that_may_not_be_looked_at() -> N
 
 
 def cluster(options: dict[str, object], root: Path, text: str = "") -> ChosenSettings:
-    return settings.cluster(options, {"DQSHELL_ROOT": str(root)}, ConfigFile("config.toml", text))
+    return select(options, {"DQSHELL_ROOT": str(root)}, ConfigFile("config.toml", text))
 
 
 def test_the_file_may_change_and_extend_a_profile(tmp_path: Path) -> None:

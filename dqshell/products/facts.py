@@ -1,0 +1,85 @@
+"""Describe what products tell the rest of dqshell, and what they are told."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from ..storage.configuration import StoredMember
+
+Tables = Mapping[str, Collection[str]]
+"""The columns of a database's tables, by table."""
+
+
+@dataclass(frozen=True)
+class Upgrade:
+    """How an HTTPS server in front of dqlite hands a connection over.
+
+    paths        where to ask for it; the first one that is not answered with 404 is used
+    tls_1_3      the server accepts no older TLS
+    checks_host  it refuses a Host header that is not its own address, without saying so
+    """
+
+    paths: tuple[str, ...]
+    tls_1_3: bool = False
+    checks_host: bool = False
+
+
+@dataclass(frozen=True)
+class Service:
+    """The commands that start, stop and restart a product on one machine; "" if unknown."""
+
+    start: str = ""
+    stop: str = ""
+    restart: str = ""
+
+    @classmethod
+    def snap(cls, name: str) -> Service:
+        return cls(f"snap start {name}", f"snap stop {name}", f"snap restart {name}")
+
+
+@dataclass(frozen=True)
+class Listed:
+    """A member in one of a product's own lists.
+
+    id           dqlite's id for it, if the product goes by that
+    is_pending   it has begun to join, and not finished
+    version      numbers that grow with the schema and the API, by column; all members must have the same
+    certificate  its own, as PEM; "" if unknown
+    roles        the numbers of the roles that the product gave it
+    """
+
+    name: str
+    address: str
+    id: int | None = None
+    is_pending: bool = False
+    version: Mapping[str, int] = field(default_factory=dict)
+    certificate: str = ""
+    roles: frozenset[int] = frozenset()
+
+
+@dataclass(frozen=True)
+class Recovered:
+    """A recovery, as far as a product must know it.
+
+    directory  the data directory that is written
+    kept       the remaining members with their new addresses and roles; the first one leads
+    lost       the others
+    moved      the remaining members that have a new address
+    names      the product's names for all of them, by id
+    """
+
+    directory: str
+    kept: Sequence[StoredMember]
+    lost: Sequence[StoredMember]
+    moved: Sequence[StoredMember]
+    names: Mapping[int, str]
+
+    def name(self, member: StoredMember) -> str:
+        """The product's name for a member, or a placeholder."""
+        return self.names.get(member.id) or "NAME"
+
+    def named(self, *members: StoredMember) -> str:
+        """The addresses of these members, with their names."""
+        names = self.names
+        return ", ".join(f"{one.address} ({names[one.id]})" if names.get(one.id) else one.address for one in members)

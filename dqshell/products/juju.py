@@ -1,0 +1,142 @@
+"""Know a controller of Juju (internal/database, domain/schema).
+
+It has the database `controller`, and one for each model, whose name is the model's UUID. Since 4.1, it is the snap
+jujud, and its certificate is in runtime.conf instead of an agent's agent.conf.
+"""
+
+from __future__ import annotations
+
+import ipaddress
+import os
+from collections.abc import Sequence
+from typing import Any
+
+from .. import small_files
+from ..config import servers
+from ..config.profiles import Absent, Denied, demand, exists
+from ..config.schema import Setting
+from ..errors import ConfigurationError, reason_of
+from ..shell_command import shell_command
+from .facts import Listed, Tables
+from .product import Product, has_columns
+
+_PREFIX = "controller-"  # of a member's name, before the controller's id
+
+# The names of the certificate and of its key, by file.
+_PAIRS = {
+    "runtime.conf": ("controller-cert", "controller-private-key"),
+    "agent.conf": ("controllercert", "controllerkey"),
+}
+
+
+class Juju(Product):
+    database = "controller"
+    data = "dqlite"
+    signs = (frozenset(["controller_node"]), frozenset(["change_log", "change_log_namespace"]))
+    noise = ("lease.start", "lease.expiry", "change_log", "change_log_witness")
+    secrets = (
+        "secret_content.content",
+        "secret_backend_config.content",
+        "cloud_credential_attribute.value",
+        "controller.system_identity",
+    )
+    member_tables = ("controller_node",)
+    model_tables = ("model", "user")
+
+    @property
+    def description(self) -> str:
+        return "a Juju controller"
+
+    def look(self, directory: str) -> dict[str, Setting]:
+        nodes = f"{directory}/dqlite/cluster.yaml"
+        demand(nodes)
+        listed = f"file://{nodes}"
+        try:
+            if all(map(_is_loopback, servers.read(listed).addresses)):
+                return {"servers": listed, "transport": "tcp"}  # a single controller does not use TLS
+        except ConfigurationError as error:
+            raise Absent(error.message) from None
+        return {"servers": listed, "transport": "tls", **_pair(directory)}
+
+    def members_sql(self, tables: Tables) -> str:
+        for address in "dqlite_bind_address", "bind_address":
+            if has_columns(tables, "controller_node", f"controller_id dqlite_node_id {address}"):
+                return f"SELECT controller_id, {address}, dqlite_node_id FROM controller_node ORDER BY controller_id"
+        return ""
+
+    def member(self, row: Sequence[Any]) -> Listed:
+        """The address has no port. Older releases wrote the id with a sign."""
+        controller, host, id = row
+        return Listed(f"{_PREFIX}{controller}", str(host or ""), int(id) % 2**64 if id else None, is_pending=not id)
+
+    def models_sql(self, tables: Tables) -> str:
+        if not has_columns(tables, "model", "uuid name"):
+            return ""
+        owner = "''"
+        if has_columns(tables, "model", "qualifier"):
+            owner = "qualifier"
+        elif has_columns(tables, "model", "owner_uuid") and has_columns(tables, "user", "uuid name"):
+            owner = "(SELECT name FROM user WHERE user.uuid = model.owner_uuid)"
+        return f"SELECT {owner}, name, uuid FROM model ORDER BY 2, 1"
+
+    def remove_command(self, name: str, address: str, is_lost: bool) -> str:
+        if not name:
+            return ""
+        machine = name.removeprefix(_PREFIX)
+        return shell_command("juju", "remove-machine", "-m", "controller", *["--force"] * is_lost, machine)
+
+
+def _is_loopback(address: str) -> bool:
+    host = address.rpartition(":")[0].strip("[]")
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return False
+
+
+def _pair(directory: str) -> dict[str, Setting]:
+    """The controller's certificate and key, from the first file that has them. Raises Absent, Denied."""
+    if found := _pair_in(f"{directory}/runtime.conf"):
+        return found
+    agents = f"{directory}/agents"
+    try:
+        names = sorted(name for name in os.listdir(agents) if name.startswith(("machine-", "controller-")))
+    except FileNotFoundError:
+        raise Absent(f"{agents}: no such directory") from None
+    except OSError as error:
+        raise Denied(f"{agents}: {reason_of(error)}") from None
+    for path in (f"{agents}/{name}/{file}" for file in _PAIRS for name in names):
+        if found := _pair_in(path):
+            return found
+    raise Absent(f"{agents}: no controller among the agents")
+
+
+def _pair_in(path: str) -> dict[str, Setting]:
+    import yaml
+
+    if not exists(path):
+        return {}
+    demand(path)
+    try:
+        content = yaml.safe_load(small_files.read(path, small_files.YAML))
+    except (OSError, yaml.YAMLError):
+        return {}
+    cert, key = map((content if isinstance(content, dict) else {}).get, _PAIRS[os.path.basename(path)])
+    if isinstance(cert, str) and isinstance(key, str):
+        return {"cert": _in_memory("cert", cert), "key": _in_memory("key", key)}
+    return {}
+
+
+def _in_memory(name: str, text: str) -> str:
+    """The path of a file that contains this text, exists only in memory, and disappears with the program.
+
+    `dqshell config` shows settings, so a setting must not contain the key itself. The key must not be written to disk,
+    either.
+    """
+    descriptor = os.memfd_create(f"dqshell-{name}")
+    os.fchmod(descriptor, 0o600)
+    os.write(descriptor, text.encode())
+    return f"/proc/self/fd/{descriptor}"
+
+
+JUJU = Juju("juju", "Juju", "juju", ("/var/snap/jujud/current", "/var/lib/juju"))

@@ -1,0 +1,66 @@
+"""Know MicroK8s and Canonical Kubernetes, which keep the objects of Kubernetes in k8s-dqlite.
+
+That is a program made with go-dqlite's `app` (k8s-dqlite pkg/server). It has no list of members of its own.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from ..config.profiles import demand
+from ..config.schema import Setting
+from ..shell_command import shell_command
+from .facts import Recovered, Service
+from .product import Product
+
+
+class Kubernetes(Product):
+    database = "k8s"
+    signs = (frozenset(["kine"]),)
+
+    @property
+    def transport(self) -> str:
+        return "tls"
+
+    def look(self, directory: str) -> dict[str, Setting]:
+        """Nodes and clients share one certificate."""
+        nodes, cert, key = (f"{directory}/{name}" for name in ("cluster.yaml", "cluster.crt", "cluster.key"))
+        demand(nodes, cert, key)
+        return {"servers": f"file://{nodes}", "cert": cert, "key": key}
+
+    def is_secret(self, table: str, column: str, row: Mapping[str, object]) -> bool:
+        is_value = table == "kine" and column in ("value", "old_value")
+        return is_value and str(row.get("name")).startswith("/registry/secrets/")
+
+
+class _MicroK8s(Kubernetes):
+    def service(self, directory: str) -> Service:
+        return Service("microk8s start", "microk8s stop", "microk8s stop; microk8s start")
+
+    def add_command(self) -> str:
+        return "microk8s add-node"
+
+    def remove_command(self, name: str, address: str, is_lost: bool) -> str:
+        host = address.rpartition(":")[0].strip("[]")  # it takes a bare IP address
+        return shell_command("microk8s", "remove-node", host, *["--force"] * is_lost)
+
+
+class _Canonical(Kubernetes):
+    @property
+    def folder(self) -> str:
+        return "k8s-dqlite"
+
+    def service(self, directory: str) -> Service:
+        return Service.snap("k8s")
+
+    def add_command(self) -> str:
+        return "k8s get-join-token"
+
+    def steps_before_start(self, done: Recovered, is_corrected: bool) -> Iterator[str]:
+        yield "Canonical Kubernetes has a second cluster. For its command, run: dqshell -C k8sd inspect"
+
+
+K8S_DQLITE = "/var/snap/k8s/common/var/lib/k8s-dqlite"
+
+MICROK8S = _MicroK8s("microk8s", "MicroK8s", "microk8s", ("/var/snap/microk8s/current/var/kubernetes/backend",))
+K8S = _Canonical("k8s", "Canonical Kubernetes", "k8s", (K8S_DQLITE,), keeps="what Kubernetes keeps")

@@ -1,0 +1,251 @@
+"""Know LXD and Incus (lxd/cluster, lxd/db).
+
+They list their members twice more than dqlite does: in the table `nodes` of the cluster's database, and on each machine
+in the table `raft_nodes` of the SQLite file local.db. With each heartbeat, the leader adds the members of `nodes` that
+dqlite lacks (after 8 s, seen on LXD 5.0.2 and Incus 7.0.2), distributes the votes as cluster.max_voters says, and sends
+dqlite's list to all local.db.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import closing, contextmanager
+from typing import TYPE_CHECKING, Any, ClassVar
+from urllib.parse import quote
+
+from ..config.profiles import Absent, demand, exists, member_pair
+from ..config.schema import Setting
+from ..shell_command import shell_command
+from ..storage.files import Folder
+from .facts import Listed, Recovered, Service, Tables, Upgrade
+from .product import Product, has_columns, sql_text
+
+if TYPE_CHECKING:
+    import sqlite3
+
+_LOCAL = "local.db"
+_NOT_CLUSTERED = ("", "1")  # the address of such a server
+_PENDING = 1  # in nodes.state
+_SPECIAL_ROLE = 3  # in nodes_roles: LXD's control-plane, and Incus' database-client
+_CONTROL_PLANE = 3  # members that LXD needs with that role before it matters (IsControlPlaneActive)
+
+# The certificate of a member. LXD has moved it in 5.21, into JSON.
+_CERTIFICATES = (
+    ("certificates", "type name certificate", "certificate", 2),
+    ("identities", "type name metadata", "metadata", 3),
+)
+
+
+class _Family(Product):
+    database = "db.bin"
+    upgrade = Upgrade(("/internal/database",), tls_1_3=True)
+    data = "database/global"
+    beside = f"../{_LOCAL}"
+    signs = (frozenset(["nodes", "nodes_roles"]),)
+    noise = ("nodes.heartbeat",)
+    member_tables = ("nodes", "nodes_roles", "certificates", "identities")
+    local_list = _LOCAL
+    manages = True
+    has_roles = True
+    takes_in_again = True
+
+    admin: ClassVar[str]  # the command for the daemon's own files
+
+    @property
+    def transport(self) -> str:
+        return self.name
+
+    def look(self, directory: str) -> dict[str, Setting]:
+        path = f"{directory}/database/{_LOCAL}"
+        demand(path)
+        try:
+            members = [row[1] for row in _raft_nodes(path) if row[1] not in _NOT_CLUSTERED]
+        except OSError as error:
+            raise Absent(f"{path}: {error}") from None
+        if not members or not exists(f"{directory}/cluster.crt"):
+            read = shell_command("dqshell", "-C", self.name, "inspect")
+            copy = shell_command("dqshell", "backup", "db.bin", "FILE", "--directory", self.data_directory(directory))
+            raise Absent(
+                f"{directory}: not clustered, so only `{self.admin} sql` reaches its database",
+                advice=f"To read its files: {read}\n  To copy its database: {copy}",
+            )
+        return {"servers": ",".join(members), **member_pair(directory)}
+
+    def own_address(self, files: Folder) -> str:
+        try:
+            with _local_file(files) as path:
+                rows = _query(path, "SELECT value FROM config WHERE key = 'cluster.https_address'")
+        except OSError:
+            return ""
+        return str(rows[0][0]) if rows else ""
+
+    def local_members(self, files: Folder) -> list[Listed]:
+        with _local_file(files) as path:
+            return [Listed(name, address, id) for id, address, _, name in _raft_nodes(path)]
+
+    def members_sql(self, tables: Tables) -> str:
+        if not has_columns(tables, "nodes", "id name address"):
+            return ""
+        has_state = has_columns(tables, "nodes", "schema api_extensions state")
+        has_roles = has_columns(tables, "nodes_roles", "node_id role")
+        certificates = [
+            f"(SELECT {column} FROM {table} WHERE type = {kind} AND name = n.name ORDER BY rowid DESC)"
+            for table, needed, column, kind in _CERTIFICATES
+            if has_columns(tables, table, needed)
+        ]
+        columns = (
+            "schema, api_extensions, state" if has_state else "NULL, NULL, NULL",
+            "(SELECT group_concat(role) FROM nodes_roles WHERE node_id = n.id)" if has_roles else "NULL",
+            certificates[0] if certificates else "NULL",
+        )
+        return f"SELECT name, address, {', '.join(columns)} FROM nodes AS n ORDER BY id"
+
+    def member(self, row: Sequence[Any]) -> Listed:
+        name, address, schema, extensions, state, roles, certificate = row
+        if certificate and certificate.startswith("{"):
+            certificate = json.loads(certificate).get("cert")
+        return Listed(
+            str(name),
+            str(address),
+            is_pending=state == _PENDING,
+            version={} if schema is None else {"schema": int(schema), "api_extensions": int(extensions)},
+            certificate=str(certificate or ""),
+            roles=frozenset(map(int, roles.split(",") if roles else ())),
+        )
+
+    def service(self, directory: str) -> Service:
+        if "/snap/" in directory:
+            return Service.snap(self.name)
+        unit = self.name
+        return Service(f"systemctl start {unit}", f"systemctl stop {unit}.socket {unit}", f"systemctl restart {unit}")
+
+    def add_command(self) -> str:
+        return f"{self.tool} cluster add NAME"
+
+    def remove_command(self, name: str, address: str, is_lost: bool) -> str:
+        options = ("--force", "--yes") if is_lost else ()
+        return shell_command(self.tool, "cluster", "remove", *options, "--", name or "NAME")
+
+    def about_roles(self) -> str:
+        return f"Run: {self.tool} config set cluster.max_voters=N"
+
+    def cure_for_missing(self, member: Listed, nodes: int) -> str:
+        return f"{self.title} adds it again within seconds. {super().cure_for_missing(member, nodes)}"
+
+    def cure_for_unlisted(self, address: str) -> str:
+        return f"Run: {self.admin} cluster remove-raft-node {shell_command(address)}"
+
+    def upgrade_sql(self, tables: Tables, member: Listed, newest: Listed) -> str:
+        newer = f"(SELECT schema, api_extensions FROM nodes WHERE name = {sql_text(newest.name)})"
+        return f"UPDATE nodes SET (schema, api_extensions) = {newer} WHERE name = {sql_text(member.name)}"
+
+    def move_objection(self, tables: Collection[str]) -> tuple[str, str]:
+        return (
+            "LXD and Incus keep addresses in databases of their own, too, which are not changed",
+            f"Use `{self.admin} cluster edit` on this machine.",
+        )
+
+    def correct_files(self, done: Recovered, mark: str) -> list[str]:
+        """After a recovery, a node leads that may have been a stand-by. With its old role in local.db, the product
+        refuses `cluster list`, `add` and `remove`. Its own recovery replaces these rows, too."""
+        path = _beside(done.directory)
+        shutil.copy2(path, path + mark)
+        there = os.stat(path)
+        os.chown(path + mark, there.st_uid, there.st_gid)
+        _replace_raft_nodes(path, [(one.id, one.address, one.role, done.names.get(one.id, "")) for one in done.kept])
+        return [path]
+
+    def restore_files(self, directory: str, mark: str) -> None:
+        path = _beside(directory)
+        if os.path.exists(path + mark):
+            _replace_raft_nodes(path, _raft_nodes(path + mark))
+
+    def steps_before_start(self, done: Recovered, is_corrected: bool) -> Iterator[str]:
+        first, homes = done.kept[0], sorted(self.directories)
+        if not any(f"{home}/" in os.path.realpath(done.directory) for home in homes):
+            what = "database" if os.path.exists(_beside(done.directory)) else self.data
+            yield f"If this is a copy, put it back on {done.named(first)} as {what} in {' or '.join(homes)}."
+        if not is_corrected:
+            sql = f"DELETE FROM raft_nodes WHERE id <> {first.id}; UPDATE raft_nodes SET role = 0"
+            yield f"Run there, while it is stopped: {shell_command('sqlite3', f'{homes[0]}/database/{_LOCAL}', sql)}"
+
+    def steps_for_lost(self, done: Recovered) -> Iterator[str]:
+        for one in done.lost:
+            remove = self.remove_command(done.name(one), one.address, is_lost=True)
+            yield f"Run at once, before it is listed again: {remove}"
+
+
+class _Lxd(_Family):
+    admin = "lxd"
+
+    def demotes(self, members: Sequence[Listed], addresses: Sequence[str]) -> str:
+        voting = [member.address for member in members if _SPECIAL_ROLE in member.roles]
+        losing = [address for address in addresses if address not in voting]
+        if len(voting) < _CONTROL_PLANE or not losing:
+            return ""
+        return f"{' and '.join(losing)} cannot vote without the role control-plane, which {', '.join(voting)} have"
+
+
+class _Incus(_Family):
+    admin = "incus admin"
+    compresses = False
+
+    def demotes(self, members: Sequence[Listed], addresses: Sequence[str]) -> str:
+        losing = [one.address for one in members if _SPECIAL_ROLE in one.roles and one.address in addresses]
+        return f"{' and '.join(losing)} cannot vote with the role database-client" if losing else ""
+
+
+def _beside(directory: str) -> str:
+    """The local.db of a data directory."""
+    return os.path.join(os.path.dirname(os.path.realpath(directory)), _LOCAL)
+
+
+@contextmanager
+def _local_file(files: Folder) -> Iterator[str]:
+    """The path of a data directory's local.db, or of a copy if that is in an archive. Raises OSError."""
+    if files.path:
+        yield _beside(files.path)
+        return
+    from tempfile import NamedTemporaryFile
+
+    with files.open(_Family.beside) as packed, NamedTemporaryFile(prefix="dqshell-") as copy:
+        shutil.copyfileobj(packed, copy)
+        copy.flush()
+        yield copy.name
+
+
+def _raft_nodes(path: str) -> list[tuple[int, str, int, str]]:
+    """Id, address, role and name of each member in a local.db, voters first. Raises OSError."""
+    rows = _query(path, "SELECT id, address, role, name FROM raft_nodes ORDER BY role, id")
+    return [(id, str(address), role, str(name or "")) for id, address, role, name in rows]
+
+
+def _replace_raft_nodes(path: str, rows: Sequence[tuple[int, str, int, str]]) -> None:
+    with _opened(path, "rw") as local, local:
+        local.execute("DELETE FROM raft_nodes")
+        local.executemany("INSERT INTO raft_nodes (id, address, role, name) VALUES (?, ?, ?, ?)", rows)
+
+
+def _query(path: str, sql: str) -> list[Any]:
+    with _opened(path, "ro") as local:
+        return local.execute(sql).fetchall()
+
+
+@contextmanager
+def _opened(path: str, mode: str) -> Iterator[sqlite3.Connection]:
+    """Open an SQLite file that exists. Turns SQLite's errors into OSError."""
+    import sqlite3
+
+    try:
+        uri = f"file:{quote(os.fsencode(os.path.abspath(path)))}?mode={mode}"
+        with closing(sqlite3.connect(uri, uri=True, timeout=1.0)) as local:
+            yield local
+    except sqlite3.Error as error:
+        raise OSError(str(error)) from None
+
+
+LXD = _Lxd("lxd", "LXD", "lxc", ("/var/snap/lxd/common/lxd", "/var/lib/lxd"), "LXD_DIR", own_table="identities")
+INCUS = _Incus("incus", "Incus", "incus", ("/var/lib/incus",), "INCUS_DIR", own_table="networks_integrations")

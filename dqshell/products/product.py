@@ -1,0 +1,265 @@
+"""Define what dqshell may ask about a product. The answers here are those for a program that we do not know."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, ClassVar
+
+from ..config.profiles import Absent, Denied, exists, root
+from ..config.schema import Setting
+from ..shell_command import shell_command
+from ..storage.files import Folder
+from .facts import Listed, Recovered, Service, Tables, Upgrade
+
+# Names of columns and of settings whose values are secret, in every product.
+_SECRET = re.compile(r"password|passphrase|secret|token|private.?key|keyring|credential|(?<=[._-])key$", re.IGNORECASE)
+_REFERENCE = re.compile(r"(^|_)(id|uuid|type|name)$")
+
+
+@dataclass(frozen=True)
+class Product:
+    """A program that runs dqlite. A family of products is a subclass, and overrides what it knows.
+
+    name         for -C
+    tool         the command with which operators manage it
+    directories  where it may keep its files
+    variable     the environment variable that names that directory instead
+    own_table    a table that the others of its family lack
+    keeps        which of its clusters this is, if it has two
+    home         its directory on this machine, once `here` has found it
+    """
+
+    name: str
+    title: str
+    tool: str = ""
+    directories: tuple[str, ...] = ()
+    variable: str = ""
+    own_table: str = ""
+    keeps: str = ""
+    home: str = ""
+
+    database: ClassVar[str] = ""
+    upgrade: ClassVar[Upgrade | None] = None
+    data: ClassVar[str] = ""  # dqlite's directory, relative to the product's
+    beside: ClassVar[str] = ""  # a file of the family, relative to dqlite's directory
+    compresses: ClassVar[bool] = True  # its dqlite compresses snapshots
+
+    signs: ClassVar[tuple[frozenset[str], ...]] = ()  # its database has all tables of one of these sets
+    noise: ClassVar[tuple[str, ...]] = ()  # TABLE or TABLE.COLUMN that is written all the time
+    secrets: ClassVar[tuple[str, ...]] = ()  # TABLE.COLUMN that is secret, although its name does not say so
+
+    member_tables: ClassVar[tuple[str, ...]] = ()  # whose columns `members_sql` needs to know
+    model_tables: ClassVar[tuple[str, ...]] = ()  # the same for `models_sql`
+    local_list: ClassVar[str] = ""  # what `local_members` reads
+    manages: ClassVar[bool] = False  # it takes back or is broken by changes of the members that others make
+    takes_in_again: ClassVar[bool] = False  # it adds the members of its own list to dqlite's
+    has_roles: ClassVar[bool] = False  # of its own, which decide who may vote
+    keeps_lost: ClassVar[bool] = False  # it can remove only members that dqlite still lists
+
+    # Its files on this machine.
+
+    @property
+    def description(self) -> str:
+        return f"{self.title}: {self.keeps}" if self.keeps else self.title
+
+    @property
+    def transport(self) -> str:
+        """How its nodes are reached; "" if `look` tells."""
+        return ""
+
+    @property
+    def folder(self) -> str:
+        """The part of a path by which its directory is known."""
+        return self.name
+
+    @property
+    def static(self) -> dict[str, Setting]:
+        """The settings that always apply."""
+        return {**({"transport": self.transport} if self.transport else {}), "database": self.database}
+
+    def look(self, directory: str) -> dict[str, Setting]:
+        """The other settings, from its files in `directory`. Raises Absent, Denied."""
+        raise NotImplementedError
+
+    def find(self, variables: Mapping[str, str]) -> dict[str, Setting]:
+        """The settings of its cluster on this machine. Raises Absent, Denied."""
+        return self._find(variables)[1]
+
+    def here(self, variables: Mapping[str, str]) -> Product:
+        """The product with the `home` that `find` has used. Raises as that does."""
+        places = self._places(variables)
+        return replace(self, home=self._find(variables)[0] if places[1:] else places[0])
+
+    def _find(self, variables: Mapping[str, str]) -> tuple[str, dict[str, Setting]]:
+        directories = self._places(variables)
+        failure: Exception = Absent(f"no {' or '.join(directories)}")
+        for directory in directories:
+            try:
+                if exists(directory):
+                    return directory, {**self.static, **self.look(directory)}
+            except Denied as error:
+                failure = error
+            except Absent as error:
+                failure = failure if isinstance(failure, Denied) else error
+        raise failure
+
+    def _places(self, variables: Mapping[str, str]) -> list[str]:
+        named = variables.get(self.variable)
+        return [named] if named else [root(variables) + path for path in self.directories]
+
+    def data_directory(self, home: str) -> str:
+        return os.path.join(home, self.data).rstrip("/")
+
+    def data_directories(self, variables: Mapping[str, str]) -> list[str]:
+        """The directories of dqlite's files on this machine, whether the node runs or not. Raises Absent, Denied."""
+        places = [self.data_directory(place) for place in self._places(variables)]
+        found = [place for place in places if exists(place)]
+        if not found:
+            raise Absent(f"no {' or '.join(places)}")
+        return found
+
+    def is_beside(self, files: Folder) -> bool:
+        """Whether the family's file is beside this data directory."""
+        if not self.beside:
+            return False
+        try:
+            files.open(self.beside).close()
+        except OSError:
+            return False
+        return True
+
+    def own_address(self, files: Folder) -> str:
+        """The address of a data directory's node, by the product's files beside it; "" if they do not tell."""
+        return ""
+
+    def local_members(self, files: Folder) -> list[Listed]:
+        """The members according to the product's files beside a data directory. Raises OSError."""
+        return []
+
+    # Its database.
+
+    def resemblance(self, tables: Collection[str]) -> int:
+        """0 if a database with these tables is not of this family, 2 if it is surely this product's, otherwise 1."""
+        if not any(sign.issubset(tables) for sign in self.signs):
+            return 0
+        return 2 if self.own_table and self.own_table in tables else 1
+
+    def is_noise(self, table: str, changed: Iterable[str]) -> bool:
+        """Whether the product changes these columns all the time, as with heartbeats."""
+        columns = [f"{table}.{column}" for column in changed]
+        return table in self.noise or (bool(columns) and all(column in self.noise for column in columns))
+
+    def is_secret(self, table: str, column: str, row: Mapping[str, object]) -> bool:
+        """Whether this column of a row is known to contain a password, a token or a private key."""
+        if f"{table}.{column}" in self.secrets:
+            return True
+        if column == "value":
+            return bool(_SECRET.search(str(row.get("key", ""))))
+        return bool(_SECRET.search(column)) and not _REFERENCE.search(column)
+
+    def members_sql(self, tables: Tables) -> str:
+        """The query for its own list of members; "" if the `member_tables` are not as we know them."""
+        return ""
+
+    def member(self, row: Sequence[Any]) -> Listed:
+        """A row of that query. Raises ValueError, TypeError."""
+        raise NotImplementedError
+
+    def models_sql(self, tables: Tables) -> str:
+        """The query for its other databases, each as owner, name and database; "" if it has none."""
+        return ""
+
+    # Its commands. Each is "" if there is none, or we do not know it.
+
+    def dqshell(self, *words: str) -> str:
+        """A command of ours for its cluster."""
+        return shell_command("dqshell", *(("-C", self.name) if self.home else ()), *words)
+
+    def service(self, directory: str) -> Service:
+        """`directory`: its own, or one below."""
+        return Service()
+
+    def add_command(self) -> str:
+        """Begins the joining of a new member."""
+        return ""
+
+    def remove_command(self, name: str, address: str, is_lost: bool) -> str:
+        """Removes a member. `name`: "" if unknown. `is_lost`: without its help."""
+        return ""
+
+    def recover_command(self, directory: str) -> str:
+        """Recovers its cluster, if `dqshell recover` must not. `directory`: "" for the usual one."""
+        return ""
+
+    # Advice for a running cluster.
+
+    def about_roles(self) -> str:
+        """How to influence who votes, if it `manages` the members."""
+        return ""
+
+    def demotes(self, members: Sequence[Listed], addresses: Sequence[str]) -> str:
+        """Why it would make spares of some of these members again; "" if it would not."""
+        return ""
+
+    def cure_for_missing(self, member: Listed, nodes: int) -> str:
+        """What to do about a member that only the product lists. `nodes`: the number of dqlite's members."""
+        return f"If it is gone for good, run: {self.remove_command(member.name, member.address, is_lost=True)}"
+
+    def cure_for_unlisted(self, address: str) -> str:
+        """What to do about a member that only dqlite lists."""
+        return f"Run: {self.dqshell('remove', '--yes', address)}"
+
+    def upgrade_sql(self, tables: Tables, member: Listed, newest: Listed) -> str:
+        """The statement after which it stops waiting for the upgrade of a member that is gone."""
+        return ""
+
+    # Recovery.
+
+    def recovery_objection(self) -> str:
+        """Advice if `dqshell recover` needs --force for it; "" if it does not."""
+        return ""
+
+    def move_objection(self, tables: Collection[str]) -> tuple[str, str]:
+        """Why a recovery cannot give its members new addresses, and what to do instead; both "" if it can."""
+        return "", ""
+
+    def correct_files(self, done: Recovered, mark: str) -> list[str]:
+        """Make its files beside the data directory agree with a recovery. Returns those that were changed.
+
+        Keeps the old ones, with `mark` after their names. Raises OSError.
+        """
+        return []
+
+    def restore_files(self, directory: str, mark: str) -> None:
+        """Undo `correct_files`. Raises OSError."""
+
+    def steps_before_start(self, done: Recovered, is_corrected: bool) -> Iterator[str]:
+        """What to do after a recovery, before the leader starts. `is_corrected`: `correct_files` has succeeded."""
+        yield from ()
+
+    def steps_for_others(self, done: Recovered) -> Iterator[str]:
+        """What to do before the other remaining members start."""
+        yield from ()
+
+    def steps_for_lost(self, done: Recovered) -> Iterator[str]:
+        """What to do when the cluster runs again, so that the product forgets the lost members."""
+        for one in done.lost:
+            if command := self.remove_command(done.names.get(one.id, ""), one.address, is_lost=True):
+                yield f"Run: {command}"
+
+
+PLAIN = Product("", "the program")
+"""Any program that is none of the products."""
+
+
+def has_columns(tables: Tables, table: str, columns: str) -> bool:
+    """Whether the table has all of these columns, which spaces separate."""
+    return set(columns.split()).issubset(tables.get(table, ()))
+
+
+def sql_text(text: str) -> str:
+    """A literal of SQL."""
+    return "'" + text.replace("'", "''") + "'"

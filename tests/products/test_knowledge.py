@@ -1,0 +1,108 @@
+"""Products are recognised by their tables, and answer for their own commands."""
+
+import re
+
+import pytest
+
+from dqshell import products
+from dqshell.driver import configured
+from dqshell.products.facts import Listed
+from tests.config.machines import cluster_yaml, lxd, write
+from tests.conftest import ROOT
+
+
+@pytest.mark.parametrize(
+    ("tables", "assumed", "expected"),
+    [
+        ("nodes nodes_roles", None, "LXD"),
+        ("nodes nodes_roles", "incus", "Incus"),
+        ("nodes nodes_roles networks_integrations", "lxd", "Incus"),
+        ("core_cluster_members", None, "the product"),
+        ("internal_cluster_members", "microovn", "MicroOVN"),
+        ("core_cluster_members disks", None, "MicroCeph"),
+        ("kine", "k8s", "Canonical Kubernetes"),
+        ("controller_node", None, "Juju"),
+        ("nodes books", "lxd", None),
+    ],
+)
+def test_a_product_is_recognised_by_its_tables(tables, assumed, expected):
+    found = products.by_tables(tables.split(), products.by_name(assumed))
+    assert (found and found.title) == expected
+
+
+def test_only_the_heartbeat_is_noise():
+    product = products.by_name("lxd")
+    assert product.is_noise("nodes", ["heartbeat"])
+    assert not product.is_noise("nodes", ["heartbeat", "address"])
+    assert not product.is_noise("nodes", [])
+    assert not product.is_noise("images", ["heartbeat"])
+
+
+@pytest.mark.parametrize(
+    ("name", "table", "column", "row", "is_secret"),
+    [
+        ("lxd", "config", "value", {"key": "core.trust_password"}, True),
+        ("lxd", "config", "key", {"key": "core.trust_password"}, False),
+        ("lxd", "config", "value", {"key": "maas.api.key"}, True),
+        ("lxd", "instances_config", "value", {"key": "limits.cpu"}, False),
+        ("lxd", "storage_buckets_keys", "secret_key", {}, True),
+        ("microceph", "core_token_records", "secret", {}, True),
+        ("microceph", "config", "value", {"key": "keyring.client.admin"}, True),
+        ("juju", "secret_content", "content", {}, True),
+        ("juju", "secret_revision", "secret_id", {}, False),
+        ("microk8s", "kine", "old_value", {"name": "/registry/secrets/default/a"}, True),
+        ("microk8s", "kine", "value", {"name": "/registry/pods/default/secret"}, False),
+    ],
+)
+def test_secrets_are_known(name, table, column, row, is_secret):
+    assert products.by_name(name).is_secret(table, column, row) == is_secret
+
+
+def test_role_3_means_the_opposite_in_lxd_and_incus():
+    members = [Listed(f"m{n}", f"m{n}.invalid:1", roles=frozenset([3] if n < 4 else [])) for n in range(1, 6)]
+    of_lxd, of_incus = products.by_name("lxd"), products.by_name("incus")
+    assert "control-plane" in of_lxd.demotes(members, ["m5.invalid:1"])
+    assert not of_lxd.demotes(members, ["m1.invalid:1"])
+    assert "database-client" in of_incus.demotes(members[:1], ["m1.invalid:1"])
+    assert not of_incus.demotes(members, ["m5.invalid:1"])
+
+
+def test_microk8s_removes_a_node_by_its_bare_address():
+    command = products.by_name("microk8s").remove_command("", "[2001:db8::3]:19001", is_lost=True)
+    assert command == "microk8s remove-node 2001:db8::3 --force"
+
+
+@pytest.mark.parametrize(
+    ("version", "has_options"), [("", True), ("v1.32.2", True), ("v1.35.0", True), ("v1.36.1", False)]
+)
+def test_the_recovery_of_k8sd_has_the_options_of_its_release(version, has_options, tmp_path):
+    if version:
+        write(tmp_path, "/snap/k8s/current/meta/snap.yaml", f"name: k8s\nversion: {version}\n")
+    command = products.by_name("k8sd").recover_command(f"{tmp_path}/var/snap/k8s/common/var/lib/k8sd/state/database")
+    assert ("--skip-k8s-dqlite" in command, "--k8s-dqlite-state-dir=" in command) == (has_options, has_options)
+
+
+@pytest.mark.parametrize(("address", "transport"), [("[::1]:17666", "tcp"), ("controller-0.invalid:17666", "tls")])
+def test_the_snap_of_juju_is_found(address, transport, tmp_path):
+    write(tmp_path, "/var/snap/jujud/current/dqlite/cluster.yaml", cluster_yaml([address]))
+    write(tmp_path, "/var/snap/jujud/current/runtime.conf", "controller-cert: ours\ncontroller-private-key: secret\n")
+    found = products.by_name("juju").find({"DQSHELL_ROOT": str(tmp_path)})
+    assert found["transport"] == transport
+    if transport == "tls":
+        with open(found["cert"]) as cert, open(found["key"]) as key:
+            assert (cert.read(), key.read()) == ("ours", "secret")
+
+
+def test_the_library_knows_the_names_of_products(tmp_path, monkeypatch):
+    lxd(tmp_path)
+    monkeypatch.setenv("DQSHELL_ROOT", str(tmp_path))
+    monkeypatch.delenv("LXD_DIR", raising=False)
+    assert configured.choose("lxd", {})["servers"] == "10.0.0.1:8443"
+
+
+def test_no_code_outside_the_package_names_a_product():
+    """But for the names of transports, which are settings."""
+    names = re.compile(rf"""["']({"|".join(product.name for product in products.ALL)}|raft_nodes)["']""")
+    files = [path for path in (ROOT / "dqshell").rglob("*.py") if path.parent.name not in ("products", "kube")]
+    lines = [line for path in files for line in path.read_text("utf-8").splitlines() if names.search(line)]
+    assert [line for line in lines if "TRANSPORTS" not in line and "dialer(" not in line] == []
