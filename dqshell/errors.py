@@ -74,6 +74,17 @@ EXIT_CODE_MEANINGS = {
 }
 
 
+_CODE_NAMES = (
+    "OK ERROR INTERNAL PERM ABORT BUSY LOCKED NOMEM READONLY INTERRUPT IOERR CORRUPT NOTFOUND FULL CANTOPEN PROTOCOL "
+    "EMPTY SCHEMA TOOBIG CONSTRAINT MISMATCH MISUSE NOLFS AUTH FORMAT RANGE NOTADB"
+).split()
+_DETAIL_NAMES = {
+    "ERROR": "MISSING_COLLSEQ RETRY SNAPSHOT",
+    "BUSY": "RECOVERY SNAPSHOT TIMEOUT",
+    "CONSTRAINT": "CHECK COMMITHOOK FOREIGNKEY FUNCTION NOTNULL PRIMARYKEY TRIGGER UNIQUE VTAB ROWID PINNED DATATYPE",
+}
+
+
 class Error(Exception):
     """Any error that dqshell reports.
 
@@ -113,6 +124,20 @@ class Error(Exception):
 
     def __str__(self) -> str:
         return self.message
+
+    @property
+    def sqlite_errorcode(self) -> int | None:
+        """`code`, by the name that it has in Python's sqlite3."""
+        return self.code
+
+    @property
+    def sqlite_errorname(self) -> str | None:
+        """The name of the code, like "SQLITE_CONSTRAINT_UNIQUE"; of its low byte if dqlite has added the code."""
+        if self.code is None or not 0 < self.code & 0xFF < len(_CODE_NAMES):
+            return None
+        name = _CODE_NAMES[self.code & 0xFF]
+        details = _DETAIL_NAMES.get(name, "").split()
+        return "_".join(["SQLITE", name, *details[(self.code >> 8) - 1 : self.code >> 8]])
 
 
 class InterfaceError(Error):

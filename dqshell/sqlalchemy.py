@@ -7,17 +7,21 @@ from __future__ import annotations
 
 import gc
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
+from importlib import import_module
 from operator import itemgetter
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from sqlalchemy import URL, CursorResult
-from sqlalchemy.dialects.sqlite.base import SQLiteDialect, SQLiteExecutionContext
+from sqlalchemy import URL, Boolean, CursorResult, event
+from sqlalchemy.dialects.sqlite.base import SQLiteDDLCompiler, SQLiteDialect, SQLiteExecutionContext
 from sqlalchemy.exc import ArgumentError
 
 from . import driver
-from .errors import Error
+from .driver.exactly_once.token import TABLE
+from .driver.many_rows import after_changes
+from .errors import Error, counted
 
 if TYPE_CHECKING:
     from sqlalchemy.engine.interfaces import IsolationLevel
@@ -25,6 +29,10 @@ if TYPE_CHECKING:
 
 _T = TypeVar("_T")
 
+_TRUTHS = {
+    **{f"'{word}'": "true" for word in ("true", "t", "yes", "y", "on")},
+    **{f"'{word}'": "false" for word in ("false", "f", "no", "n", "off")},
+}
 _SOME = 1000  # rows
 _MANY = 100_000  # objects for which a search for garbage takes long
 _last: set[int] = set()  # how many complete ones there were when objects were last declared old
@@ -82,6 +90,8 @@ def _column(rows: Sequence[Mapping[str, object]], name: str, convert: Callable[[
 
 
 class _Context(SQLiteExecutionContext):
+    applied = 0  # rows of earlier statements, if SQLAlchemy makes several of one INSERT
+
     @classmethod
     def _init_compiled(cls, *arguments: Any, **named: Any) -> Any:
         initialize: Any = partial(super()._init_compiled, **named)
@@ -103,8 +113,23 @@ class _Context(SQLiteExecutionContext):
         return result
 
 
+class _DDLCompiler(SQLiteDDLCompiler):
+    def get_column_default_string(self, column: Any) -> str | None:
+        """Write a Boolean's default "false" as a value. Servers crash when they send a text from such a column."""
+        default = super().get_column_default_string(column)
+        is_boolean = isinstance(getattr(column.type, "impl", column.type), Boolean)
+        return _TRUTHS.get(default.lower(), default) if default and is_boolean else default
+
+
+def _keep_what_a_handler_raised(context: Any) -> BaseException | None:
+    """Keep SQLAlchemy from wrapping the exception of a signal handler, which is also one of our errors."""
+    error: BaseException = context.original_exception
+    return error if isinstance(error, Error) and not type(error).__module__.startswith(f"{__package__}.") else None
+
+
 class Dialect(SQLiteDialect):
     driver = "dqlite"
+    ddl_compiler = _DDLCompiler
     execution_ctx_cls = _Context
     supports_statement_cache = True
     returns_native_bytes = True
@@ -114,6 +139,12 @@ class Dialect(SQLiteDialect):
             **options
         )  # with a dbapi, it would look for the version of SQLite there, and not on the server
         self.dbapi = dbapi
+        with suppress(ImportError):  # Alembic is not installed
+            import_module(".alembic", __package__)
+
+    @classmethod
+    def engine_created(cls, engine: Any) -> None:
+        event.listen(engine, "handle_error", _keep_what_a_handler_raised, retval=True)
 
     @classmethod
     def import_dbapi(cls) -> ModuleType:
@@ -124,7 +155,7 @@ class Dialect(SQLiteDialect):
         servers."""
         if url.username or url.password:
             raise ArgumentError("dqlite has neither users nor passwords, so a URL cannot have any")
-        settings = dict(url.query)
+        settings = {name.replace("-", "_"): value for name, value in url.query.items()}
         more = settings.pop("host", ())
         servers = [more] if isinstance(more, str) else list(more)
         if url.host:
@@ -140,6 +171,30 @@ class Dialect(SQLiteDialect):
     def _get_server_version_info(self, connection: Any) -> tuple[int, ...]:
         version = connection.exec_driver_sql("SELECT sqlite_version()").scalar()
         return tuple(map(int, version.split(".")))
+
+    def get_table_names(
+        self, connection: Any, schema: str | None = None, sqlite_include_internal: bool = False, **options: Any
+    ) -> list[str]:
+        """The names of the tables. Like SQLite's own ones, that of `exactly_once` is no part of a program's schema."""
+        names = super().get_table_names(connection, schema, sqlite_include_internal, **options)
+        return [name for name in names if name != TABLE or sqlite_include_internal]
+
+    def do_execute(self, cursor: Any, statement: str, parameters: Any, context: Any = None) -> None:
+        try:
+            cursor.execute(statement, parameters)
+        except Error as error:
+            if context is None or not context.applied:
+                raise
+            raise after_changes(error, f"{counted(context.applied, 'row')} changed") from None
+        if context is not None and context.executemany and not cursor.connection.in_transaction:
+            context.applied += cursor.rowcount
+
+    def do_commit(self, dbapi_connection: Any) -> None:
+        """Commit, or roll back. After a failure, SQLAlchemy puts the connection into its pool as it is."""
+        try:
+            dbapi_connection.commit()
+        finally:
+            dbapi_connection.rollback()
 
     def is_disconnect(self, e: Any, connection: object, cursor: object) -> bool:
         return isinstance(e, Error) and not e.survives

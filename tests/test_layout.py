@@ -25,7 +25,8 @@ PACKAGE = "dqshell"
 # (dqshell/__init__.py), and shell_command.py.
 MAY_IMPORT = {
     "__main__": {"start"},
-    "sqlalchemy": {"driver", "errors"},
+    "sqlalchemy": {"alembic", "driver", "errors"},
+    "alembic": {"driver", "errors"},
     "start": {"cli"},
     "cli": {
         *("repl", "commands", "sql", "output", "render", "sandbox", "products", "driver"),
@@ -91,7 +92,8 @@ EVERY_ROOM = MAY_IMPORT.keys()
 KEPT_OUT_OF = {
     "prompt_toolkit": EVERY_ROOM - {"repl"},
     "pygments": EVERY_ROOM - {"repl"},
-    "sqlalchemy": EVERY_ROOM - {"sqlalchemy"},
+    "sqlalchemy": EVERY_ROOM - {"sqlalchemy", "alembic"},
+    "alembic": EVERY_ROOM - {"alembic"},
     # wire turns bytes into messages and back: no socket, no clock, no logging
     "asyncio": {"wire", "storage"},
     "logging": {"wire", "storage"},

@@ -186,6 +186,13 @@ CLUSTER = _table(
     Key("fresh", FLAG, "exit with 4 if no majority confirms within --wait that the results were current", False),
     Key("exactly_once", FLAG, "settle unknown outcomes, with tokens in a table of the database", False),
     Key(
+        "begin",
+        choice("deferred", "immediate", "sqlite3"),
+        "how transactions of Python programs begin: deferred, with any statement; immediate, which also waits for "
+        "other writers; or sqlite3, only with a change of rows",
+        "deferred",
+    ),
+    Key(
         "prompt_color",
         choice("none", "red", "green", "yellow", "blue", "magenta", "cyan"),
         "the colour of the prompt, such as red for production",

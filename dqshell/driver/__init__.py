@@ -18,6 +18,8 @@ To reach nodes by anything other than plain TCP, pass a `Network`; see `dqshell.
 Every error is a class of `dqshell.errors`. Its `outcome` says what became of the statement.
 """
 
+from typing import TYPE_CHECKING
+
 from ..errors import (
     DatabaseError,
     DataError,
@@ -39,6 +41,7 @@ from .dbapi import (
     ROWID,
     STRING,
     Binary,
+    Cursor,
     Date,
     DateFromTicks,
     InternalError,
@@ -48,12 +51,29 @@ from .dbapi import (
     TimestampFromTicks,
     Warning,
     connect,
-    run_transaction,
 )
+from .dbapi import Connection as DatabaseConnection
 from .leader import Search, Verdict
 from .network import Limits, Listener, Network
 from .reply import Result
 from .session import Session
+from .transactions import run_transaction
+
+if TYPE_CHECKING:
+    from sqlite3 import Row
+else:
+
+    def __getattr__(name: str) -> object:
+        """`Row` is that of sqlite3, which takes long to import."""
+        if name != "Row":
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        from sqlite3 import Row
+
+        return Row
+
+
+# `Connection` is one to a node. Programs for sqlite3 also test what `connect` returns against that name.
+Connection.register(DatabaseConnection)
 
 apilevel, threadsafety, paramstyle = "2.0", 1, "qmark"
 
@@ -61,6 +81,7 @@ __all__ = ["Connection", "Limits", "Listener", "Network", "Result", "Rows", "Sea
 __all__ += ["ROLE_NAMES", "SPARE", "STANDBY", "VOTER", "Metadata", "Server", "ServerInfo"]
 # PEP 249
 __all__ += ["apilevel", "connect", "paramstyle", "run_transaction", "threadsafety"]
+__all__ += ["Cursor", "DatabaseConnection", "Row"]
 __all__ += ["BINARY", "DATETIME", "NUMBER", "ROWID", "STRING", "Binary", "Date", "DateFromTicks"]
 __all__ += ["Time", "TimeFromTicks", "Timestamp", "TimestampFromTicks"]
 __all__ += ["DataError", "DatabaseError", "Error", "IntegrityError", "InterfaceError", "InternalError"]

@@ -229,7 +229,7 @@ class Bulk:
             if error.outcome is not Outcome.APPLIED:
                 raise
             self._account_for(batch)
-            raise Interrupted("interrupted") from None
+            raise _only_interrupted(error) from None
         except _BadRow as bad:
             if not careful:
                 raise
@@ -444,12 +444,20 @@ class _Batch:
         self._is_saved = False
 
 
+def _only_interrupted(error: Interrupted) -> Interrupted:
+    """Make the error say nothing about a statement of our own. It stays the one that a signal handler has raised."""
+    error.message, error.outcome, error.advice = "interrupted", Outcome.NOT_APPLIED, ""
+    error.node = error.statement = None
+    vars(error).pop("__notes__", None)
+    return error
+
+
 def _roll_back(session: Session) -> None:
     try:
         session.run("ROLLBACK")
-    except Interrupted:
+    except Interrupted as error:
         if session.transaction.is_open or session.transaction.is_lost:
             _roll_back(session)
-        raise Interrupted("interrupted") from None  # the batch is not applied, whether or not the ROLLBACK worked
+        raise _only_interrupted(error) from None  # the batch is not applied, whether or not the ROLLBACK worked
     except Error:
         pass  # it ended with the connection

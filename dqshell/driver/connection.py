@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from abc import ABC
 from collections.abc import Callable, Generator, Sequence
 from functools import partial
 from time import monotonic
@@ -36,7 +37,7 @@ if TYPE_CHECKING:
 Meanwhile = Callable[[], bool]
 
 
-class Connection(Exchange):
+class Connection(Exchange, ABC):
     """A connection to one node. `address` is the address that was dialled. `server` is the node's identity, once it is
     known to lead.
 

@@ -1,39 +1,40 @@
 """PEP 249 (DB-API 2.0) over a Session: connections with transactions, and cursors.
 
-Transactions are those of Python's sqlite3 with its argument `autocommit`. If it is False, the first statement begins
-one, which lasts until `commit` or `rollback`. If it is True, only BEGIN does. After a transaction was lost with its
-leader, every statement raises TransactionLost until `rollback`.
+The first statement begins a transaction, which lasts until `commit` or `rollback`; the setting `begin` chooses how.
+With `autocommit`, only BEGIN does. After a transaction was lost with its leader, every statement raises TransactionLost
+until `rollback`.
 
 A node sends one result at a time. So before the next statement, the unread rows of the last one are read into memory.
 """
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import date, datetime, time
 from itertools import chain, islice
 from operator import length_hint
+from os import getpid
 from threading import RLock
 from time import localtime
-from typing import Any, NoReturn, TypeVar
+from typing import Any
 
 from .. import errors
-from ..errors import Error, InterfaceError, NotApplied, Outcome, ProgrammingError
-from ..interrupts import sleep
-from ..wire.values import Value
+from ..config.schema import FLAG
+from ..errors import BusySnapshot, ConfigurationError, Error, InterfaceError, ProgrammingError, Refused, counted
+from .adapting import sql_parameters
 from .configured import choose, credentials, dialer, usable
-from .many_rows import ManyRows, sql_parameters
+from .fetching import Unfetched, row_maker
+from .foreign_keys import turns_on
+from .many_rows import ManyRows, after_changes
 from .network import Limits, Network
 from .reply import Result
 from .servers import LOSES_RETURNING
 from .session import Session
-from .statement import BEGIN, COMMIT, ROLLBACK, Statement, with_few_parameters
+from .statement import BEGIN, COMMIT, ROLLBACK, Statement, statements
 
-Row = tuple[Value, ...]
 Parameters = Sequence[object] | Mapping[str, object]
-T = TypeVar("T")
+RowFactory = Callable[[Any, Any], Any]
 
 
 class Warning(Exception):
@@ -42,6 +43,10 @@ class Warning(Exception):
 
 class InternalError(errors.DatabaseError):
     """Never raised. PEP 249 demands the name."""
+
+
+class OperationalProgrammingError(ProgrammingError, errors.OperationalError):
+    """The server rejects the SQL. PEP 249 calls that a ProgrammingError, and sqlite3 an OperationalError."""
 
 
 # In SQLite, a value has a type, and a column has none. So these are equal to nothing in a cursor's `description`.
@@ -55,13 +60,18 @@ def TimeFromTicks(ticks: float) -> time:  # noqa: N802
 
 
 def connect(
-    servers: str | Sequence[str] = "", database: str | None = None, *, autocommit: bool = False, **settings: object
+    servers: str | Sequence[str] = "",
+    database: str | None = None,
+    *,
+    autocommit: bool | str = False,
+    **settings: object,
 ) -> Connection:
     """Connect to the leader of a cluster.
 
     `servers`: addresses, a DSN, or the name of a cluster, like "prod". `settings`: those of a cluster in the
     configuration file, like `exactly_once=True`. What is not given is looked up as for the command line. Raises Error.
     """
+    is_autocommit = _flag(autocommit)
     if database is not None:
         settings["database"] = database
     chosen = choose(servers if isinstance(servers, str) else ",".join(servers), settings)
@@ -82,37 +92,54 @@ def connect(
         create=None if chosen["create"] is None else chosen.flag("create"),
     )
     session.connect()
-    return Connection(session, autocommit)
+    return Connection(session, is_autocommit, str(chosen["begin"]))
+
+
+def _flag(autocommit: object) -> bool:
+    """Read a value for `autocommit`, which may come from a URL. Raises ConfigurationError."""
+    try:
+        return bool(autocommit is not None and FLAG.parse(str(autocommit)))
+    except ValueError as error:
+        raise ConfigurationError(f"autocommit: expected {error}") from None
 
 
 _ALONE = frozenset(("", "PRAGMA", "VACUUM", "ATTACH", "DETACH"))  # statements that begin no transaction
 
 
 class Connection:
-    """A connection. Use it from one thread at a time. Its `session` can do what PEP 249 does not know."""
+    """A connection. Use it from one thread at a time. Its `session` can do what PEP 249 does not know.
+
+    `has_only_read`: a query has begun the open transaction, and only queries have followed.
+    """
 
     Warning, InternalError = Warning, InternalError
     Error, InterfaceError, DatabaseError = errors.Error, errors.InterfaceError, errors.DatabaseError
     DataError, OperationalError, IntegrityError = errors.DataError, errors.OperationalError, errors.IntegrityError
     ProgrammingError, NotSupportedError = errors.ProgrammingError, errors.NotSupportedError
-    isolation_level = row_factory = text_factory = property()  # of sqlite3: setting one must fail, not be ignored
 
-    def __init__(self, session: Session, autocommit: bool = False) -> None:
+    def __init__(self, session: Session, autocommit: bool = False, begin: str = "deferred") -> None:
         self.session = session
+        self.row_factory: RowFactory | None = None
+        self.text_factory: Callable[[bytes], Any] = str
         self.is_supervised = False  # run_transaction ends the transaction, and nobody else
+        self.has_only_read = False
         self._autocommit = autocommit
-        self._arriving: _Unfetched | None = None
+        self._begin = begin
+        self._arriving: Unfetched | None = None
+        self._many: ManyRows | None = None  # of a running executemany, whose iterator may run statements
         self._is_closed = False
         self._lock = RLock()
+        self._process = getpid()
 
     def __enter__(self) -> Connection:
         return self
 
     def __exit__(self, kind: object, *_: object) -> None:
-        """Commit, or after an exception roll back. As in sqlite3, the connection stays open."""
-        if kind is None:
-            self.commit()
-        else:
+        """Commit, or roll back after an exception, also one of the commit. As in sqlite3, the connection stays open."""
+        try:
+            if kind is None:
+                self.commit()
+        finally:
             self.rollback()
 
     @property
@@ -122,9 +149,23 @@ class Connection:
 
     @autocommit.setter
     def autocommit(self, on: bool) -> None:
+        on = _flag(on)
         if on != self._autocommit:
             self.commit()
         self._autocommit = on
+
+    @property
+    def isolation_level(self) -> str | None:
+        """As in sqlite3: None means `autocommit`. Setting a text chooses sqlite3's manner of beginning transactions."""
+        return None if self._autocommit else ""
+
+    @isolation_level.setter
+    def isolation_level(self, level: str | None) -> None:
+        if level is not None:
+            if str.upper(level) not in ("", "DEFERRED", "IMMEDIATE", "EXCLUSIVE"):
+                raise ValueError("isolation_level must be None, '', 'DEFERRED', 'IMMEDIATE' or 'EXCLUSIVE'")
+            self._begin = "sqlite3"
+        self.autocommit = level is None
 
     @property
     def in_transaction(self) -> bool:
@@ -136,9 +177,9 @@ class Connection:
         """Whether the connected server runs statements with RETURNING."""
         return not self.session._state.link.kind.may(LOSES_RETURNING)
 
-    def cursor(self) -> Cursor:
+    def cursor(self, factory: Callable[[Connection], Cursor] | None = None) -> Cursor:
         self._check()
-        return Cursor(self)
+        return (factory or Cursor)(self)
 
     def execute(self, sql: str, parameters: Parameters = ()) -> Cursor:
         """Run a statement with a new cursor."""
@@ -147,6 +188,10 @@ class Connection:
     def executemany(self, sql: str, rows: Iterable[Parameters]) -> Cursor:
         """Run a statement for many rows with a new cursor."""
         return self.cursor().executemany(sql, rows)
+
+    def executescript(self, script: str) -> Cursor:
+        """Run several statements with a new cursor."""
+        return self.cursor().executescript(script)
 
     def commit(self) -> None:
         """Commit the transaction, if there is one. Raises TransactionLost if it was lost."""
@@ -169,91 +214,124 @@ class Connection:
     def _check(self) -> None:
         if self._is_closed:
             raise InterfaceError("the connection is closed")
+        if self._process != getpid():
+            self._process, self._lock = getpid(), RLock()
+            self.session.check()
+            if self.has_only_read and self.session.transaction.is_inherited:
+                self.session.transaction.ended(connected=False)
 
     def _receive(self) -> None:
-        if self._arriving is not None:
-            self._arriving.receive()
-            self._arriving = None
+        arriving, self._arriving = self._arriving, None
+        if arriving is not None:
+            arriving.receive()
 
-    def _taken(self, rows: Iterable[Parameters]) -> Iterator[Parameters]:
-        """Copy each row when it is given. An iterator may reuse its row, or run queries on this connection."""
-        for row in rows:
-            self._receive()
-            yield sql_parameters(row)
-        self._receive()
-
-    def _prepare(self, statement: Statement) -> None:
+    def _prepare(self, statement: Statement, may_begin: bool) -> None:
         """Get ready for a statement: receive what is left of the last result, and begin a transaction if necessary."""
-        self._check()
         ends = statement.control in (BEGIN, COMMIT, ROLLBACK)
-        if self.is_supervised and ends:
-            raise ProgrammingError(f"run_transaction begins and ends the transaction, so {statement.verb} is refused")
+        if ends and (self.is_supervised or self._many):
+            owner = "run_transaction" if self.is_supervised else "executemany"
+            raise ProgrammingError(f"{statement.verb} is refused while {owner} is running")
         self._receive()
+        if self._many is not None:
+            self._many.flush()
         transaction = self.session.transaction
-        if self._autocommit or transaction.is_open or (transaction.is_lost and not transaction.unbegun):
+        if transaction.is_open or (transaction.is_lost and not transaction.unbegun):
+            if not statement.reads and self.has_only_read:
+                if statement.pragma and statement.pragma[0] == "foreign_keys":  # it works only outside a transaction
+                    self.session.run(COMMIT)
+                self.has_only_read = statement.is_local and bool(statement.pragma) and transaction.is_open
             return
-        if not ends and statement.verb not in _ALONE:
-            writes = statement.lasts and not statement.control
+        self.has_only_read = False
+        if self._autocommit or not may_begin or ends or statement.verb in _ALONE:
+            return
+        if self._begin != "sqlite3" or statement.changes_rows:
+            writes = self._begin == "immediate" or (statement.lasts and not statement.control)
             self.session.run("BEGIN IMMEDIATE" if writes else BEGIN)  # waits for another writer here, and not later
+            self.has_only_read = statement.reads
 
     @contextmanager
-    def prepared(self, statement: Statement) -> Iterator[None]:
+    def prepared(self, statement: Statement, may_begin: bool = True) -> Iterator[None]:
         """While a statement runs, refuse those of other threads, which would read its answers."""
-        if not self._lock.acquire(blocking=False):
+        self._check()
+        lock = self._lock
+        if not lock.acquire(blocking=False):
             raise ProgrammingError(
                 "another thread is running a statement on this connection; this one was not run",
                 advice="Let each thread connect, or use a pool.",
             )
         try:
-            self._prepare(statement)
+            self._prepare(statement, may_begin)
             yield
+        except BusySnapshot as error:
+            error.message += ": another connection wrote after this transaction had read (see the setting `begin`)"
+            error.advice = "Roll back, and run it again. To avoid this, connect with begin=sqlite3 or begin=immediate."
+            raise
+        except ProgrammingError as error:
+            if type(error) is ProgrammingError and error.code == 1:
+                error.__class__ = OperationalProgrammingError
+            raise
         finally:
-            self._lock.release()
+            lock.release()
 
-    def run(self, statement: Statement, values: Any = ()) -> tuple[Result, _Unfetched | None]:
+    def run(self, statement: Statement, values: Any = (), may_begin: bool = True) -> tuple[Result, Unfetched | None]:
         """Run a statement for a cursor. Returns the result, and its rows if it has any."""
-        with self.prepared(statement):
-            result = self.session.run(statement, values)
+        with self.prepared(statement, may_begin):
+            is_pragma = statement.verb == "PRAGMA" and not values
+            result = self._pragma(statement) if is_pragma else self.session.run(statement, values)
         if result.columns is None:
             return result, None
-        self._arriving = rows = _Unfetched(chain.from_iterable(result.pages))
+        self._arriving = rows = Unfetched(chain.from_iterable(result.pages))
         return result, rows
 
+    def _pragma(self, statement: Statement) -> Result:
+        name, argument = statement.pragma or ("", None)
+        session = self.session
+        if name == "busy_timeout" and (argument is None or argument.isdecimal()):  # it is the client that waits
+            session.limits.busy = session.limits.busy if argument is None else int(argument) / 1000
+            result = Result(session.node)
+            result.columns, result.pages = ["timeout"], iter([[(round(session.limits.busy * 1000),)]])
+            return result
+        result = session.run(statement)
+        is_late = name == "foreign_keys" and turns_on(argument or "") and session.transaction.is_open
+        if is_late and session.run("PRAGMA foreign_keys").fetchall() == [(0,)]:
+            raise Refused(
+                "PRAGMA foreign_keys=ON has no effect inside a transaction: they stay off",
+                advice="Commit first.",
+                statement=statement.sql,
+            )
+        return result
 
-class _Unfetched:
-    """The rows of a result that are `left`. If nobody wants them any more, they are not kept."""
-
-    __slots__ = ("is_wanted", "left")
-
-    def __init__(self, left: Iterator[Row]) -> None:
-        self.left = left
-        self.is_wanted = True
-
-    def receive(self) -> None:
-        """Receive all of them, so that the node can answer something else."""
-        rows: list[Row] = []
-        try:
-            if self.is_wanted:
-                rows.extend(self.left)
-            else:
-                deque(self.left, maxlen=0)
-            self.left = iter(rows)
-        except Error as error:
-            self.left = chain(rows, map(_raise, (error,)))
-
-
-def _raise(error: Error) -> NoReturn:
-    raise error
+    def run_many(self, work: ManyRows, rows: Iterable[Parameters]) -> None:
+        """Run a statement for many rows: inside a transaction, for all or none."""
+        session = self.session
+        with self.prepared(work.statement):
+            is_part = session.transaction.is_open
+            if is_part:
+                session.run("SAVEPOINT dqshell_rows")
+            outer, self._many = self._many, work
+            try:
+                work.run(rows)
+            except BaseException:
+                if is_part and session.transaction.is_open:
+                    self._receive()
+                    session.run("ROLLBACK TO dqshell_rows")
+                raise
+            finally:
+                self._many = outer
+                if is_part and session.transaction.is_open:
+                    self._receive()
+                    session.run("RELEASE dqshell_rows")
 
 
 class Cursor:
     """A cursor. Its rows arrive as they are fetched."""
 
     def __init__(self, connection: Connection) -> None:
+        self._rows: Unfetched | None = None
         self.connection = connection
+        self.row_factory = connection.row_factory
         self.arraysize = 1
         self.lastrowid: int | None = None
-        self._rows: _Unfetched | None = None
         self._is_closed = False
         self._begin()
 
@@ -274,9 +352,8 @@ class Cursor:
     def execute(self, sql: str, parameters: Parameters = ()) -> Cursor:
         """Run a statement. Raises an Error whose `outcome` says what became of it."""
         self._begin()
-        sql, values = with_few_parameters(sql, sql_parameters(parameters))
         statement = Statement(sql)
-        result, self._rows = self.connection.run(statement, values)
+        result, self._rows = self.connection.run(statement, sql_parameters(statement.sql, parameters))
         if self._rows is not None:
             self.description = tuple([(name, *[None] * 6) for name in result.columns or ()])
             if statement.returning:  # one row for each that was changed
@@ -293,45 +370,61 @@ class Cursor:
         `rowcount` tells how many. Raises Error.
         """
         self._begin()
-        session = self.connection.session
-        work = ManyRows(session, Statement(sql))
-        with self.connection.prepared(work.statement):
-            is_part = session.transaction.is_open
-            try:
-                if is_part:
-                    session.run("SAVEPOINT dqshell_rows")
-                work.run(rows if isinstance(rows, (list, tuple)) else self.connection._taken(rows))
-            except BaseException:
-                if is_part and session.transaction.is_open:
-                    session.run("ROLLBACK TO dqshell_rows")
-                    work.changed = 0
-                raise
-            finally:
-                self.rowcount = work.changed
-                if is_part and session.transaction.is_open:
-                    session.run("RELEASE dqshell_rows")
+        connection = self.connection
+        work = ManyRows(connection.session, Statement(sql), connection._receive)
+        is_alone = connection.autocommit and not connection.in_transaction
+        try:
+            connection.run_many(work, rows)
+        except BaseException:
+            self.rowcount = work.changed if is_alone else 0
+            raise
+        self.rowcount = work.changed
         return self
 
-    def _left(self) -> Iterator[Row]:
+    def executescript(self, script: str) -> Cursor:
+        """Commit, and run the statements of a script, up to the first error. Only its own BEGIN begins a transaction.
+
+        Raises Error.
+        """
+        self._begin()
+        connection = self.connection
+        if not connection.autocommit:
+            connection.commit()
+        applied = 0
+        for number, statement in enumerate(statements(script), 1):
+            commits = connection.session.transaction.would_commit(statement)
+            try:
+                _, rows = connection.run(statement, may_begin=False)
+                for _ in rows.left if rows else ():
+                    pass
+            except Error as error:
+                if not applied:
+                    raise
+                raise after_changes(error, f"the first {counted(applied, 'statement')} of the script") from None
+            applied = number if commits else applied
+        return self
+
+    def _left(self) -> Iterator[Any]:
         if self._rows is None:
             raise ProgrammingError("there are no rows to fetch: the last statement returned none")
-        return self._rows.left
+        make = row_maker(self)
+        return self._rows.left if make is None else map(make, self._rows.left)
 
     def __iter__(self) -> Cursor:
         return self
 
-    def __next__(self) -> Row:
+    def __next__(self) -> Any:
         return next(self._left())
 
-    def fetchone(self) -> Row | None:
+    def fetchone(self) -> Any:
         """The next row, or None after the last one."""
         return next(self._left(), None)
 
-    def fetchmany(self, size: int | None = None) -> list[Row]:
+    def fetchmany(self, size: int | None = None) -> list[Any]:
         """The next `size` rows, or by default `arraysize`."""
         return list(islice(self._left(), self.arraysize if size is None else size))
 
-    def fetchall(self) -> list[Row]:
+    def fetchall(self) -> list[Any]:
         """All rows that are left."""
         return list(self._left())
 
@@ -344,39 +437,3 @@ class Cursor:
 
     def setoutputsize(self, size: object, column: object = None) -> None:
         """Do nothing, as PEP 249 allows."""
-
-
-# How often a transaction is tried, and how many connections may die during it, because its statements may be what kills
-# the nodes.
-_ATTEMPTS, _DEATHS = 6, 2
-
-
-def run_transaction(connection: Connection, function: Callable[[Connection], T]) -> T:
-    """Call `function(connection)` in a transaction, commit it, and return what the function returned.
-
-    If the transaction was lost with its leader and certainly not applied, the function is called again. Raises whatever
-    it raises, after a rollback, and OutcomeUnknown if nothing tells whether the COMMIT was applied.
-    """
-    if connection.in_transaction:
-        raise ProgrammingError("a transaction is open already; commit it or roll it back first")
-    attempts = deaths = 0
-    while True:
-        try:
-            connection.execute("BEGIN IMMEDIATE")  # so that no other writer comes between a read and a write
-            connection.is_supervised = True
-            try:
-                result = function(connection)
-            finally:
-                connection.is_supervised = False
-            connection.commit()
-            return result
-        except NotApplied as error:
-            connection.rollback()
-            attempts += 1
-            deaths += error.code is None
-            if error.outcome is not Outcome.NOT_APPLIED or attempts == _ATTEMPTS or deaths == _DEATHS:
-                raise
-            sleep(0.02 * attempts)
-        except BaseException:
-            connection.rollback()
-            raise

@@ -2,19 +2,34 @@
 
 from __future__ import annotations
 
+import os
 from collections import deque
 from collections.abc import Callable
 from time import monotonic
+from weakref import WeakSet
 
 from ..errors import ConnectionLost, Error, InterfaceError, NoAnswer, NotSent, RemoteProtocolError, reason_of
 from ..wire.framing import HANDSHAKE, ROWS, FilesStart, Frame, FrameReader
 from ..wire.rows import DONE
+from .signals import is_from_handler
 from .transport.stream import Stream
 
 # Called with the seconds of silence so far. Returns how many more to wait, or raises an error.
 Patience = Callable[[float], float]
 
 _BUFFER_SIZE = 1 << 18
+
+_all: WeakSet[Exchange] = WeakSet()
+
+
+def _leave_all_to_parent() -> None:
+    """Close a forked child's copies of the sockets. It would read its parent's answers, and keep its transactions open
+    after the parent has closed them."""
+    for exchange in list(_all):
+        exchange.leave_to_parent()
+
+
+os.register_at_fork(after_in_child=_leave_all_to_parent)
 
 
 class Exchange:
@@ -48,6 +63,7 @@ class Exchange:
         self._closed = False
         # Requests that were sent in advance, and whose answers were not read yet: as bytes, or queries as their SQL.
         self._ahead: deque[bytes | str] = deque()
+        _all.add(self)
 
     def is_valid(self) -> bool:
         """Whether the connection looks usable: open, no answer pending, and neither an end nor an error on the wire."""
@@ -66,7 +82,7 @@ class Exchange:
                 self._ahead.extendleft([b""] * self._awaiting)
                 self._skip_ahead(monotonic() + linger)
                 self.was_cut = False
-        except Error:  # also a second interrupt
+        except Error:
             pass
         finally:
             self._closed = True
@@ -74,6 +90,11 @@ class Exchange:
             self._reader = FrameReader()  # frees the buffer, which may be very large
             if linger:
                 self.waiting("")
+
+    def leave_to_parent(self) -> None:
+        """Close the connection in a forked child, without reading or sending anything."""
+        self.linger = 0.0
+        self.close()
 
     @property
     def closed(self) -> bool:
@@ -108,12 +129,14 @@ class Exchange:
                 try:
                     sent += self._stream.send(data[sent:], wait)
                     silent = 0.0
-                except TimeoutError:
+                except TimeoutError as error:
+                    if is_from_handler(error):
+                        raise
                     silent += wait
-        except OSError as error:
-            lost = ConnectionLost if sent else NotSent
-            raise self._broken(lost(f"the connection was lost: {reason_of(error)}")) from None
-        except BaseException:
+        except BaseException as error:
+            if isinstance(error, OSError) and not is_from_handler(error):
+                lost = ConnectionLost if sent else NotSent
+                raise self._broken(lost(f"the connection was lost: {reason_of(error)}")) from None
             self.linger = 0.0  # half a request has no answer
             self.close()
             raise
@@ -160,6 +183,8 @@ class Exchange:
             try:
                 received = self._stream.receive_into(self._buffer, wait, moment)
             except OSError as error:
+                if is_from_handler(error):
+                    raise
                 if isinstance(error, TimeoutError) and error.errno is None:
                     silent += wait
                     continue

@@ -28,6 +28,7 @@ from ..errors import (
     IntegrityError,
     NoAnswer,
     NotApplied,
+    NotSupportedError,
     OperationalError,
     Outcome,
     ProgrammingError,
@@ -42,13 +43,22 @@ from ..errors import (
 )
 from ..interrupts import MOMENT, look, sleep
 from ..wire.rows import Page, Rows
-from ..wire.values import Params, Value
+from ..wire.values import MAX_PARAMS, Encoded, ManyParams, Params, Value
 from .connection import Connection, Unsent
 from .creation import Creation
 from .exchange import Patience
 from .outcome import judge, may_run_again
 from .reply import ReplyTimeout, Result
-from .servers import HANGS_ON_CUT_RESULTS, KEEPS_LOCK_AFTER_FAIL, check_statement, spills
+from .servers import (
+    COUNTS_IN_A_BYTE,
+    HANGS_ON_CUT_RESULTS,
+    KEEPS_LOCK_AFTER_FAIL,
+    check_statement,
+    holds_anyway,
+    spills,
+)
+from .servers.many_parameters import with_values
+from .signals import is_from_handler, with_outcome
 from .state import GIVEN_UP, RUN_AGAIN, State
 from .statement import BEGIN, COMMIT, ROLLBACK, SAVEPOINT, Statement, bound
 
@@ -109,6 +119,7 @@ class Run:
         self._phase = Phase.UNSENT
         self._requests = 0  # sent on this connection before the statement
         self._begun = monotonic()
+        self._notice = ""  # for after the statement has succeeded
 
     def result(self, params: Params | Mapping[str, Value] | BulkWork) -> Result:
         """Return the result. Raises an Error whose `outcome` says what became of the statement."""
@@ -139,19 +150,22 @@ class Run:
             except Exception as error:
                 # An OSError may come from a listener that writes to a file or a terminal.
                 is_of_output = isinstance(error, OSError) and self._phase is not Phase.COMMITTING
-                if is_of_output or not (self._phase is not Phase.UNSENT or isinstance(error, MemoryError)):
+                is_harmless = self._phase is Phase.UNSENT and not isinstance(error, MemoryError)
+                if is_of_output or is_harmless or is_from_handler(error):
                     raise
                 verdict = self._unexpected_end(error)
                 self._did_not_begin(verdict)
                 raise verdict from error
             finally:
                 state.link.listener.waiting("")
-        except KeyboardInterrupt:
+        except BaseException as error:
+            if not is_from_handler(error):
+                raise
             if result is not None and statement.lasts and not state.transaction.is_open:
-                raise interrupted_behind(statement.sql) from None
+                raise with_outcome(error, interrupted_behind(statement.sql)) from None
             verdict = self._interrupted(self._phase)
             self._did_not_begin(verdict)
-            raise verdict from None
+            raise with_outcome(error, verdict) from None
         finally:
             self._phase = Phase.UNSENT
 
@@ -182,7 +196,12 @@ class Run:
                 if was_sent:
                     self._phase, self._requests = Phase.HARMLESS, connection.requests
                     return self._query(connection, (), ReplyTimeout(state.link), is_confirmed=False)
-                return self._prepare(connection) or self._attempt(connection, params)
+                if params and not isinstance(params, (BulkWork, Encoded)) and len(params) > MAX_PARAMS:
+                    params = self._with_many(connection, params)
+                result = self._prepare(connection) or self._attempt(connection, params)
+                if self._notice:
+                    state.link.listener.notice(self._notice)
+                return result
             except DatabaseError as error:
                 was_sent = False
                 if self._once is not None and self._once.in_doubt is not None:
@@ -216,6 +235,17 @@ class Run:
     def _commits(self) -> bool:
         return self._phase is Phase.COMMITTING
 
+    def _with_many(self, connection: Connection, params: Sequence[Value]) -> Params:
+        """Encode more parameters than a byte counts, or write them into the statement for a server that needs it."""
+        if not self._state.link.kind.may(COUNTS_IN_A_BYTE):
+            return ManyParams(params)
+        if not self._state.link.is_bare:
+            with Unsent(connection):
+                connection.finalize(connection.prepare(self._statement.sql, ReplyTimeout(self._state.link)))
+        self._statement = Statement(with_values(self._statement.sql, params))
+        self._is_repeated = False
+        return ()
+
     def _prepare(self, connection: Connection) -> Result | None:
         """Make sure that the server survives the statement, and that we understand its answer. Returns a result if
         nothing must be sent."""
@@ -223,12 +253,16 @@ class Run:
         with Unsent(connection):
             if not state.unsafe:
                 check_statement(statement, kind)
+            if statement.pragma is not None:
+                state.foreign_keys.check_pragma(connection, *statement.pragma, state.transaction.is_open)
             is_settled = self._creation.is_settled and not state.link.is_bare
             if not is_settled and (done := self._creation.check(connection, statement)):
                 return done
             if not state.unsafe and spills(statement, kind):
                 connection.exec("PRAGMA temp_store=MEMORY")
             self._behind = state.declared.prepare(connection, statement, self._behind, state.transaction.is_open)
+            if not statement.reads:
+                self._notice = state.foreign_keys.prepare(connection, statement, state.transaction.is_open)
         return None
 
     def _attempt(self, connection: Connection, params: Params | BulkWork) -> Result:
@@ -254,7 +288,15 @@ class Run:
             from .servers.autocommit import change_rows
 
             return change_rows(connection, statement, send)
-        return send()
+        try:
+            return send()
+        except NotSupportedError:
+            if statement.pragma is None or not holds_anyway(statement):
+                raise
+            result = Result(connection.address)
+            if statement.yields_rows:
+                result.columns, result.pages = [statement.pragma[0]], iter([[statement.pragma[1:]]])
+            return result
 
     def _send(
         self, connection: Connection, params: Params | BulkWork, phase: Phase, before: str = "", behind: str = ""
@@ -303,7 +345,7 @@ class Run:
         except ProgrammingError as error:
             if error.message != _NOT_BEGUN:
                 raise
-            raise Busy("database is locked", node=error.node) from None
+            raise Busy("database is locked", code=5, node=error.node) from None
         state.has_read(is_confirmed, connection.last_used - limit.begun)
         result.columns = rows.columns
         if rows.complete:
@@ -330,8 +372,10 @@ class Run:
             verdict.statement = sql
             verdict.message += "; the result is incomplete"
             raise verdict from None
-        except KeyboardInterrupt:
-            raise self._interrupted(Phase.HARMLESS) from None
+        except BaseException as error:
+            if isinstance(error, GeneratorExit) or not is_from_handler(error):
+                raise
+            raise with_outcome(error, self._interrupted(Phase.HARMLESS)) from None
         finally:
             state.link.listener.waiting("")
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
+from os import getpid
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -28,7 +29,8 @@ if TYPE_CHECKING:
 
 
 class Session:
-    """Runs statements on one database of one cluster. Use it from one thread at a time.
+    """Runs statements on one database of one cluster. Use it from one thread at a time. After a fork, the child
+    connects anew.
 
     servers            addresses to start with
     database           its name; without one (None), every statement is refused
@@ -88,6 +90,7 @@ class Session:
         self._state = state = State(link, unsafe=unsafe, readonly=readonly)
         self.creation = Creation(database, state, None if readonly and create else create, databases)
         self.transaction, self.temporary, self.reads = state.transaction, state.temporary, state.reads
+        self._process = getpid()
         self._run: Run | None = None  # the latest
         self._once: ExactlyOnce | None = None
         self.exactly_once = exactly_once
@@ -135,6 +138,9 @@ class Session:
         if self.transaction.is_open or self.transaction.is_lost:
             raise Refused("exactly_once cannot be changed inside a transaction", advice="COMMIT or ROLLBACK first.")
         self._end_once()
+        self._begin_once(on)
+
+    def _begin_once(self, on: bool) -> None:
         self._once = self._state.look_back = None
         if on and not self.readonly:  # a read-only session has nothing to settle
             from .exactly_once.writes import ExactlyOnce
@@ -173,13 +179,22 @@ class Session:
         self.transaction.ended(connected=False)
         self.temporary.forget()
 
+    def _check_process(self) -> None:
+        """In a forked child, leave the connection and the commit tokens to the parent."""
+        if self._process != getpid():
+            self._process = getpid()
+            self._state.leave_to_parent()
+            self._begin_once(self.exactly_once)
+
     def _end_once(self) -> None:
+        self._check_process()
         once, connection = self._once, self._state.link.connection
         if once is not None and connection is not None and connection.is_valid():
             once.end(connection, self.transaction)
 
     def check(self, sql: str = "") -> None:
         """Drop a dead connection, and lose its transaction. Skipped if `sql` was already sent in advance."""
+        self._check_process()
         connection = self._state.link.connection
         if connection is None or not connection.has_sent(sql):
             self._state.check()
@@ -190,6 +205,7 @@ class Session:
 
         Raises DatabaseError.
         """
+        self._check_process()
         link = self._state.link
         connection, voters = link.connection, link.voters
         if connection is None or voters is None or link.is_bare or not self.reads.unconfirmed:
@@ -229,11 +245,12 @@ class Session:
 
     def connect(self) -> None:
         """Connect to the leader if necessary. Raises NoLeader, Refused, TransactionLost."""
-        self._state.check()
+        self.check()
         self._state.ready()
 
     def reconnect(self, reason: str) -> None:
         """Close the connection, with an open transaction, and find the leader again. Raises as `connect` does."""
+        self._check_process()
         self._state.drop(reason)
         self._state.ready()
 
@@ -255,6 +272,7 @@ class Session:
         something else instead does no harm. `is_repeated`: the statement is run often, so prepare it only once.
         `meanwhile`: called until the answer arrives (see Connection.exec).
         """
+        self._check_process()
         statement = sql if isinstance(sql, Statement) else Statement(sql)
         if self.readonly and not (statement.reads or statement.control):
             raise Refused(
@@ -276,6 +294,7 @@ class Session:
 
         Raises as `run` does, and NotSupportedError if the server is older than 1.18.3.
         """
+        self._check_process()
         self._check_deletion(is_meant=True)
         self._run = run = Run(self._state, self.creation, self._once, Statement("PRAGMA delete_database"))
         return run.result(())

@@ -12,6 +12,7 @@ from ..errors import DatabaseError, NotApplied, TransactionLost
 from ..wire.rows import Rows
 from .connection import Connection
 from .current import BEFORE_READING, QUICK
+from .foreign_keys import ForeignKeys
 from .link import Link
 from .reply import ReplyTimeout
 from .servers import KEEPS_TRANSACTIONS, OURS
@@ -51,6 +52,7 @@ class Transaction:
     `may_have_written`: the open transaction has sent a statement that may change the database. `blocks_others`: one was
     run, so no other connection can write. `began`: when it was opened. If it is lost although its leader is not:
     `unbegun` is why it did not even begin, and `undone` the error for which the server rolled it back.
+    `is_inherited`: it is lost only to this process, which was forked while it was open.
     """
 
     def __init__(self) -> None:
@@ -58,6 +60,7 @@ class Transaction:
         self.may_have_written = False
         self.blocks_others = False
         self.began = 0.0
+        self.is_inherited = False
         self.unbegun = self.undone = ""
         # Names of the open savepoints, folded, oldest first. None stands for BEGIN, which no RELEASE can end.
         self._savepoints: list[str | None] = []
@@ -90,6 +93,7 @@ class Transaction:
         """The transaction ended, in one way or another, and the user knows."""
         self._savepoints.clear()
         self.unbegun = self.undone = ""
+        self.is_inherited = False
         self.state = TransactionState.IDLE if connected else TransactionState.DISCONNECTED
 
     def did_not_begin(self, reason: str) -> None:
@@ -107,6 +111,11 @@ class Transaction:
 
     def refusal(self, statement: Statement, reason: str) -> TransactionLost:
         """The error for a statement after the loss, which had this `reason`."""
+        if self.is_inherited:
+            return TransactionLost(
+                "the open transaction belongs to the process that forked this one; this statement was not run",
+                advice="Run ROLLBACK, which leaves that transaction alone. Better, commit before you fork.",
+            )
         what = f"the transaction was lost ({reason}); nothing of it was applied"
         advice = None
         if self.unbegun or self.undone:
@@ -261,6 +270,7 @@ class State:
         self.transaction = Transaction()
         self.temporary = TemporaryObjects()
         self.reads = Reads()
+        self.foreign_keys = ForeignKeys(link)
         self.rows: Rows | None = None
         self.look_back: Callable[[Connection], object] | None = None
 
@@ -336,6 +346,13 @@ class State:
         """Stop the server from sending more of these rows. Does nothing if they are not those of the last query."""
         if rows is self.rows and not rows.complete and self.link.is_open:
             self.drop(GIVEN_UP, quietly=True)
+
+    def leave_to_parent(self) -> None:
+        """Give up the connection in a forked child. The parent keeps it, with its transaction."""
+        if self.link.connection is not None:
+            self.link.connection.leave_to_parent()
+        self.transaction.is_inherited |= self.transaction.is_open
+        self.drop("the process was forked", quietly=True)
 
     def drop_if_closed(self, error: DatabaseError) -> None:
         """Drop the connection if the error closed it."""

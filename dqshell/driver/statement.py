@@ -9,11 +9,9 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from functools import lru_cache
 from itertools import pairwise
-from math import isfinite
-from typing import Any
 
 from ..errors import ProgrammingError, counted
-from ..wire.values import MAX_PARAMS, Encoded, Params, Value
+from ..wire.values import Encoded, Params, Value
 
 # One token of SQL, as in SQLite's src/tokenize.c. Any character beyond ASCII may be part of a name. The pattern lists
 # the characters that a name cannot contain: that compiles in 1 ms, and the opposite in 8 ms. It is compiled on first
@@ -152,8 +150,25 @@ def _the_only_one(sql: str) -> str:
     before, _, behind = sql.partition(";")
     if not behind.strip("; \t\n\r\f"):
         return before
+    end = next(_ends(sql), len(sql))
+    if next(tokens(sql, end), ""):
+        raise ProgrammingError("more than one statement where one was expected; nothing was run", statement=sql)
+    return sql[:end]
+
+
+def statements(script: str) -> Iterator[Statement]:
+    """The statements of a script. The last one needs no semicolon."""
     begin = 0
-    found = -1  # end of the statement
+    for end in _ends(script):
+        yield Statement(script[begin:end])
+        begin = end + 1
+    if next(tokens(script, begin), ""):
+        yield Statement(script[begin:])
+
+
+def _ends(sql: str) -> Iterator[int]:
+    """The places of the semicolons that end a statement."""
+    begin = 0
     is_trigger = False
     for token in re.finditer(_SEMICOLON, sql):
         end = token.start()
@@ -161,21 +176,14 @@ def _the_only_one(sql: str) -> str:
             continue
         words = tokens(sql[begin:end])
         first = next(words, "")
-        if found >= 0:
-            if first:
-                break
-        elif is_trigger:
-            if first == "END" and not next(words, ""):
-                found = end
-        elif first:
-            is_trigger = _creates_trigger(first, words)
-            found = -1 if is_trigger else end
+        if first:
+            if not is_trigger:
+                is_trigger = _creates_trigger(first, words)
+            elif first == "END" and not next(words, ""):
+                is_trigger = False
+            if not is_trigger:
+                yield end
         begin = end + 1
-    if found < 0:
-        return sql
-    if next(tokens(sql[begin:]), ""):
-        raise ProgrammingError("more than one statement where one was expected; nothing was run", statement=sql)
-    return sql[:found]
 
 
 def _is_temporary(words: Iterator[str]) -> bool:
@@ -321,24 +329,30 @@ def _may_have_some(sql: str) -> bool:
     return any(mark in code for mark in _MARKS)
 
 
-def _names(sql: str) -> Sequence[str]:
-    found: list[str] = []
-    known: set[str] = set()
+def parameters(sql: str) -> Iterator[tuple[re.Match[str], int]]:
+    """Each place of a parameter, with its number."""
+    known: dict[str, int] = {}
+    highest = 0
     for match in re.compile(_PARAMETER).finditer(sql):
         name = match[1]
-        if name is None or name in known:
+        if name is None:
             continue
-        if name != "?":
-            known.add(name)
-        if name == "?" or name[0] != "?":
-            found.append(name)
-            continue
-        number = int(name[1:])
-        if not 0 < number <= _MOST:
+        if name == "?":
+            number = highest + 1
+        elif name[0] != "?":
+            number = known.setdefault(name, highest + 1)
+        elif not 0 < (number := int(name[1:])) <= _MOST:
             continue  # an error that the server reports
+        highest = max(highest, number)
+        yield match, number
+
+
+def _names(sql: str) -> Sequence[str]:
+    found: list[str] = []
+    for match, number in parameters(sql):
         found += [""] * (number - len(found))
         if found[number - 1] in ("", "?"):
-            found[number - 1] = name
+            found[number - 1] = match[1]
     return found
 
 
@@ -362,42 +376,6 @@ def bound(sql: str, params: Params | Mapping[str, Value]) -> Params:
             f"{'was' if len(params) == 1 else 'were'} given"
         )
     return params
-
-
-def with_few_parameters(sql: str, params: Any) -> tuple[str, Any]:
-    """The same statement with its values in the SQL, if they are more than the protocol can count.
-
-    Object-relational mappers look for 500 keys at a time.
-    """
-    if len(params) <= MAX_PARAMS or names(sql) != ["?"] * len(params):
-        return sql, params
-    values = iter(params)
-    kept = []
-
-    def written(match: re.Match[str]) -> str:
-        if match[1] is None:
-            return match[0]
-        value = next(values)
-        expression = _expression(value)
-        if not expression:
-            kept.append(value)
-        return expression or "?"
-
-    return re.sub(_PARAMETER, written, sql), kept
-
-
-def _expression(value: Value) -> str:
-    """SQL for exactly this value, or "" if only a parameter can be it."""
-    if isinstance(value, str):
-        return "'" + value.replace("'", "''") + "'"
-    if isinstance(value, bytes):
-        return f"X'{value.hex()}'"
-    if isinstance(value, float) and value and isfinite(value):  # as a fraction, because servers may round decimals
-        over, under = value.as_integer_ratio()
-        return f"({over}*1.0/{under})" if max(abs(over), under) < 1 << 63 else ""
-    if isinstance(value, int):
-        return f"({value:d})" if abs(value) < 1 << 63 else ""
-    return "NULL" if value is None else ""
 
 
 def _named(name: str, values: Mapping[str, Value]) -> Value:

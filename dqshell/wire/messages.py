@@ -17,7 +17,7 @@ from ..errors import RemoteProtocolError
 from . import framing
 from .framing import Frame
 from .rows import decode_columns, decode_row
-from .values import I64, U32, U64, Blob, Params, Record, Rest, Text, decode_text, encode_params, encode_text
+from .values import I64, U32, U64, Blob, ManyParams, Params, Record, Rest, Text, decode_text, encode_params, encode_text
 
 AnyMessage = TypeVar("AnyMessage", bound="Message")
 AnyResponse = TypeVar("AnyResponse", bound="Response")
@@ -238,12 +238,14 @@ def encode(message: Message, schema: int = 0) -> bytes:
 
 def encode_sql(kind: type[ExecSql | QuerySql], sql: str, params: Params = ()) -> bytes:
     """The same as `encode(kind(0, sql, params))`, but much faster, because most requests are of this kind."""
-    return framing.encode_frame(kind.type, 0, _FIRST_DB + encode_text(sql) + encode_params(params))
+    schema = 1 if type(params) is ManyParams else 0
+    return framing.encode_frame(kind.type, schema, _FIRST_DB + encode_text(sql) + encode_params(params))
 
 
 def encode_prepared(kind: type[Exec | Query], db: int, stmt: int, params: Params = ()) -> bytes:
     """The same as `encode(kind(db, stmt, params))`, but faster."""
-    return framing.encode_frame(kind.type, 0, _PREPARED.pack(db, stmt) + encode_params(params))
+    schema = 1 if type(params) is ManyParams else 0
+    return framing.encode_frame(kind.type, schema, _PREPARED.pack(db, stmt) + encode_params(params))
 
 
 def decode_response(frame: Frame) -> Response:

@@ -47,7 +47,7 @@ _TEXTS = (TEXT, ISO8601)
 _INTEGERS = (INTEGER, UNIXTIME, BOOLEAN)
 
 MAX_PARAMS = 255
-"""The most parameters of a statement: their number is a byte. Servers do not notice an overflow."""
+"""The most parameters of a request whose schema is 0: their number is a byte. Servers do not notice an overflow."""
 
 _NONE = type(None)
 _NULL = bytes(8)
@@ -124,6 +124,10 @@ def encode_params(params: Params) -> bytes:
         raise LocalProtocolError("parameters must be a sequence, not a dict")
     if len(params) > MAX_PARAMS:
         raise LocalProtocolError(f"{len(params)} parameters, but a statement can have at most {MAX_PARAMS}")
+    return _encode_params(params, 1)
+
+
+def _encode_params(params: Sequence[Value], count_size: int) -> bytes:
     try:
         joined = "".join(params)  # type: ignore[arg-type]  # texts alone: what an import has
     except TypeError:
@@ -138,11 +142,11 @@ def encode_params(params: Params) -> bytes:
             cells = _encode_mixed(params, kinds)
     except (KeyError, LocalProtocolError, struct_error):
         raise _explained(params) from None
-    return b"".join((_header(codes), *cells))
+    return b"".join((_header(codes, count_size), *cells))
 
 
-def _header(codes: bytes) -> bytes:
-    return b"".join((bytes((len(codes),)), codes, bytes(~len(codes) % 8)))
+def _header(codes: bytes, count_size: int = 1) -> bytes:
+    return b"".join((len(codes).to_bytes(count_size, "little"), codes, bytes(-(count_size + len(codes)) % 8)))
 
 
 def _encode_mixed(values: Sequence[Value], kinds: Sequence[type]) -> list[bytes]:
@@ -212,6 +216,14 @@ class Encoded:
 
     def __len__(self) -> int:
         return self._count
+
+
+class ManyParams(Encoded):
+    """Any number of parameters, counted in four bytes. They need a request with schema 1, and a server from 1.12 on."""
+
+    def __init__(self, params: Sequence[Value]) -> None:
+        self.data = _encode_params(params, 4)
+        self._count = len(params)
 
 
 def _encode_joined(data: bytes, separator: bytes) -> bytes | None:

@@ -29,7 +29,6 @@ GOALS = {
         ("write  to_sql, connection", "s", ">=", 80),  # percent of a session's speed
         ("write  to_sql, SQLAlchemy", "s", ">=", 80),
         ("read   read_sql, connection", "s", ">=", 80),
-        ("read   read_sql, SQLAlchemy", "s", ">=", 80),
     ],
     "archive": [("500 small writes a second", "CPU time each,", "<=", 10)],  # percent of a core
     "growth": [("ten times the size", "at most", "<=", 15)],

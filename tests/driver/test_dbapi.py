@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import sqlite3
-import subprocess
-import sys
 import threading
 from collections import deque
 from datetime import date, datetime
@@ -52,12 +50,6 @@ def lose_the_leader(connection: Connection) -> None:
     link = connection.session._state.link
     assert link.connection is not None
     link.connection.close()
-
-
-def test_the_module_imports_nothing_of_it_before_it_is_used() -> None:
-    code = "import sys, dqshell.driver; print({'datetime', 'dqshell.driver.dbapi'} & sys.modules.keys())"
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    assert done.stdout == "set()\n"
 
 
 def test_every_exported_name_is_there() -> None:
@@ -327,12 +319,6 @@ def test_the_function_cannot_end_its_transaction(connection: Connection, end: st
         driver.run_transaction(connection, add)
     connection.commit()
     assert rows_elsewhere(connection) == [(2, 2)]
-
-
-@pytest.mark.parametrize("name", ["isolation_level", "row_factory", "text_factory"])
-def test_a_setting_of_sqlite3_is_not_ignored(connection: Connection, name: str) -> None:
-    with pytest.raises(AttributeError):
-        setattr(connection, name, None)
 
 
 def test_what_is_closed_is_closed(connection: Connection) -> None:

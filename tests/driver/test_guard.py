@@ -310,14 +310,12 @@ def test_names_of_databases_have_a_length_that_servers_survive(victim: Victim) -
     victim.assert_well()
 
 
-def test_more_parameters_than_fit_into_a_byte_are_refused(victim: Victim, database: str) -> None:
+def test_more_parameters_than_fit_into_a_byte_do_not_become_null(victim: Victim, database: str) -> None:
     sql = f"SELECT {'+'.join('?' * 256)}"
     with Session(victim.cluster.addresses, database, limits=PATIENT) as session:
         rows = [row for page in session.run(sql[:-2], [1] * 255).pages for row in page]
         assert rows == [(255,)]
-        with pytest.raises(Error, match="256 parameters") as caught:
-            session.run(sql, [1] * 256)
-        assert caught.value.outcome is Outcome.NOT_APPLIED
+        assert session.run(sql, [1] * 256).fetchall() == [(256,)]
         assert list(session.run("SELECT 1").pages) == [[(1,)]]
 
 

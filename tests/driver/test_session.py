@@ -113,7 +113,8 @@ def test_what_was_set_on_the_connection_is_set_on_the_next_too(session: Session,
     assert session.run("PRAGMA cache_size").fetchall() == [(7,)]
     assert session.run("PRAGMA defer_foreign_keys").fetchall() == [(0,)]
     assert [notice.partition(" (found after")[0] for notice in notices.heard] == [
-        "somebody tripped over the cable; it leads again"
+        "PRAGMA foreign_keys=ON has no effect inside a transaction: they stay off",
+        "somebody tripped over the cable; it leads again",
     ]
 
 

@@ -53,7 +53,7 @@ def _is_before(one: str, other: str) -> bool:
 
 
 COUNTS_IN_A_BYTE = Releases("", "1.11.1")
-"""They count parameters in one byte, and bind NULLs if there are more than 255. We never send that many."""
+"""They count parameters in one byte, and bind NULLs if there are more than 255 (see many_parameters.py)."""
 
 COMPARES_BEGINNINGS = Releases("", "1.14.0")
 """They compare only the beginning of a database's name: `lib` opens `library`."""
@@ -185,6 +185,16 @@ _DANGEROUS: dict[str, tuple[tuple[str | None, ...], Releases | None, str]] = {
     "wal_checkpoint": ((), CRASHES_ON_SETTINGS, _MANAGED),
 }
 
+# Settings that programs send when they connect, and that newer servers refuse although they hold anyway. Whatever
+# `synchronous` is, a commit is on the disks of a majority before it is answered.
+_HOLDING = {
+    "journal_mode": ("wal",),
+    "locking_mode": ("normal",),
+    "page_size": ("4096",),
+    "read_uncommitted": _OFF,
+    "synchronous": ("normal", *_OFF, *_ON),
+}
+
 # Changes of SQLite's schema tables. If one leaves SQL that SQLite cannot parse, every node crashes, and crashes again
 # each time it starts (dqlite src/fsm.c).
 _CHANGES_SCHEMA = (  # compiled on first use, which takes 3 ms
@@ -236,6 +246,12 @@ def check_statement(statement: Statement, kind: Releases) -> None:
         advice = "Leave it out: new rows use the free pages. dqlite 1.18.2 and later can do it."
     if reason:
         raise EndangersServer(reason, advice=f"{advice} {EndangersServer.advice}")
+
+
+def holds_anyway(statement: Statement) -> bool:
+    """Whether this is a PRAGMA that asks for something that all servers do."""
+    name, argument = statement.pragma or ("", None)
+    return statement.verb == "PRAGMA" and argument in _HOLDING.get(name, ())
 
 
 def _breaks_schema(statement: Statement) -> bool:

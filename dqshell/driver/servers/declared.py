@@ -27,6 +27,7 @@ from ..connection import Connection
 from ..exchange import Patience
 from ..statement import BEGIN, ROLLBACK_TO, SAVEPOINT, Statement, fold, quoted, tokens, unquoted
 from . import OURS
+from .result_columns import long_names
 
 if TYPE_CHECKING:
     from .value_triggers import Column, ValueTriggers
@@ -124,14 +125,16 @@ class DeclaredTypes:
 
     def _prepare_query(self, connection: Connection, queries: Sequence[str]) -> Sequence[str]:
         self._know(connection, queries[0] if len(queries) == 1 else "\n".join(queries))
+        sql, behind = queries[0], queries[1:]
+        if behind:
+            behind = list(takewhile(lambda query: long_names(query) is None, behind))
         if not self._tables:
-            return queries[1:]
-        sql = queries[0]
-        if sql not in self._columns:
+            return behind
+        if sql not in self._columns and long_names(sql) is None:
             if len(self._columns) == _REMEMBERED:
                 self._columns.clear()
             self._columns[sql] = self._ask_for_names(connection, sql) if self._may_return_one(sql) else None
-        return list(takewhile(lambda query: not self._may_return_one(query), queries[1:]))
+        return list(takewhile(lambda query: not self._may_return_one(query), behind))
 
     def _may_return_one(self, sql: str) -> bool:
         """Whether a query may return such a column: it names the column, or uses a view or `*`."""
@@ -163,7 +166,7 @@ class DeclaredTypes:
     ) -> Rows:
         """Run a statement that returns rows, after `prepare`. Raises as Connection.query does."""
         sql = statement.sql
-        names = self._columns.get(sql)
+        names = self._columns.get(sql) or (long_names(sql) if statement.verb == "SELECT" else None)
         if names is None:
             rows = connection.query(self._returning.get(sql, sql), params, behind, limit)
             if not (rows.is_converted and statement.reads):
@@ -176,7 +179,7 @@ class DeclaredTypes:
 
             try:
                 rows = connection.query(as_expressions(sql, len(names)), params, behind, limit)
-                rows.columns = names
+                rows.columns = names.copy()
                 return rows
             except ProgrammingError as error:
                 _compile(connection, sql)

@@ -1,0 +1,59 @@
+"""Let Alembic's migrations do on a cluster what they do on SQLite, which enforces no foreign keys by default.
+
+A batch operation copies a table and drops the old one. With foreign keys, that deletes the rows that refer to it. So
+they are turned off on a connection that migrates. Where that is too late, the driver refuses the DROP TABLE.
+"""
+
+from __future__ import annotations
+
+import logging
+from typing import Any
+
+from alembic.ddl.impl import DefaultImpl
+from sqlalchemy import Connection, event
+from sqlalchemy.dialects.sqlite.base import SQLiteDialect
+
+from .driver import DatabaseConnection
+from .driver.foreign_keys import turns_on
+from .driver.statement import Statement
+from .errors import Refused
+
+_log = logging.getLogger("alembic.ddl.dqlite")
+_ForSQLite: Any = DefaultImpl.get_by_dialect(SQLiteDialect())  # Alembic's own class, unless the program has another
+
+
+class Migrations(_ForSQLite):  # type: ignore[misc]
+    """Alembic chooses this class by the name of the dialect, which is SQLite's. It changes nothing for SQLite."""
+
+    __dialect__ = "sqlite"
+
+    def start_migrations(self) -> None:
+        super().start_migrations()
+        _stop_enforcing(self.connection)
+
+    def prep_table_for_batch(self, batch_impl: Any, table: Any) -> None:
+        super().prep_table_for_batch(batch_impl, table)
+        _stop_enforcing(self.connection)
+
+
+def _stop_enforcing(connection: object) -> None:
+    ours = connection.connection.dbapi_connection if isinstance(connection, Connection) else None
+    if not isinstance(connection, Connection) or not isinstance(ours, DatabaseConnection):
+        return  # another database, or a script is being written
+    try:
+        ours.execute("PRAGMA foreign_keys=OFF")
+    except Refused:
+        return  # the transaction has written
+    if not event.contains(connection, "before_cursor_execute", _keep_off):
+        event.listen(connection, "before_cursor_execute", _keep_off, retval=True)
+        connection.detach()  # the pool must not hand it to the application
+
+
+def _keep_off(_: Connection, cursor: Any, sql: str, parameters: Any, *_rest: Any) -> tuple[str, Any]:
+    """Warn of the PRAGMA foreign_keys=ON with which many migrations end, instead of failing at it."""
+    if "foreign_keys" in sql.lower() and cursor.connection.in_transaction and not cursor.connection.has_only_read:
+        name, argument = Statement(sql).pragma or ("", None)
+        if name == "foreign_keys" and turns_on(argument or ""):
+            _log.warning("%s has no effect inside a transaction; other connections enforce foreign keys", sql)
+            return "", ()
+    return sql, parameters

@@ -1,0 +1,90 @@
+"""SQL that expects SQLite's default, no foreign keys, keeps its rows or is stopped."""
+
+from __future__ import annotations
+
+import sqlite3
+from contextlib import closing
+
+import pytest
+
+from dqshell import driver
+from dqshell.driver.foreign_keys import turns_on
+from dqshell.errors import Refused
+
+SCHEMA = """CREATE TABLE users (id INTEGER PRIMARY KEY, name);
+    CREATE TABLE orders (user REFERENCES Users ON DELETE {});
+    INSERT INTO users VALUES (1, 'a'); INSERT INTO orders VALUES (1);"""
+NEW = "CREATE TABLE {} (id INTEGER PRIMARY KEY, name NOT NULL); INSERT INTO {} SELECT * FROM {};"
+REBUILD = NEW.format("new", "new", "[USERS]") + 'DROP TABLE IF EXISTS main."users"; ALTER TABLE new RENAME TO users;'
+RENAME_FIRST = f"ALTER TABLE users RENAME TO old; {NEW.format('users', 'users', 'old')} DROP TABLE old;"
+
+
+class Notices(driver.Listener, list):
+    def notice(self, message):
+        self.append(message)
+
+
+@pytest.fixture
+def program(cluster, database):
+    with closing(driver.connect(cluster.addresses, database)) as connection:
+        connection.session._state.link.listener = Notices()
+        yield connection
+
+
+def notices(program):
+    return [notice for notice in program.session._state.link.listener if "foreign" in notice]
+
+
+@pytest.mark.parametrize("action", ["CASCADE", "SET NULL"])
+@pytest.mark.parametrize("script", [REBUILD, f"BEGIN; {REBUILD}", RENAME_FIRST, "BEGIN; PRAGMA foreign_keys=0"])
+def test_a_script_that_would_lose_rows_is_stopped(program, action, script):
+    program.executescript(SCHEMA.format(action))
+    with pytest.raises(Refused, match="foreign keys"):
+        program.executescript(script)
+    assert program.execute("SELECT * FROM orders").fetchall() == [(1,)]
+
+
+@pytest.mark.parametrize(("first", "left"), [("PRAGMA foreign_keys=OFF;", [(1,)]), ("DELETE FROM users;", [])])
+def test_the_advice_works(program, first, left):
+    program.executescript(f"{SCHEMA.format('CASCADE')} {first} BEGIN; {REBUILD} COMMIT")
+    assert program.execute("SELECT * FROM orders").fetchall() == left
+    assert notices(program) == []
+
+
+def test_any_other_drop_says_which_tables_it_has_changed(program):
+    program.executescript(SCHEMA.format("CASCADE") + "DROP TABLE users; DROP TABLE IF EXISTS users; DROP TABLE orders")
+    [notice] = notices(program)
+    assert "orders" in notice
+
+
+def test_the_pragma_works_after_queries_as_in_sqlite3(program):
+    program.executescript(SCHEMA.format("CASCADE"))
+    for value in 0, 1:
+        program.execute("SELECT * FROM users")
+        program.execute(f"PRAGMA foreign_keys={value}")
+        assert program.execute("PRAGMA foreign_keys").fetchall() == [(value,)]
+
+
+@pytest.mark.parametrize("value", [0, 1])
+def test_after_a_write_the_pragma_raises_unless_it_holds(program, value):
+    program.execute(f"PRAGMA foreign_keys={value}")
+    program.execute("SELECT 1")
+    program.execute("CREATE TABLE t (a)")
+    program.execute(f"PRAGMA foreign_keys={value}")
+    with pytest.raises(Refused, match="no effect"):
+        program.execute(f"PRAGMA foreign_keys={1 - value}")
+    program.rollback()
+    assert program.execute("SELECT * FROM sqlite_master").fetchall() == []
+
+
+def test_a_session_is_told_that_foreign_keys_stay_off(program):
+    for sql in "PRAGMA foreign_keys=OFF", "BEGIN", "PRAGMA foreign_keys=ON":
+        program.session.run(sql)
+    assert len(notices(program)) == 1
+
+
+@pytest.mark.parametrize("argument", "0 1 2 256 -1 +1 01 on off yes no true false full nonsense 1.5 0.5".split())
+def test_an_argument_is_read_as_sqlite_reads_it(argument):
+    with closing(sqlite3.connect(":memory:")) as connection:
+        connection.execute(f"PRAGMA foreign_keys={argument}")
+        assert connection.execute("PRAGMA foreign_keys").fetchall() == [(turns_on(argument),)]

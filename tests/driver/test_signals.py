@@ -1,0 +1,112 @@
+"""What a program's signal handler raises reaches the program, with the outcome of the statement."""
+
+from __future__ import annotations
+
+import pickle
+import signal
+from contextlib import closing, contextmanager
+
+import pytest
+import sqlalchemy as sa
+
+from dqshell import driver
+from dqshell.driver.transport import stream
+from dqshell.errors import Abandoned, Interrupted, Outcome, ReadCutOff
+
+NUMBERS = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000) SELECT i FROM n"
+
+
+class TooLate(Exception):
+    def __init__(self, *, seconds=3):
+        super().__init__("too late")
+        self.seconds = seconds
+
+
+KINDS = [KeyboardInterrupt, TimeoutError, ConnectionResetError, TooLate, SystemExit]
+
+
+@contextmanager
+def signalled(kind, method="receive_into"):
+    """A real signal arrives when the driver next calls this method of its stream."""
+    original = getattr(stream.Stream, method)
+
+    def handler(*_):
+        raise kind
+
+    def first(*arguments):
+        patch.undo()
+        signal.raise_signal(signal.SIGUSR1)
+        return original(*arguments)
+
+    before = signal.signal(signal.SIGUSR1, handler)
+    try:
+        with pytest.MonkeyPatch.context() as patch, pytest.raises(kind) as raised:  # noqa: PT012
+            patch.setattr(stream.Stream, method, first)
+            yield raised
+    finally:
+        signal.signal(signal.SIGUSR1, before)
+
+
+@pytest.fixture
+def program(cluster, database, trusting):
+    with closing(driver.connect(cluster.addresses, database)) as connection:
+        with connection:
+            connection.execute("CREATE TABLE t (a)")
+        yield connection
+
+
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("method", ["send", "receive_into"])
+def test_a_query_is_not_applied(program, kind, method):
+    with signalled(kind, method) as raised:
+        program.execute("SELECT 1")
+    assert raised.value.outcome is Outcome.NOT_APPLIED
+    assert isinstance(raised.value, Interrupted) == (kind is not SystemExit)
+    program.rollback()
+    assert program.execute("SELECT 2").fetchall() == [(2,)]
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_commit_is_unknown(program, kind):
+    program.execute("INSERT INTO t VALUES (1)")
+    with signalled(kind) as raised:
+        program.commit()
+    assert not program.in_transaction
+    assert raised.value.outcome is Outcome.UNKNOWN
+    assert isinstance(raised.value, Abandoned) == (kind is not SystemExit)
+    assert "unknown" in raised.value.__notes__[-1]
+
+
+def test_a_clause_for_exceptions_does_not_swallow_ctrl_c(program):
+    with signalled(KeyboardInterrupt) as raised:
+        try:
+            program.execute("SELECT 1")
+        except Exception:
+            pytest.fail("swallowed")
+    copy = pickle.loads(pickle.dumps(raised.value))
+    assert isinstance(copy, KeyboardInterrupt)
+    assert isinstance(copy, driver.Error)
+
+
+def test_the_exception_keeps_its_own_facts(program):
+    with signalled(TooLate) as raised:
+        program.execute("SELECT 1")
+    assert (str(raised.value), raised.value.seconds) == ("too late", 3)
+
+
+@pytest.mark.parametrize("kind", [KeyboardInterrupt, TimeoutError])
+def test_rows_that_an_interrupt_has_cut_off_do_not_end_in_silence(program, kind):
+    rows = program.execute(NUMBERS)
+    with signalled(kind):
+        program.execute("INSERT INTO t VALUES (1)")
+    with pytest.raises(ReadCutOff):
+        rows.fetchall()
+
+
+@pytest.mark.parametrize("kind", [KeyboardInterrupt, TimeoutError])
+def test_sqlalchemy_does_not_wrap_it(cluster, database, kind):
+    engine = sa.create_engine(f"dqlite://{cluster.addresses[0]}/{database}")
+    with engine.connect() as connection, signalled(kind) as raised:
+        connection.exec_driver_sql("SELECT 1")
+    engine.dispose()
+    assert raised.value.outcome is Outcome.NOT_APPLIED
