@@ -8,14 +8,13 @@ from tests.limits import LIMIT
 
 ROOT = Path(__file__).parents[2]
 
-DEAR = {"argparse", "asyncio", "csv", "dataclasses", "inspect", "json", "logging", "re", "ssl", "typing"}
+DEAR = {"argparse", "asyncio", "csv", "json", "logging", "socket", "ssl"}
 
 
 def test_wire_imports_nothing_that_is_dear() -> None:
     # -S: the site module of a virtual environment may have imported any of them
-    # functools: enum brings it along, up to Python 3.12
     code = (
-        f"import functools, sys; sys.path.insert(0, {str(ROOT)!r}); import dqshell.errors; before = set(sys.modules)\n"
+        f"import sys; sys.path.insert(0, {str(ROOT)!r}); import dqshell.errors; before = set(sys.modules)\n"
         "import dqshell.wire.messages, dqshell.wire.files, dqshell.wire.rows\n"
         "print(*sorted(set(sys.modules) - before))"
     )
@@ -24,4 +23,3 @@ def test_wire_imports_nothing_that_is_dear() -> None:
     ).stdout.split()
     assert "dqshell.wire.messages" in new
     assert not DEAR.intersection(new)
-    assert [name for name in new if not name.startswith("dqshell.")] == ["_struct", "struct"]

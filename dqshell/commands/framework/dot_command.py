@@ -123,18 +123,19 @@ class Command:
             return [word.rstrip() for word in rest.split(maxsplit=self.most - 1)]
         return split_words(rest, self.name)
 
-    def given(self, words: Sequence[str]) -> tuple[Values, Sequence[str]]:
+    def given(self, words: Sequence[str], notice: Callable[[str], object] = str) -> tuple[Values, Sequence[str]]:
         """Separate the options from the arguments. Raises InterfaceError."""
         options: Values = {}
         if self.options:
-            options, words = given_options(words, self.options, f".{self.name}", before="FILE..." in self.arguments)
+            before = "FILE..." in self.arguments
+            options, words = given_options(words, self.options, f".{self.name}", before, notice)
         if not sum(not word.startswith("[") for word in self.arguments.split()) <= len(words) <= self.most:
             raise InterfaceError(f"usage: {self.usage}", advice=f".help {self.name} explains it.")
         return options, words
 
     def run(self, shell: Shell, words: Sequence[str]) -> bool:
         """Run the command. Returns False if input must stop, because a script that it ran was stopped by an error."""
-        options, arguments = self.given(words)
+        options, arguments = self.given(words, shell.console.notice)
         if self.changes and not options.get("dry_run") and shell.session.readonly:
             advice = "dqshell --no-readonly allows changes."
             raise Refused(f".{self.name} refused: this session is read-only", advice=advice)

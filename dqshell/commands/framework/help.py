@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping
+from typing import Any
 
 import click
 
@@ -14,6 +16,7 @@ from .parsing import is_among, long, options_of
 
 _WIDEST = 100  # columns; longer lines are hard to read
 _NARROWEST = 40
+_UNBREAKABLE = "\N{NON-BREAKING HYPHEN}"
 
 _BEGIN = """\
 Usage: dqshell [OPTIONS] [COMMAND] ...
@@ -33,8 +36,24 @@ _END = (
 )
 
 
-def _page(width: int) -> click.HelpFormatter:
-    return click.HelpFormatter(width=min(max(width, _NARROWEST), _WIDEST))
+class _Page(click.HelpFormatter):
+    """A page of help, on which no option is broken at one of its hyphens."""
+
+    def __init__(self, width: int) -> None:
+        super().__init__(width=min(max(width, _NARROWEST), _WIDEST))
+
+    def write_text(self, text: str) -> None:
+        super().write_text(_unbreakable(text))
+
+    def write_dl(self, rows: Iterable[tuple[str, str]], *arguments: Any, **more: Any) -> None:
+        super().write_dl([(term, _unbreakable(text)) for term, text in rows], *arguments, **more)
+
+    def getvalue(self) -> str:
+        return super().getvalue().replace(_UNBREAKABLE, "-")
+
+
+def _unbreakable(text: str) -> str:
+    return re.sub(r"--[\w-]+", lambda option: option[0].replace("-", _UNBREAKABLE), text)
 
 
 def _text(page: click.HelpFormatter, text: str) -> None:
@@ -51,7 +70,7 @@ def _section(page: click.HelpFormatter, title: str, rows: Iterable[tuple[str, st
 
 def overview(width: int) -> str:
     """The help for the whole program."""
-    page = _page(width)
+    page = _Page(width)
     page.write(_BEGIN)
     for group in dict.fromkeys(entry.group for entry in COMMANDS.values()):
         _section(
@@ -67,7 +86,7 @@ def overview(width: int) -> str:
 
 def explanation(entry: Entry, width: int) -> str:
     """The help for one command."""
-    command, page = entry.load(), _page(width)
+    command, page = entry.load(), _Page(width)
     ctx = click.Context(command, show_default=True)
     page.write_usage(f"dqshell {entry.name}", f"[OPTIONS] {command.arguments}".rstrip())
     page.write_paragraph()
@@ -87,7 +106,7 @@ def explanation(entry: Entry, width: int) -> str:
 
 def dot_overview(commands: Mapping[str, Command], width: int) -> list[str]:
     """All dot-commands, in groups."""
-    page = _page(width)
+    page = _Page(width)
     for group in dict.fromkeys(command.group for command in commands.values()):
         inside = sorted((one for one in commands.values() if one.group == group), key=lambda one: one.name)
         _section(page, group, [(f".{one.name} {one.arguments}".rstrip(), one.help) for one in inside])
@@ -96,7 +115,7 @@ def dot_overview(commands: Mapping[str, Command], width: int) -> list[str]:
 
 def dot_explanation(command: Command, width: int) -> list[str]:
     """The help for one dot-command."""
-    page = _page(width)
+    page = _Page(width)
     page.write(f"{command.usage}\n")
     _text(page, command.text)
     _section(page, "Options", [(long(option), option.help) for option in command.options if option.help])

@@ -55,13 +55,23 @@ def _setting(usage: str, read: Callable[[str], object] | None = None) -> Decorat
 
 
 def _sqlite3(flag: str, name: str = "ignored", **more: Any) -> Decorator:
-    """An option of sqlite3, which is a whole word after one dash. It sets our option `name`."""
-    return click.option(flag, name, is_flag=True, hidden=True, expose_value=False, **more)
+    """An option of sqlite3, which is a whole word after one dash. It sets our option `name`, if the command has it."""
+
+    def check(ctx: click.Context, _: click.Parameter, is_given: object) -> None:
+        is_known = name == "ignored" or any(one.name == name and one.expose_value for one in ctx.command.params)
+        if is_given and not is_known and not ctx.resilient_parsing:
+            raise InterfaceError(
+                f"{ctx.command_path} has no option --{name}", advice=f"{ctx.command_path} --help lists all."
+            )
+
+    return click.option(
+        flag, name, **{"is_flag": True, "hidden": True, "expose_value": False, "callback": check, **more}
+    )
 
 
 def _elsewhere(flag: str, ours: str) -> Decorator:
     def refuse(ctx: click.Context, _: click.Parameter, is_given: bool) -> None:
-        if is_given:
+        if is_given and not ctx.resilient_parsing:
             raise InterfaceError(f"dqshell has no option {flag}", advice=f"Here it is {ours}.")
 
     return _sqlite3(flag, f"sqlite3_{flag[1:]}", callback=refuse, is_eager=True)
@@ -148,7 +158,7 @@ output_options = together(
     click.option("-H", "--headers", is_flag=True, help="show column names also where they are off by default"),
 )
 # Every command with -c or -s needs all of these, or click reads -csv as "-c sv".
-_sqlite3_options = together(
+sqlite3_options = together(
     *(_sqlite3(f"-{mode}", "format", flag_value=mode) for mode in _MODES),
     _sqlite3("-header", "headers"),
     _sqlite3("-readonly", "readonly"),
@@ -159,7 +169,7 @@ _sqlite3_options = together(
     _elsewhere("-init", "--read FILE"),
 )
 message_options = together(
-    _sqlite3_options,
+    sqlite3_options,
     click.option(
         "--errors", type=one_of("text|json"), help="how errors look on stderr: text, or json, one object a line"
     ),

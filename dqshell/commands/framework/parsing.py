@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from difflib import get_close_matches
 from functools import cache
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
 
@@ -21,6 +22,14 @@ Values = dict[str, Any]  # of options, by name
 Decorator = Callable[[Callable[..., Any]], Callable[..., Any]]
 
 ORDER = "order"  # among the values: the name of each option that was given, in the order of the command line
+OVERRIDDEN = "overridden"  # in a context's `meta`: a notice for each option of which only the last value is used
+
+
+class _Given(NamedTuple):
+    """An option where it was typed. `text`: its value; None if it takes none."""
+
+    name: str
+    text: str | None
 
 
 class Kind(click.ParamType):  # type: ignore[type-arg]
@@ -77,8 +86,9 @@ class Command(click.Command):
         except click.UsageError:
             usage = f"{name} [OPTIONS] {self.arguments}".rstrip()
             raise InterfaceError(f"usage: {usage}", advice=f"{name} --help explains it.") from None
-        # Only click's parser knows the order of different options.
-        ctx.meta[ORDER] = [one.name for one in self.make_parser(ctx).parse_args(given)[2] if one in self.options]
+        order = list(_in_order(self.params, given, ctx.allow_interspersed_args))
+        ctx.meta[ORDER] = [one.name for one in order]
+        ctx.meta[OVERRIDDEN] = list(_overridden(self.options, order))
         return rest
 
     def _unknown(self, flag: str, command: str) -> InterfaceError:
@@ -106,6 +116,53 @@ class Command(click.Command):
         assert self.callback is not None
         keywords = inspect.getfullargspec(self.callback).kwonlyargs
         return self.callback(call, *words, **{name: call.values[name] for name in keywords})
+
+
+def _in_order(params: Sequence[click.Parameter], words: Sequence[str], goes_on: bool) -> Iterator[_Given]:
+    """The options among the words. Click keeps no order between different options, so it reads them one by one here.
+
+    `goes_on`: options may follow an argument.
+    """
+    options = [one for one in params if isinstance(one, click.Option)]
+    rest = list(reversed(words))
+    while rest and (word := rest.pop()) != "--":
+        if not word.startswith("-") or word == "-":
+            if not goes_on:
+                return
+            continue
+        possible = [one for one in options if any(flag.lstrip("-") in word for flag in one.opts)]
+        try:
+            yield from _as_typed(possible, [word])
+        except click.BadOptionUsage:  # its value is the next word, or missing
+            with suppress(click.BadOptionUsage):
+                yield from _as_typed(possible, [word, *rest[-1:]])
+            del rest[-1:]
+
+
+def _as_typed(options: Sequence[click.Option], words: list[str]) -> list[_Given]:
+    """The options in one word, such as -vvf, which the next word may complete. Raises click.BadOptionUsage."""
+    params: list[click.Parameter] = [
+        click.Option([*one.opts, f"number_{number}"], count=not takes_value(one)) for number, one in enumerate(options)
+    ]
+    command = click.Command("", params=params, add_help_option=False)
+    ctx = command.make_context("", words, ignore_unknown_options=True, allow_extra_args=True)
+    found = []
+    for name, value in ctx.params.items():
+        option = options[int(name.removeprefix("number_"))]
+        if takes_value(option):
+            found += [_Given(str(option.name), value)] if value is not None else []
+        else:
+            found += [
+                _Given(str(option.name), option.flag_value if isinstance(option.flag_value, str) else None)
+            ] * value
+    return found
+
+
+def _overridden(options: Iterable[click.Option], order: Sequence[_Given]) -> Iterator[str]:
+    """A notice for each option that takes one value, but was given several."""
+    for option in options:
+        if not option.multiple and len({one.text for one in order if one.name == option.name}) > 1:
+            yield f"{option.opts[-1]} was given more than once; only its last value is used"
 
 
 def _metavar(argument: click.Argument) -> str:
@@ -158,17 +215,23 @@ def peek(options: Iterable[click.Option], words: Sequence[str], **settings: Any)
 
 
 def given_options(
-    words: Sequence[str], options: Sequence[click.Option], command: str, before: bool = False
+    words: Sequence[str],
+    options: Sequence[click.Option],
+    command: str,
+    before: bool = False,
+    notice: Callable[[str], object] = str,
 ) -> tuple[Values, list[str]]:
     """The options of a dot-command that were given, the last one last, and the other words. Raises InterfaceError.
 
     As in sqlite3, a whole name may follow one dash, and a negative number is no option. The value of an option without
-    one is how often it was given. `before`: no options follow the first word.
+    one is how often it was given. `before`: no options follow the first word. `notice` hears of overridden values.
     """
     flags = {flag for option in options for flag in option.opts}
     changed = [f"-{word}" if f"-{word.partition('=')[0]}" in flags else word for word in words]
     has_number = any(word[:1] == "-" and word[1:2].isdigit() for word in words)
     ctx = read(options, changed, command, allow_interspersed_args=not before, ignore_unknown_options=has_number)
+    for text in ctx.meta[OVERRIDDEN]:
+        notice(text)
     given: Values = {}
     for name in ctx.meta[ORDER]:
         earlier = given.pop(name, 0)
