@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -14,7 +14,7 @@ from ..interrupts import note
 from ..output.console import Console, SeenEnough
 from ..output.recent import KEPT, Recent, RecentStatement
 from ..output.report import Place
-from ..render.renderer import Renderer
+from ..render.renderer import Page, Renderer
 from .script import DotCommand, Item
 
 if TYPE_CHECKING:
@@ -114,9 +114,10 @@ class Executor:
             statement = _checked(sql)
             if params is None:
                 along = self._along(statement, behind)
+        was_asked = not statement.reads and self.guard(statement, is_typed)
         if self.whole is not None and self.whole.skips(statement):
             return
-        if statement.deletes_database or (is_typed and statement.verb in _MAY_DESTROY):
+        if statement.deletes_database or (is_typed and statement.verb in _MAY_DESTROY and not was_asked):
             from .destructive import ask_about
 
             ask_about(statement, self.session, self.console)
@@ -159,6 +160,16 @@ class Executor:
             self._batches.ran(statement, self.session)
         self.options.after(self.console, done)
         self.console.summary(done, self.session.transaction.is_open)
+
+    # What the interpreter knows of products.
+
+    def guard(self, statement: Statement, is_typed: bool) -> bool:
+        """Warn before a statement that may write. Returns whether the user was asked. Raises Error."""
+        return False
+
+    def labels(self, statement: Statement) -> Callable[[Page], Page] | None:
+        """A function that replaces values in this statement's result for the prompt, or None."""
+        return None
 
     # Batches of changes.
 
@@ -226,9 +237,10 @@ class Executor:
         renderer = self._renderer or self.console.renderer()
         if was_sent and renderer.is_reusable:
             self._renderer = renderer
+        relabel = None if self._in_script else self.labels(statement)
         try:
             renderer.columns(columns)
-            for page in result.pages_made_by(renderer.form):
+            for page in map(relabel, result.pages) if relabel else result.pages_made_by(renderer.form):
                 if isinstance(page, str):
                     renderer.text(page)
                     count = None

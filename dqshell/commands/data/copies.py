@@ -22,6 +22,7 @@ from ..cluster.nodes import connect_to_leader, find_node
 from ..framework.call import Call
 from ..framework.options import connection_options, dry_run_option, exactly_once_option, yes_option
 from ..framework.parsing import Command, Kind
+from ..sql.kubernetes import is_kubernetes
 
 if TYPE_CHECKING:
     from ...copies.backup import Manifest
@@ -252,6 +253,11 @@ def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool)
         ) as session,
     ):
         source.check_values(console.progress)
+        if is_kubernetes(session):
+            from ...kube.guards import RESTORES
+
+            console.tell("warning", RESTORES.what, shown=True)
+            console.tell("hint", RESTORES.advice, shown=True)
         plan = restore.plan(session, source, force)
         if dry_run:
             console.line(str(plan))

@@ -7,7 +7,7 @@ from copy import copy
 from typing import TYPE_CHECKING, BinaryIO
 
 from ...driver import Session, Value
-from ...driver.statement import COMMIT, is_setting
+from ...driver.statement import COMMIT, Statement, is_setting
 from ...errors import (
     Abandoned,
     Cancelled,
@@ -28,6 +28,7 @@ from ...sql.script import DotCommand, Item, Script
 from ...sql.script_file import has_ended, open_script, readable
 from ...sql.splitter import IncompleteStatement, UnreadableScript
 from ..framework.call import Quit
+from .kubernetes import Guard, Page, labels
 
 if TYPE_CHECKING:
     from ...output.progress import Progress
@@ -69,6 +70,7 @@ class Interpreter(Executor):
         self.if_interrupted: Callable[[], Interrupted] | None = None
         self.left_with: int | None = None
         self._commands = commands
+        self._guard = Guard(console)
         self._first = first
         self._depth = 0  # level of nested scripts
         self._number = 0  # of the current statement or command
@@ -277,6 +279,12 @@ class Interpreter(Executor):
         self.session.creation.behind = behind
         place = self._place if self.whole is not None else None
         self.run_statement(sql, params, place, is_typed=not self.reads_script, behind=behind)
+
+    def guard(self, statement: Statement, is_typed: bool) -> bool:
+        return self._guard.check(statement, self.session, is_typed, self.whole is not None)
+
+    def labels(self, statement: Statement) -> Callable[[Page], Page] | None:
+        return None if self.reads_script else labels(statement, self.console)
 
     def _translated(self, item: Item, error: Error) -> str:
         """Translate a statement that SQLite does not know, but other shells do; "" if there is no translation."""

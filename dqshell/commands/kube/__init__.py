@@ -1,0 +1,1 @@
+"""The commands for Kubernetes' objects in the table `kine`."""

@@ -1,0 +1,126 @@
+"""Share what all commands for Kubernetes need: options, the table, and the reading of RESOURCE and NAME."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+
+import click
+
+from ...errors import ConfigurationError, InterfaceError
+from ...kube.catalog import Catalog
+from ...kube.kine import Kine
+from ...kube.resources import Resource
+from ...kube.sources import Source, open_source
+from ...output.console import Console
+from ...sql.executor import check_reads
+from ..framework.call import Call
+from ..framework.options import connection_options
+from ..framework.parsing import Command, Kind
+
+DATABASE = "k8s"
+
+database_option = click.option(
+    "--database", type=Kind("DATABASE"), help=f"Kubernetes' database  [default: the configured one, or {DATABASE}]"
+)
+directory_option = click.option(
+    "--directory", type=Kind("FILE"), help="read a node's data directory, an archive or a backup, not a running cluster"
+)
+at_option = click.option(
+    "--at", type=Kind("ENTRY|TIME"), help="of a directory or an archive: as it was after an entry, or at a time"
+)
+namespace_option = click.option("-n", "--namespace", type=Kind("NAMESPACE"), help="this namespace")
+all_namespaces_option = click.option("-A", "--all-namespaces", is_flag=True, help="all namespaces")
+secrets_option = click.option("--show-secrets", is_flag=True, help="show the data of Secrets")
+
+
+@click.command(cls=Command)
+@click.argument("words", type=Kind("COMMAND"), nargs=-1, metavar="COMMAND")
+@namespace_option
+@database_option
+@directory_option
+@at_option
+@connection_options
+def kube(call: Call, *words: str) -> None:
+    """Work with Kubernetes' objects in the datastore of MicroK8s or Canonical Kubernetes. No API server is needed.
+
+    Commands that only read also take --directory, so they work when the cluster is dead. Resources, their short names,
+    -n, -A and -o are as in kubectl.
+
+    Examples:
+      sudo dqshell -C microk8s kube top
+      dqshell kube get pods -A --directory backup.db
+    """
+    what = f"kube has no command {words[0]!r}" if words else "kube needs a command"
+    raise InterfaceError(what, advice="Its commands are top, get, history, export, delete, undelete and restore.")
+
+
+@contextmanager
+def cluster_table(call: Call) -> Iterator[Kine]:
+    """The table of the running cluster. Raises Error."""
+    with call.session(call.database or DATABASE) as session:
+        yield Kine(session)
+
+
+@contextmanager
+def file_source(call: Call, path: str, with_past: bool = False, since: float | None = None) -> Iterator[Source]:
+    """The table at a path, as of --at. See `open_source`."""
+    console = call.console
+    console.progress(f"reading {path}")
+    database = call.values["database"] or DATABASE
+    with open_source(path, database, call.values["at"], with_past=with_past, since=since) as source:
+        console.progress("")
+        for notice in source.notices:
+            console.tell("warning", notice, shown=True) if source.is_damaged else console.notice(notice)
+        yield source
+
+
+@contextmanager
+def chosen_source(call: Call, with_past: bool = False, since: float | None = None) -> Iterator[Source]:
+    """The table in --directory, or else that of the cluster. Raises Error."""
+    if (path := call.values["directory"]) is not None:
+        with file_source(call, path, with_past, since) as source:
+            yield source
+        return
+    check_no_moment(call)
+    with cluster_table(call) as kine:
+        yield Source(kine, is_running=True)
+        check_reads(kine.session, call.console)
+
+
+def check_no_moment(call: Call) -> None:
+    if call.values["at"] is not None:
+        raise ConfigurationError("--at needs --directory")
+
+
+def warn(console: Console, message: str) -> None:
+    """Report what must not go unnoticed, even with --quiet."""
+    console.tell("warning", message, shown=True)
+
+
+def resources_and_names(catalog: Catalog, words: Sequence[str]) -> tuple[list[Resource], list[str]]:
+    """Read "pods web-1", "pod/web-1" or "pods,services". Raises Error."""
+    if not words:
+        return [], []
+    first, *names = words
+    if "/" in first:
+        if names:
+            raise InterfaceError("after RESOURCE/NAME, no other name may follow")
+        first, *names = first.split("/", 1)
+    if any(not name or "/" in name for name in names):
+        raise InterfaceError("a name is not empty, and has no slash", advice="Give its namespace with -n.")
+    return list(dict.fromkeys(one for word in first.split(",") for one in catalog.named(word))), names
+
+
+def chosen_namespace(call: Call, resources: Sequence[Resource]) -> str | None:
+    """The namespace to look in; None for all. As for kubectl, it is "default" if a resource is named."""
+    if call.values.get("all_namespaces"):
+        return None
+    return call.values["namespace"] or ("default" if resources else None)
+
+
+def key_of(resource: Resource, namespace: str | None, name: str) -> str:
+    """The key of one object. Raises InterfaceError."""
+    if resource.is_namespaced and namespace is None:
+        raise InterfaceError("a name needs one namespace", advice="Use -n in place of -A.")
+    return resource.key(namespace or "" if resource.is_namespaced else "", name)

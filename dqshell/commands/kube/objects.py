@@ -1,0 +1,183 @@
+"""Show Kubernetes' objects."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain
+from time import time
+
+import click
+
+from ...errors import DataError, Error, ExitCode, InterfaceError, counted
+from ...kube import printing
+from ...kube.catalog import Catalog, Stored, hide_secrets
+from ...kube.columns import duration, status
+from ...kube.protobuf import Object
+from ...kube.resources import Resource, split
+from ...kube.values import Encrypted, dig, in_bytes, seconds
+from ...output.console import Cell, Console
+from ..framework.call import Call
+from ..framework.options import one_of, show_options
+from ..framework.parsing import Command, Kind
+from . import choosing
+
+_COLUMNS = ("resource", "namespace", "name", "status", "created", "revision", "bytes")
+
+
+@click.command(cls=Command)
+@click.argument("resource", type=Kind("RESOURCE"), required=False)
+@click.argument("names", type=Kind("NAME"), nargs=-1)
+@choosing.namespace_option
+@choosing.all_namespaces_option
+@click.option("-o", "--output", type=one_of("yaml|json|name|wide"), help="as kubectl shows it")
+@click.option("--show-managed-fields", is_flag=True, help="keep managedFields in YAML and JSON")
+@choosing.secrets_option
+@choosing.database_option
+@choosing.directory_option
+@choosing.at_option
+@show_options
+def get(
+    call: Call, *words: str, output: str | None, format: str | None, show_managed_fields: bool, show_secrets: bool
+) -> ExitCode:
+    """List the objects of RESOURCE, or of all resources. With -o yaml or -o json, show them as kubectl does.
+
+    Exits with 1 if an object is missing, or cannot be decoded.
+
+    Examples:
+      sudo dqshell -C microk8s kube get pods -A
+      sudo dqshell -C microk8s kube get deploy web -n shop -o yaml
+      dqshell kube get secret db -n shop -o yaml --show-secrets --directory backup.db
+      dqshell kube get -o json --directory /backup/microk8s --at 02:10
+    """
+    if format and output not in (None, "wide"):
+        raise InterfaceError("-o and -f exclude each other")
+    console = call.console
+    with choosing.chosen_source(call) as source:
+        catalog = Catalog(source.kine)
+        resources, names = choosing.resources_and_names(catalog, words)
+        namespace = choosing.chosen_namespace(call, resources)
+        showing = _Showing(console, catalog, show_managed_fields, show_secrets, source.has_revisions)
+        is_single = len(resources) == len(names) == 1
+        found: Iterable[Stored]
+        if names:
+            found = _named(catalog, resources, namespace, names)
+            if is_single and output in ("yaml", "json"):
+                _check_readable(found[0])
+        else:
+            found = chain.from_iterable(catalog.objects(one, namespace) for one in resources or [None])
+        found = showing.watch(found)
+        if output in ("yaml", "json"):
+            showing.documents(found, output, is_single)
+        elif output == "name":
+            showing.names(found)
+        else:
+            showing.table(found, len(resources) != 1, namespace is None, output == "wide")
+        showing.finish(namespace if any(one.is_namespaced for one in resources) or not resources else None)
+        return ExitCode.FAILED if showing.has_failed or source.is_damaged else ExitCode.OK
+
+
+def _named(
+    catalog: Catalog, resources: Sequence[Resource], namespace: str | None, names: Sequence[str]
+) -> list[Stored]:
+    found = []
+    for key in [choosing.key_of(resource, namespace, name) for resource in resources for name in names]:
+        stored = catalog.object(key)
+        if stored is None:
+            is_deleted = catalog.kine.latest(key) is not None
+            raise Error(f"{split(key)} not found", advice="It was deleted: see dqshell kube undelete." * is_deleted)
+        found.append(stored)
+    return found
+
+
+def _check_readable(stored: Stored) -> None:
+    if stored.problem and not isinstance(stored.problem, Encrypted):
+        raise DataError(f"{stored.key} cannot be decoded: {stored.problem}")
+
+
+class _Showing:
+    """Shows objects, and then says what was hidden or could not be read."""
+
+    def __init__(
+        self, console: Console, catalog: Catalog, has_managed_fields: bool, has_secrets: bool, has_revisions: bool
+    ) -> None:
+        self._console = console
+        self._catalog = catalog
+        self._has_managed_fields = has_managed_fields
+        self._has_secrets = has_secrets
+        self._has_revisions = has_revisions
+        self._count = self._hidden = 0
+        self._warnings: Counter[str] = Counter()
+        self.has_failed = False
+
+    def watch(self, objects: Iterable[Stored]) -> Iterator[Stored]:
+        for stored in objects:
+            self._count += 1
+            if stored.problem and not isinstance(stored.problem, Encrypted):
+                self.has_failed = True
+                self._warnings[f"{stored.key} cannot be decoded: {stored.problem}"] = 1
+            yield stored
+
+    def finish(self, namespace: str | None) -> None:
+        for text, count in self._warnings.items():
+            choosing.warn(self._console, text + f" ({counted(count, 'object')})" * (count > 1))
+        if self._hidden:
+            self._console.notice(f"the data of {counted(self._hidden, 'Secret')} are hidden: use --show-secrets")
+        if not self._count:
+            self._console.notice("no objects found" + (f" in the namespace {namespace}" if namespace else ""))
+
+    def documents(self, objects: Iterable[Stored], output: str, is_single: bool) -> None:
+        readable = (self._shown(one) for one in objects if not one.problem or isinstance(one.problem, Encrypted))
+        if is_single:
+            pieces: Iterable[str] = map(printing.as_yaml if output == "yaml" else printing.as_json, readable)
+        else:
+            pieces = (printing.list_as_yaml if output == "yaml" else printing.list_as_json)(readable)
+        for piece in pieces:
+            self._console.write(piece)
+
+    def _shown(self, stored: Stored) -> Object:
+        found, key = stored.object, stored.key
+        if isinstance(stored.problem, Encrypted):
+            self._warnings[f"{key.resource.name}: only the name is shown, because {stored.problem}"] += 1
+            resource = self._catalog.at(key.path)
+            metadata = {"name": key.name, "resourceVersion": str(stored.head.id)}
+            metadata |= {"namespace": key.namespace} if key.namespace else {}
+            found = {"kind": resource.kind or resource.name, "metadata": metadata, "encrypted": stored.problem.how}
+        elif stored.lacks:
+            self._warnings[f"{key.resource.name}: {stored.lacks}"] += 1
+        if not self._has_managed_fields:
+            found["metadata"].pop("managedFields", None)
+        if not self._has_revisions:
+            del found["metadata"]["resourceVersion"]
+        if not self._has_secrets:
+            self._hidden += hide_secrets(found)
+        return found
+
+    def names(self, objects: Iterable[Stored]) -> None:
+        for stored in objects:
+            resource = self._catalog.at(stored.key.path)
+            kind = ".".join(filter(None, (resource.kind.lower() or resource.plural, resource.group)))
+            self._console.line(f"{kind}/{stored.key.name}")
+
+    def table(self, objects: Iterable[Stored], has_resource: bool, has_namespace: bool, is_wide: bool) -> None:
+        """Programs get fixed columns. People get those that tell something."""
+        console = self._console
+        rows = [self._row(stored) for stored in objects]
+        if not console.is_for_a_person:
+            console.show(_COLUMNS, rows)
+        elif rows:
+            columns = dict(zip(_COLUMNS, map(list, zip(*rows, strict=True)), strict=True))
+            columns["age"] = [duration(time() - then) if (then := seconds(one)) else "" for one in columns["created"]]
+            columns["size"] = list(map(in_bytes, columns["bytes"]))
+            shown = ["resource"] * has_resource + ["namespace"] * (has_namespace and any(columns["namespace"]))
+            shown += ["name"] + ["status"] * any(columns["status"]) + ["age"] + ["revision", "size"] * is_wide
+            renderer = console.renderer(fits=not is_wide)
+            renderer.columns(shown)
+            renderer.rows([tuple(cell or "" for cell in row) for row in zip(*map(columns.get, shown), strict=True)])
+            renderer.finish()
+
+    def _row(self, stored: Stored) -> list[Cell]:
+        key, head = stored.key, stored.head
+        created = dig(stored.object, "metadata", "creationTimestamp", of=str) or None
+        revision = head.id if self._has_revisions else None
+        return [key.resource.name, key.namespace or None, key.name, status(stored), created, revision, head.size]

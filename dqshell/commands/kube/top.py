@@ -1,0 +1,164 @@
+"""Show why Kubernetes' database is large or busy."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import asdict, astuple
+from textwrap import wrap
+from typing import Any
+
+import click
+
+from ...config.schema import number
+from ...errors import ExitCode, InterfaceError, counted
+from ...kube import printing
+from ...kube.kine import Head
+from ...kube.resources import split
+from ...kube.usage import SHOWN, Share, Usage, survey
+from ...kube.values import in_bytes
+from ...kube.verdict import verdict
+from ...output.console import Cell, Console
+from ..framework.call import Call
+from ..framework.options import one_of, show_options
+from ..framework.parsing import Command, Kind
+from . import choosing
+from .watching import aligned, watch_writes
+
+_LINES = 5  # in each list for people
+
+
+@click.command(cls=Command)
+@click.option(
+    "--watch",
+    type=Kind("[SECONDS]", number(0.1, 3600).parse),
+    is_flag=False,
+    flag_value=2.0,
+    help="show the writes live, until q or Ctrl-C, updated every SECONDS (default 2)",
+)
+@click.option("-o", "--output", type=one_of("yaml|json"), help="everything as one object, for programs")
+@choosing.database_option
+@choosing.directory_option
+@choosing.at_option
+@show_options
+def top(call: Call, *, watch: float | None, output: str | None, format: str | None, directory: str | None) -> ExitCode:
+    """Show why the database is large or busy, and what to do about it.
+
+    Lists resources, namespaces and keys by rows and bytes, the programs that write most, the rate of writes, and how
+    far compaction lags. It decodes every current value, and names those that are damaged. With --watch, a terminal
+    shows the writes live; otherwise, each look is a line of JSON.
+
+    Examples:
+      sudo dqshell -C microk8s kube top
+      sudo dqshell -C microk8s kube top --watch
+      dqshell kube top --directory backup.db -o json
+    """
+    if format and output:
+        raise InterfaceError("-o and -f exclude each other")
+    if watch is not None and directory is not None:
+        raise InterfaceError("--watch needs a running cluster, not --directory")
+    console = call.console
+    with choosing.chosen_source(call) as source:
+        if watch is not None:
+            watch_writes(console, source.kine, watch, is_for_a_person=console.is_for_a_person and not output)
+            return ExitCode.OK
+        usage = survey(source.kine, source.is_running, console.progress, has_revisions=source.has_revisions)
+        if output:
+            console.write((printing.as_yaml if output == "yaml" else printing.as_json)(_facts(usage)))
+        elif console.settings.mode in ("json", "jsonl"):
+            console.line(json.dumps(_facts(usage)))
+        elif format:
+            console.show(("section", "name", "objects", "rows", "bytes", "text"), _rows(usage))
+        else:
+            _report(console, usage)
+        return ExitCode.FAILED if source.is_damaged else ExitCode.OK
+
+
+def _largest(shares: Mapping[str, Share]) -> list[tuple[str, Share]]:
+    return sorted(shares.items(), key=lambda one: -one[1].bytes)
+
+
+def _facts(usage: Usage) -> dict[str, Any]:
+    def shares(found: Mapping[str, Share]) -> list[dict[str, Any]]:
+        return [{"name": name, **asdict(share)} for name, share in _largest(found)]
+
+    def keys(heads: Iterable[Head]) -> list[dict[str, Any]]:
+        return [{"key": head.name, "rows": head.rows, "bytes": head.bytes} for head in heads]
+
+    return {
+        **asdict(usage.total),
+        "current_bytes": usage.current,
+        "database_bytes": usage.size,
+        "free_bytes": usage.free,
+        "gap_rows": usage.gap_rows,
+        "revision": usage.compaction.revision,
+        "compacted_revision": usage.compaction.mark,
+        "compaction_lag": usage.compaction.lag,
+        "compaction_is_behind": usage.compaction.is_behind,
+        "writes_per_second": None if usage.rate is None else round(usage.rate, 2),
+        "resources": shares(usage.resources),
+        "namespaces": shares(usage.namespaces),
+        "keys_by_rows": keys(usage.busiest),
+        "keys_by_bytes": keys(usage.largest),
+        "writers": [{"name": name, "writes": count} for name, count in usage.activity.writers.most_common()],
+        "undecodable": [
+            {"key": key.resource.key(key.namespace, key.name), "reason": why} for key, why in usage.undecodable.items()
+        ],
+        "encrypted": dict(usage.encrypted),
+        "partly_unknown": dict(usage.unknown),
+        "verdict": [{"finding": one.what, "advice": one.advice or None} for one in verdict(usage)],
+    }
+
+
+def _rows(usage: Usage) -> list[Sequence[Cell]]:
+    """Everything as one table."""
+    rows: list[Sequence[Cell]] = [("total", None, *astuple(usage.total), "; ".join(_summary(usage)))]
+    for section, shares in (("resource", usage.resources), ("namespace", usage.namespaces)):
+        rows += [(section, name, *astuple(share), None) for name, share in _largest(shares)]
+    for head in dict.fromkeys(usage.busiest + usage.largest):
+        rows.append(("key", head.name, int(not head.deleted), head.rows, head.bytes, None))
+    rows += [("writer", name, None, count, None, None) for name, count in usage.activity.writers.most_common()]
+    return rows + [("verdict", None, None, None, None, f"{one.what} {one.advice}".strip()) for one in verdict(usage)]
+
+
+def _summary(usage: Usage) -> list[str]:
+    total, compaction = usage.total, usage.compaction
+    rate = "no lease tells the rate of writes" if usage.rate is None else f"{usage.rate:,.1f} writes a second"
+    lines = [
+        f"{counted(total.objects, 'object')} in {counted(total.rows, 'row')}, {counted(usage.gap_rows, 'gap row')}",
+        f"{in_bytes(usage.size)}: {in_bytes(usage.current)} current values, {in_bytes(total.bytes - usage.current)} "
+        f"earlier ones, {in_bytes(usage.free)} free pages",
+    ]
+    if compaction.revision:
+        lines += [f"revision {compaction.revision}; {compaction}", rate]
+    for title, counts in (("encrypted", usage.encrypted), ("with unknown kinds or fields", usage.unknown)):
+        if counts:
+            parts = [f"{name} ({count:,} of {usage.resources[name].objects:,})" for name, count in counts.most_common()]
+            lines.append(f"{title}: {', '.join(parts)}")
+    return lines
+
+
+def _report(console: Console, usage: Usage) -> None:
+    width = console.environment.width if console.is_for_a_person else None
+    most = _LINES if console.is_for_a_person else SHOWN
+    tables = []
+    for title, shares in (("resource", usage.resources), ("namespace", usage.namespaces)):
+        by_rows = max(shares.items(), key=lambda one: one[1].rows, default=None)
+        shown = dict(_largest(shares)[:most] + ([by_rows] if by_rows else []))
+        rows = [(name, f"{one.objects:,}", f"{one.rows:,}", in_bytes(one.bytes)) for name, one in shown.items()]
+        tables.append([(title, "objects", "rows", "size"), *rows])
+    for title, heads in (("key, by rows", usage.busiest), ("key, by size", usage.largest)):
+        rows = [(str(split(head.name)), "", f"{head.rows:,}", in_bytes(head.bytes)) for head in heads[:most]]
+        tables.append([(title, "", "rows", "size"), *rows])
+    writers = usage.activity.writers
+    rows = [(name, "", f"{count:,}", f"{count / writers.total():.0%}") for name, count in writers.most_common(most)]
+    tables.append([(f"writer, of the last {counted(writers.total(), 'write')}", "", "writes", "share"), *rows])
+    for line in [*_summary(usage), *aligned([table for table in tables if table[1:]], width), ""]:
+        console.line(line)
+    for finding in verdict(usage):
+        for text, indent in ((finding.what, ""), (finding.advice, "  ")):
+            sentence, mark, command = text.partition("dqshell kube ")  # a command stays on one line
+            for line in wrap(sentence, (width or 1000) - 3, break_long_words=False, break_on_hyphens=False):
+                console.line(indent + line)
+            if mark:
+                console.line(f"    {mark}{command}")

@@ -1,0 +1,27 @@
+"""Read and change Kubernetes' objects in the table `kine`, as k8s-dqlite keeps them.
+
+The table is a log. Each write adds a row, whose id is the revision; a deletion adds a tombstone. The state of a key is
+its row with the highest id. Compaction removes replaced rows and tombstones up to a mark. Kubernetes notices only new
+rows, so that is all that we ever write.
+
+    manifests   what `kubectl apply` takes on a new cluster
+    etcd        copies all keys into etcd
+    plans       what delete, undelete and restore would write
+    writing     writes a plan as new rows
+    usage       what is large, and who writes
+    verdict     what to do about that
+    changes     what happened to objects
+    sources     opens a node's directory, an archive or a backup
+    guards      warns of SQL that Kubernetes would not notice
+
+    compaction  whether it has fallen behind
+    clock       the time of a revision, from leases
+    catalog     the resources of one cluster, and its objects as the API serves them
+    columns     the table of `kube get`
+    printing    YAML and JSON as kubectl writes them
+    kine        queries on the table, each of them short
+    resources   keys, and the names of built-in resources
+    values      a stored value as an object
+    protobuf    decodes by the table of types in types.json.gz
+    cbor        decodes custom resources that are stored as CBOR
+"""

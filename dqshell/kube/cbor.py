@@ -1,0 +1,65 @@
+"""Decode the CBOR (RFC 8949) in which Kubernetes may store custom resources. It writes texts as byte strings."""
+
+from __future__ import annotations
+
+from base64 import b64encode
+from math import isfinite
+from struct import unpack
+from typing import Any
+
+from .protobuf import DEEPEST, Undecodable, too_deep
+
+MAGIC = b"\xd9\xd9\xf7"
+
+_POSITIVE, _NEGATIVE, _BYTES, _TEXT, _ARRAY, _MAP, _TAG, _OTHER = range(8)
+_SIMPLE = {20: False, 21: True, 22: None}
+_FLOATS = {25: ">e", 26: ">f", 27: ">d"}
+_AS_BASE64 = 22  # a tag
+
+
+def decode(data: bytes) -> Any:
+    """Raises Undecodable."""
+    reader = _Reader(data)
+    found = reader.item(0)
+    if reader.at != len(data):
+        raise Undecodable("it has bytes after the end of its CBOR")
+    return found
+
+
+class _Reader:
+    def __init__(self, data: bytes) -> None:
+        self.data = data
+        self.at = 0
+
+    def take(self, count: int) -> bytes:
+        self.at += count
+        if self.at > len(self.data):
+            raise Undecodable("it is cut off")
+        return self.data[self.at - count : self.at]
+
+    def item(self, depth: int, tag: int | None = None) -> Any:
+        if depth > DEEPEST:
+            raise too_deep()
+        major, minor = divmod(self.take(1)[0], 32)
+        if minor > 27:
+            raise Undecodable("it has CBOR that Kubernetes does not write")
+        argument = self.take(1 << minor - 24) if minor >= 24 else bytes([minor])
+        number = int.from_bytes(argument, "big")
+        if major in (_POSITIVE, _NEGATIVE):
+            return number if major == _POSITIVE else -1 - number
+        if major in (_BYTES, _TEXT):
+            text = self.take(number)
+            return (b64encode(text) if tag == _AS_BASE64 else text).decode("utf-8", "replace")
+        if major == _ARRAY:
+            return [self.item(depth + 1) for _ in range(number)]
+        if major == _MAP:
+            pairs = [(self.item(depth + 1), self.item(depth + 1)) for _ in range(number)]
+            if all(isinstance(key, str) for key, _ in pairs):
+                return dict(pairs)
+        elif major == _TAG:
+            return self.item(depth + 1, number)
+        elif minor in _SIMPLE:
+            return _SIMPLE[minor]
+        elif minor in _FLOATS and isfinite(real := unpack(_FLOATS[minor], argument)[0]):
+            return real
+        raise Undecodable("it has CBOR that JSON cannot express")

@@ -1,0 +1,183 @@
+"""Tell what each row did to its object, and which program wrote it."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from itertools import islice
+from typing import Any
+
+from .catalog import HIDDEN, is_secret, is_sensitive
+from .clock import Clock
+from .kine import Kine, Row
+from .protobuf import Object, Undecodable
+from .resources import FLEETING, INTERNAL, Key, Resource, split
+from .values import Reader, dig, records, seconds
+
+CREATED, CHANGED, DELETED = "created", "changed", "deleted"
+
+Path = tuple[str, ...]  # names of fields; an item of a list is "[name]" or "[3]"
+
+_BOOKKEEPING = ("metadata", "managedFields")
+_PLAIN = re.compile(r"[\w-]+|\[.*\]")
+
+
+@dataclass(frozen=True)
+class Difference:
+    """A field with another value. None stands for a missing one."""
+
+    path: Path
+    old: Any
+    new: Any
+
+    @property
+    def field(self) -> str:
+        """The path, as in spec.containers[web].image or metadata.labels["example.com/tier"]."""
+        parts = (part if _PLAIN.fullmatch(part) else f"[{json.dumps(part, ensure_ascii=False)}]" for part in self.path)
+        return "".join(part if part[0] == "[" else f".{part}" for part in parts).removeprefix(".")
+
+
+@dataclass(frozen=True)
+class ObjectChange:
+    """`by`: the program, or "". `note`: why the differences may be incomplete, or ""."""
+
+    revision: int
+    time: float | None
+    change: str
+    key: Key
+    by: str
+    differences: list[Difference]
+    note: str
+
+
+def differences(old: Any, new: Any, path: Path = ()) -> Iterator[Difference]:
+    """Yield the innermost fields that differ, except the record of who manages which."""
+    if path == _BOOKKEEPING or old is new or (old == new and json.dumps(old) == json.dumps(new)):  # True == 1
+        return
+    if isinstance(old, (dict, type(None))) and isinstance(new, (dict, type(None))) and (old or new):
+        old, new = old or {}, new or {}
+        for name in sorted(old.keys() | new.keys()):
+            yield from differences(old.get(name), new.get(name), (*path, name))
+    elif isinstance(old, list) and isinstance(new, list) and (paired := _paired(old, new)):
+        for name, (before, after) in paired.items():
+            if before is None or after is None:
+                yield from [Difference((*path, f"[{name}]"), before, after)] * (before is not after)
+            else:
+                yield from differences(before, after, (*path, f"[{name}]"))
+    else:
+        yield Difference(path, old, new)
+
+
+def _paired(old: list[Any], new: list[Any]) -> dict[str, tuple[Any, Any]]:
+    """The items of two lists that correspond, by their name, type or place. Empty if none do."""
+    for field in ("name", "type"):
+        before, after = ({dig(one, field, of=str): one for one in items} for items in (old, new))
+        are_names = len(before) == len(old) and len(after) == len(new) and "" not in before | after
+        if are_names and [one for one in before if one in after] == [one for one in after if one in before]:
+            return {name: (before.get(name), after.get(name)) for name in before | after}
+    if len(old) == len(new) and all(isinstance(one, dict) for one in old + new):
+        return {str(place): pair for place, pair in enumerate(zip(old, new, strict=True))}
+    return {}
+
+
+def writer(old: Object, new: Object) -> str:
+    """The program that has turned one object into the other; "" if that does not show.
+
+    The API server notes for each program which fields it has set, and in which second. It notes no user, and nothing of
+    a deletion.
+    """
+    if new.get("kind") == "Lease" and (holder := dig(new, "spec", "holderIdentity", of=str)):
+        return str(holder)
+    earlier = {_entry(one) for one in records(old, *_BOOKKEEPING)}
+    entries = records(new, *_BOOKKEEPING)
+    if fresh := [_entry(one) for one in entries if _entry(one) not in earlier]:
+        return max(fresh)[1]
+    paths = [one.path for one in islice(differences(old, new), 50)]
+    owners = {dig(one, "manager", of=str) for one in entries for path in paths if _owns(one.get("fieldsV1"), path)}
+    return str(owners.pop()) if len(owners) == 1 else ""
+
+
+def _entry(entry: Object) -> tuple[str, ...]:
+    return tuple(dig(entry, name, of=str) for name in ("time", "manager", "operation", "subresource"))
+
+
+def _owns(fields: Any, path: Path) -> bool:
+    """Whether a set of managed fields has this one, or the atomic field that contains it."""
+    if not isinstance(fields, dict):
+        return False
+    if not path:
+        return True
+    if path[0].startswith("["):
+        inner = [one for name, one in fields.items() if name.startswith("k:")]
+    else:
+        inner = [fields.get(f"f:{path[0]}")]
+    return any(one == {} or _owns(one, path[1:]) for one in inner)
+
+
+@dataclass(frozen=True)
+class Choice:
+    """Which rows are wanted. Without `resources`: all, but leases and events only with `everything`."""
+
+    resources: tuple[Resource, ...] = ()
+    namespace: str | None = None
+    name: str | None = None
+    everything: bool = False
+
+    def has(self, text: str) -> bool:
+        key = split(text)
+        if key is None or self.name not in (None, key.name):
+            return False
+        if self.resources:
+            is_there = self.namespace in (None, key.namespace) or not key.namespace
+            return is_there and any(key.path == one.path for one in self.resources)
+        is_there = self.namespace in (None, key.namespace) or key == Key("namespaces", "", self.namespace or "")
+        return is_there and (self.everything or key.path not in FLEETING | INTERNAL)
+
+    def rows(self, kine: Kine, last: int | None) -> Iterator[Row]:
+        """Yield the rows in their order; with `last`, only so many. Raises Error."""
+        [only] = self.resources if len(self.resources) == 1 else [None]
+        if only and self.name and only.is_namespaced is not None and (self.namespace or not only.is_namespaced):
+            key = only.key(self.namespace or "" if only.is_namespaced else "", self.name)
+            return kine.past(key) if last is None else reversed([*islice(kine.past(key, backwards=True), last)])
+        ids = ((id, size) for id, name, size in kine.outline(backwards=last is not None) if self.has(name))
+        return kine.rows(ids if last is None else reversed([*islice(ids, last)]))
+
+
+def changes(kine: Kine, rows: Iterable[Row], shows_secrets: bool) -> Iterator[ObjectChange]:
+    """Yield what these rows did. Raises Error."""
+    clock, reader = Clock(kine), Reader()
+    for row in rows:
+        key = split(row.name)
+        assert key is not None
+        change = DELETED if row.deleted else CREATED if row.created else CHANGED
+        if row.deleted:
+            yield ObjectChange(row.id, clock.time(row.id), change, key, "", [], "")
+            continue
+        try:
+            decoded = reader.decode(row.value)
+            old = {} if row.created else reader.decode(row.old_value).object
+        except Undecodable as error:
+            yield ObjectChange(row.id, clock.time(row.id), change, key, "", [], f"a value cannot be read: {error}")
+            continue
+        new = decoded.object
+        found = [] if row.created else list(differences(old, new))
+        if (is_secret(old) or is_secret(new)) and not shows_secrets:
+            found = [_hidden(one) if is_sensitive(one.path) else one for one in found]
+        time = clock.time(row.id, _claimed_time(old, new))
+        yield ObjectChange(row.id, time, change, key, writer(old, new), found, decoded.lacks)
+
+
+def _hidden(found: Difference) -> Difference:
+    return Difference(found.path, *(None if one is None else HIDDEN for one in (found.old, found.new)))
+
+
+def _claimed_time(old: Object, new: Object) -> float | None:
+    """The latest time that the server has put into the object with this write."""
+
+    def stamps(found: Object) -> set[str]:
+        created = dig(found, "metadata", "creationTimestamp", of=str)
+        return {created, *(dig(one, "time", of=str) for one in records(found, *_BOOKKEEPING))}
+
+    return seconds(max(stamps(new) - stamps(old), default=""))

@@ -1,0 +1,71 @@
+"""Tell the time of a revision. Rows have none, but Kubernetes renews leases every few seconds, and notes when."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from .kine import Kine
+from .resources import LEASES
+from .values import dig, peek, seconds
+
+REACH = 10_000  # revisions within which a lease is looked for
+TRIES = 5  # rows of leases, of which some may be no renewals
+PAUSE = 120.0  # seconds between two renewals; after more, Kubernetes did not run, or rows are compacted
+
+
+@dataclass(frozen=True)
+class Tick:
+    """A revision, and when it was written, in seconds since 1970."""
+
+    revision: int
+    time: float
+
+
+def renewal(name: str, value: bytes, old_value: bytes) -> float | None:
+    """The time of a row, if it renews a lease."""
+    if not name.startswith(LEASES.prefix):
+        return None
+    new, old = (seconds(dig(peek(one), "spec", "renewTime")) for one in (value, old_value))
+    return new if new != old else None
+
+
+def nearest_tick(kine: Kine, revision: int, step: int) -> Tick | None:
+    """The first renewal from a revision on, going up (`step` is 1) or down (-1). Raises Error."""
+    for _ in range(TRIES):
+        row = kine.nearest(LEASES.prefix, revision, revision + step * REACH)
+        if row is None:
+            return None
+        if (time := renewal(row.name, row.value, row.old_value)) is not None:
+            return Tick(row.id, time)
+        revision = row.id + step
+    return None
+
+
+class Clock:
+    """Estimates times. It is fastest for revisions that are close to each other."""
+
+    def __init__(self, kine: Kine) -> None:
+        self._kine = kine
+        self._known = range(0)  # the revisions between `_before` and `_after`
+        self._before: Tick | None = None
+        self._after: Tick | None = None
+
+    def time(self, revision: int, own: float | None = None) -> float | None:
+        """The time of a revision, or None. `own`: the time that its object claims, in whole seconds. Raises Error."""
+        if revision not in self._known:
+            self._before, self._after = (nearest_tick(self._kine, revision, step) for step in (-1, 1))
+            first = self._before.revision if self._before else revision - REACH // 10
+            last = self._after.revision if self._after else revision + REACH // 10
+            self._known = range(first, last + 1)
+        before, after = self._before, self._after
+        for tick in (before, after):
+            if tick and tick.revision == revision:
+                return tick.time
+        if before and after and after.time - before.time <= PAUSE:
+            if own is not None and before.time - 1 <= own <= after.time:
+                return max(own, before.time)
+            part = (revision - before.revision) / (after.revision - before.revision)
+            return before.time + (after.time - before.time) * part
+        if before and not after and (own is None or own < before.time):
+            return before.time  # the next renewal is not due yet
+        return own

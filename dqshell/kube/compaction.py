@@ -1,0 +1,70 @@
+"""Judge whether compaction has fallen behind.
+
+Every five minutes, the leader's k8s-dqlite compacts all but the last 100 revisions. It logs a failure only at the trace
+level.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from .clock import REACH, TRIES, renewal
+from .kine import MARK_KEY
+from .resources import LEASES
+
+Query = Callable[[str], Sequence[Sequence[Any]]]
+
+_KEPT = 100  # revisions
+_OVERDUE = 15 * 60  # seconds: three runs
+_HARMLESS = 1_000  # revisions
+_MANY = 10_000  # revisions: five minutes at 33 writes a second
+_TOO_MANY = 30_000  # even for a cluster that is known to be that busy
+
+_LEASES = f"""SELECT id, NULL, name, CAST(ifnull(value, '') AS BLOB), CAST(ifnull(old_value, '') AS BLOB) FROM kine
+    WHERE +name GLOB '{LEASES.prefix}*' AND id > (SELECT {{}} FROM ends) AND id <= (SELECT {{}} FROM ends)"""
+# The revision and the mark; then the first and the last rows of leases that the next run would compact.
+_SQL = f"""WITH ends(revision, mark) AS (SELECT
+    (SELECT ifnull(max(id), 0) FROM kine), (SELECT ifnull(max(prev_revision), 0) FROM kine WHERE name = '{MARK_KEY}'))
+SELECT revision, mark, NULL, NULL, NULL FROM ends
+UNION ALL SELECT * FROM ({_LEASES.format("mark", f"min(mark + {REACH}, revision - {_KEPT})")} ORDER BY id LIMIT {TRIES})
+UNION ALL SELECT * FROM (
+    {_LEASES.format(f"max(mark, revision - {REACH})", f"revision - {_KEPT}")} ORDER BY id DESC LIMIT {TRIES})"""
+
+
+@dataclass(frozen=True)
+class Compaction:
+    """`waiting`: the seconds of writes that the next run would compact, if leases tell."""
+
+    revision: int
+    mark: int
+    waiting: float | None
+
+    @property
+    def lag(self) -> int:
+        return max(self.revision - self.mark, 0)
+
+    @property
+    def is_behind(self) -> bool:
+        if self.waiting is None:
+            return self.lag > _MANY
+        return self.lag > (_HARMLESS if self.waiting > _OVERDUE else _TOO_MANY)
+
+    def __str__(self) -> str:
+        span = f", the writes of {self.waiting / 60:,.0f} minutes" if self.waiting and self.waiting >= 90 else ""
+        return f"compaction is {self.lag:,} revisions behind{span}"
+
+
+def compaction_of(query: Query) -> Compaction:
+    """Needs a single query. Raises Error."""
+    [(revision, mark, *_), *leases] = sorted(query(_SQL), key=lambda row: row[2] is not None)
+    ticks = sorted((id, time) for id, _, *row in leases if (time := renewal(*row)) is not None)
+    waiting = ticks[-1][1] - ticks[0][1] if ticks else 0.0
+    return Compaction(revision, mark, waiting if waiting > 0 else None)
+
+
+def health_problems(query: Query) -> list[str]:
+    """What `health` says about a database that has Kubernetes' table. Raises Error."""
+    found = compaction_of(query)
+    return [f"Kubernetes' {found}: dqshell kube top says what to do"] if found.is_behind else []

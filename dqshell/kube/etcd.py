@@ -1,0 +1,161 @@
+"""Copy all current keys into an empty etcd, through its JSON gateway. Values stay as they are, also encrypted ones."""
+
+from __future__ import annotations
+
+import json
+import ssl
+from base64 import b64encode
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from typing import Any
+from urllib.parse import urlsplit
+
+from ..errors import (
+    Cancelled,
+    ConfigurationError,
+    Error,
+    Interrupted,
+    NodeUnreachable,
+    OutcomeUnknown,
+    PartlyDone,
+    Refused,
+    reason_of,
+)
+from ..interrupts import look
+from .kine import Head, Kine
+from .values import LARGEST, dig, too_large
+
+_KEYS, _BYTES = 100, 700_000  # in one transaction; by default, etcd takes 128 operations and 1.5 MiB
+_TIMEOUT = 30.0  # seconds
+_HEALTH = "/registry/health"  # k8s-dqlite's own
+_START_OVER = "Give etcd a new data directory, and run it again."
+
+
+class _Rejected(Error):
+    """etcd has answered that it will not do it."""
+
+
+@dataclass
+class Copied:
+    """`revision`: etcd's after the copy."""
+
+    keys: int = 0
+    with_lifetime: int = 0
+    revision: int = 0
+
+
+def _encoded(data: bytes) -> str:
+    return b64encode(data).decode()
+
+
+class Etcd:
+    """A connection to one member. Raises ConfigurationError."""
+
+    def __init__(self, url: str, ca: str | None, cert: str | None, key: str | None) -> None:
+        try:
+            parts = urlsplit(url if "://" in url else f"http://{url}")
+            host, port = parts.hostname, parts.port or 2379
+            if not host or parts.scheme not in ("http", "https") or parts.username or parts.path.strip("/"):
+                raise ValueError
+        except ValueError:
+            raise ConfigurationError("--etcd: expected one URL like https://10.0.0.1:2379") from None
+        self.url = f"{parts.scheme}://{parts.netloc}"
+        if parts.scheme == "http":
+            if ca or cert or key:
+                raise ConfigurationError(f"certificates were given, but {self.url} does not begin with https")
+            self._connection = HTTPConnection(host, port, timeout=_TIMEOUT)
+            return
+        try:
+            context = ssl.create_default_context(cafile=ca)
+            if cert:
+                context.load_cert_chain(cert, key, password="")
+        except OSError as error:
+            raise ConfigurationError(f"cannot use the certificates for etcd: {reason_of(error)}") from None
+        self._connection = HTTPSConnection(host, port, timeout=_TIMEOUT, context=context)
+
+    def close(self) -> None:
+        self._connection.close()
+
+    def _ask(self, path: str, request: dict[str, Any]) -> dict[str, Any]:
+        """Raises _Rejected, or OutcomeUnknown."""
+        look()
+        try:
+            self._connection.request("POST", f"/v3/{path}", json.dumps(request), {"Content-Type": "application/json"})
+            response = self._connection.getresponse()
+            answer = json.loads(response.read(1 << 20))
+        except OSError as error:
+            raise OutcomeUnknown(f"{self.url}: {reason_of(error)}") from None
+        except (HTTPException, ValueError):
+            raise OutcomeUnknown(f"{self.url} does not answer as the JSON gateway of etcd 3.4 or later") from None
+        if response.status != 200 or not dig(answer, "header"):
+            message = f"{self.url} answers: {dig(answer, 'message', of=str) or response.reason}"
+            raise (_Rejected if 400 <= response.status < 500 else OutcomeUnknown)(message)
+        return dict(answer)
+
+    def _count(self) -> tuple[int, int]:
+        """The number of all keys, and the revision."""
+        answer = self._ask("kv/range", {"key": _encoded(b"\0"), "range_end": _encoded(b"\0"), "count_only": True})
+        return int(answer.get("count", 0)), int(dig(answer, "header", "revision") or 0)
+
+    def copy(self, kine: Kine, progress: Callable[[str], None]) -> Copied:
+        """Raises an Error that says how many keys were copied."""
+        try:
+            present, _ = self._count()
+        except OutcomeUnknown as error:
+            raise NodeUnreachable(f"cannot reach etcd: {error.message}") from None
+        if present:
+            raise Refused(f"etcd at {self.url} is not empty: it has {present:,} keys", advice=_START_OVER)
+        copied = Copied()
+        try:
+            leases = {0: "0"}
+            for batch in _batches(kine):
+                for lifetime in {head.lease for head, _ in batch} - leases.keys():
+                    leases[lifetime] = self._ask("lease/grant", {"TTL": lifetime})["ID"]
+                self._put(batch, leases)
+                copied.keys += len(batch)
+                copied.with_lifetime += sum(head.lease != 0 for head, _ in batch)
+                progress(f"copied {copied.keys:,} keys")
+        except (Cancelled, Error) as error:
+            raise _unfinished(error, copied) from None
+        finally:
+            progress("")
+        present, copied.revision = self._count()
+        if not copied.keys - copied.with_lifetime <= present <= copied.keys:
+            raise PartlyDone(f"{copied.keys:,} keys were copied, but etcd has {present:,}", advice=_START_OVER)
+        return copied
+
+    def _put(self, batch: list[tuple[Head, bytes]], leases: dict[int, str]) -> None:
+        puts = [
+            {"key": _encoded(head.name.encode("utf-8", "surrogateescape")), "value": _encoded(value)}
+            | {"lease": leases[head.lease]}
+            for head, value in batch
+        ]
+        are_new = [{"key": put["key"], "target": "CREATE", "create_revision": 0} for put in puts]
+        answer = self._ask("kv/txn", {"compare": are_new, "success": [{"request_put": put} for put in puts]})
+        if not answer.get("succeeded"):
+            raise _Rejected(f"another program writes to etcd at {self.url}")
+
+
+def _batches(kine: Kine) -> Iterator[list[tuple[Head, bytes]]]:
+    batch: list[tuple[Head, bytes]] = []
+    size = 0
+    for head, value in kine.with_values(head for head in kine.heads("/") if head.name != _HEALTH):
+        if head.size > LARGEST:
+            raise Error(f"{head.name} cannot be copied: {too_large(head.size)}")
+        if batch and (len(batch) == _KEYS or size + len(value) > _BYTES):
+            yield batch
+            batch, size = [], 0
+        batch.append((head, value))
+        size += len(value) + 2 * len(head.name)
+    if batch:
+        yield batch
+
+
+def _unfinished(error: Cancelled | Error, copied: Copied) -> Error:
+    done = f"etcd is incomplete, with {copied.keys:,} keys"
+    if isinstance(error, OutcomeUnknown):
+        return OutcomeUnknown(f"{error.message}; {done} or more", advice=_START_OVER)
+    if isinstance(error, (Cancelled, Interrupted)):
+        return Interrupted(f"interrupted; {done}", advice=_START_OVER)
+    return PartlyDone(f"{error.message}; {done}", advice=_START_OVER)

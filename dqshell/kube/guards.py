@@ -1,0 +1,72 @@
+"""Warn of changes to the table `kine` that break Kubernetes in silence, and name the command to use instead."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from ..driver.statement import Statement, fold, unquoted
+from ..driver.tokens import read_tokens
+from ..errors import Refused
+from .kine import is_kine
+
+if TYPE_CHECKING:
+    from ..past.changes import Change
+
+
+@dataclass(frozen=True)
+class Danger:
+    what: str
+    advice: str
+
+
+_NEW_ROWS = "Kubernetes notices only new rows in kine"
+
+DELETES = Danger(
+    f"{_NEW_ROWS}. An object whose rows are deleted stays listed, but is not found, and cannot be deleted",
+    "dqshell kube delete RESOURCE NAME deletes an object. If the table is too large, see dqshell kube top.",
+)
+REWRITES = Danger(
+    f"{_NEW_ROWS}. After this, its lists and controllers go on with the old values",
+    "Use kubectl, or dqshell kube delete, dqshell kube undelete or dqshell kube restore.",
+)
+RESTORES = Danger(
+    f"{_NEW_ROWS}. After this, its lists and controllers are frozen until k8s-dqlite and then the API server are "
+    "restarted on each node",
+    "dqshell kube restore FILE needs no restart.",
+)
+UNDOES = Danger(
+    f"{_NEW_ROWS}. After an undo, objects are listed but not found, or found but not listed",
+    "Use dqshell kube undelete RESOURCE NAME for a deleted object, or dqshell kube restore DIR --at ENTRY.",
+)
+LOCKS = Danger(
+    "this is Kubernetes' database. While a write transaction is open, its writes fail after 0.6 s",
+    "dqshell kube delete, dqshell kube undelete and dqshell kube restore hold the lock only for a moment.",
+)
+
+_BEFORE_NAME = frozenset("FROM INTO TABLE OR ROLLBACK ABORT REPLACE FAIL IGNORE IF EXISTS".split())
+
+
+def unnoticed(statement: Statement) -> Danger | None:
+    """The danger of a statement that removes or rewrites rows of a table called kine, or None."""
+    words = [token for token in read_tokens(statement.sql) if not token.depth]
+    upper = [word.upper() for word in words]
+    if statement.verb not in ("DELETE", "UPDATE", "DROP", "ALTER", "REPLACE", "INSERT") or statement.verb not in upper:
+        return None
+    place = upper.index(statement.verb) + 1
+    if statement.verb == "INSERT" and upper[place : place + 2] != ["OR", "REPLACE"] and "UPDATE" not in upper:
+        return None
+    while place < len(words) and upper[place] in _BEFORE_NAME:
+        place += 1
+    if upper[place + 1 : place + 2] == ["."]:
+        place += 2
+    if place >= len(words) or fold(unquoted(words[place])) != "kine":
+        return None
+    return DELETES if statement.verb in ("DELETE", "DROP") else REWRITES
+
+
+def check_undo(changes: Iterable[Change]) -> None:
+    """Raise Refused if one of these changes is of Kubernetes' table."""
+    if any(is_kine(one.table, one.after or one.before or ()) for one in changes):
+        raise Refused(f"--undo is refused: {UNDOES.what}", advice=UNDOES.advice)

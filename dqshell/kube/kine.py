@@ -1,0 +1,205 @@
+"""Query the table `kine`. Each query reads a bounded number of rows, so that none holds up the leader.
+
+No transaction spans the queries. On a running cluster, each key is as it was at some moment of the reading.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, TypeVar
+
+from ..driver import Session, Value
+from ..errors import ProgrammingError
+from ..interrupts import look
+from .values import LARGEST
+
+COLUMNS = ("id", "name", "created", "deleted", "create_revision", "prev_revision", "lease", "value", "old_value")
+MARK_KEY = "compact_rev_key"
+
+_ROWS = 10_000  # that one query reads without their values
+_FETCHED, _FETCHED_BYTES = 500, 2_000_000  # rows and bytes of values in one result
+END = "\U0010ffff"  # after the last key with any prefix
+
+_Item = TypeVar("_Item")
+
+
+@dataclass(frozen=True, slots=True)
+class Head:
+    """The newest row of a key, without its value of `size` bytes; and the number and bytes of all rows of the key."""
+
+    name: str
+    id: int
+    deleted: bool
+    lease: int
+    size: int
+    rows: int
+    bytes: int
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    id: int
+    name: str
+    created: bool
+    deleted: bool
+    prev_revision: int
+    lease: int
+    value: bytes
+    old_value: bytes
+
+
+_SIZES = "ifnull(length(value), 0) + ifnull(length(old_value), 0)"
+# With max(), SQLite takes the other columns from the row that has the maximum.
+_HEAD = f"name, max(id), ifnull(deleted, 0), ifnull(lease, 0), ifnull(length(value), 0), count(*), sum({_SIZES})"
+
+
+def _value(column: str) -> str:
+    """SQL for a value. Of one beyond the limit, enough is read to tell that."""
+    blob = f"CAST(ifnull({column}, '') AS BLOB)"
+    return f"CASE WHEN length({column}) > {LARGEST} THEN substr({blob}, 1, {LARGEST + 1}) ELSE {blob} END"
+
+
+_ROW = (
+    "id, name, ifnull(created, 0), ifnull(deleted, 0), ifnull(prev_revision, 0), ifnull(lease, 0), "
+    f"{_value('value')}, {_value('old_value')}"
+)
+
+
+def is_kine(table: str, columns: Iterable[str]) -> bool:
+    """Whether this is Kubernetes' table."""
+    return table.lower() == "kine" and {name.lower() for name in columns} >= set(COLUMNS)
+
+
+def has_kine(session: Session) -> bool:
+    """Whether the database has Kubernetes' table. Raises Error."""
+    if session.is_missing():
+        return False
+    rows = session.run("PRAGMA table_info(kine)").fetchall()
+    return is_kine("kine", [str(row[1]) for row in rows])
+
+
+class Kine:
+    """The table in the database of a session. Everything raises Error."""
+
+    def __init__(self, session: Session, shown: str = "") -> None:
+        """`shown`: how messages name the database."""
+        self.session = session
+        if not has_kine(session):
+            raise ProgrammingError(
+                f"{shown or f'the database {session.database!r}'} has no table kine of Kubernetes",
+                advice="" if shown else "If Kubernetes uses another database, name it with --database.",
+            )
+
+    def query(self, sql: str, *params: Value) -> Sequence[Sequence[Any]]:
+        look()
+        return self.session.run(sql, params).fetchall()
+
+    def revision(self) -> int:
+        """The highest id."""
+        return int(self.query("SELECT ifnull(max(id), 0) FROM kine")[0][0])
+
+    def mark(self) -> int:
+        """The revision up to which compaction has removed replaced rows and tombstones."""
+        return int(self.query("SELECT ifnull(max(prev_revision), 0) FROM kine WHERE name = ?", MARK_KEY)[0][0])
+
+    def first_key(self, least: str, below: str) -> str | None:
+        found: str | None = self.query("SELECT min(name) FROM kine WHERE name >= ? AND name < ?", least, below)[0][0]
+        return found
+
+    def heads(self, prefix: str = "") -> Iterator[Head]:
+        """Yield each key with this prefix, in order, also the deleted ones."""
+        after, comparison, end = prefix, ">=", prefix + END
+        while True:
+            among = f"FROM kine WHERE name {comparison} ? AND name < ?"
+            beyond = self.query(f"SELECT name {among} ORDER BY name LIMIT 1 OFFSET {_ROWS}", after, end)
+            edge = beyond[0][0] if beyond else end
+            for row in self.query(f"SELECT {_HEAD} {among} GROUP BY name ORDER BY name", after, edge):
+                yield Head(*row)
+            if not beyond:
+                return
+            if head := self.head(edge):  # it may have any number of rows
+                yield head
+            after, comparison = edge, ">"
+
+    def head(self, name: str) -> Head | None:
+        newest, rows, size, below = None, 0, 0, 2**63 - 1
+        while True:
+            ids = "FROM kine WHERE name = ? AND id < ?"
+            beyond = self.query(f"SELECT id {ids} ORDER BY id DESC LIMIT 1 OFFSET {_ROWS}", name, below)
+            least = beyond[0][0] if beyond else 0
+            [row] = self.query(f"SELECT {_HEAD} {ids} AND id >= ?", name, below, least)
+            if row[5]:
+                newest, rows, size = newest or Head(*row), rows + row[5], size + row[6]
+            if not beyond:
+                return newest and replace(newest, rows=rows, bytes=size)
+            below = least
+
+    def latest(self, name: str) -> Row | None:
+        """The newest row of a key, which may be a tombstone."""
+        found = self.query(f"SELECT {_ROW} FROM kine WHERE id = (SELECT max(id) FROM kine WHERE name = ?)", name)
+        return Row(*found[0]) if found else None
+
+    def living(self, name: str) -> Row | None:
+        """The newest row of a key, unless it is deleted."""
+        found = self.latest(name)
+        return None if found is None or found.deleted else found
+
+    def with_values(self, heads: Iterable[Head]) -> Iterator[tuple[Head, bytes]]:
+        """Yield the keys that are not deleted, with their values."""
+        for some in _batches((head, head.size) for head in heads if not head.deleted):
+            ids = ",".join(str(head.id) for head in some)
+            values = dict(map(tuple, self.query(f"SELECT id, {_value('value')} FROM kine WHERE id IN ({ids})")))
+            for head in some:
+                if head.id in values:
+                    yield head, values[head.id]
+                elif row := self.living(head.name):  # it was replaced and compacted in the meantime
+                    yield replace(head, id=row.id, lease=row.lease, size=len(row.value)), row.value
+
+    def rows(self, ids: Iterable[tuple[int, int]]) -> Iterator[Row]:
+        """Yield the rows with these ids and sizes, in this order. Skips those that were compacted in the meantime."""
+        for some in _batches(ids):
+            found = self.query(f"SELECT {_ROW} FROM kine WHERE id IN ({','.join(map(str, some))})")
+            by_id = {row[0]: row for row in found}
+            yield from [Row(*by_id[id]) for id in some if id in by_id]
+
+    def outline(self, backwards: bool = False, after: int = 0) -> Iterator[tuple[int, str, int]]:
+        """Yield the id, the key and the size of each row after an id, up to the present revision."""
+        low, high, count = after, self.revision() + 1, 500  # many callers need only the first few
+        order = "DESC" if backwards else "ASC"
+        sql = f"SELECT id, name, {_SIZES} FROM kine WHERE id > ? AND id < ? ORDER BY id {order} LIMIT ?"
+        while found := self.query(sql, low, high, count):
+            yield from [(id, name, size) for id, name, size in found]
+            low, high = (low, found[-1][0]) if backwards else (found[-1][0], high)
+            count = _ROWS
+
+    def past(self, name: str, backwards: bool = False, after: int = 0) -> Iterator[Row]:
+        """Yield the rows of a key after an id."""
+        low, high, count = after, 2**63 - 1, 4
+        order = "DESC" if backwards else "ASC"
+        sql = f"SELECT id, {_SIZES} FROM kine WHERE name = ? AND id > ? AND id < ? ORDER BY id {order} LIMIT ?"
+        while found := self.query(sql, name, low, high, count):
+            yield from self.rows((id, size) for id, size in found)
+            low, high = (low, found[-1][0]) if backwards else (found[-1][0], high)
+            count = _FETCHED
+
+    def nearest(self, prefix: str, start: int, stop: int) -> Row | None:
+        """The first row with this prefix, going up or down from one id to another."""
+        order = "ASC" if start <= stop else "DESC"
+        where = f"id BETWEEN ? AND ? AND +name >= ? AND +name < ? ORDER BY id {order} LIMIT 1"  # + rules the index out
+        found = self.query(f"SELECT {_ROW} FROM kine WHERE {where}", *sorted((start, stop)), prefix, prefix + END)
+        return Row(*found[0]) if found else None
+
+
+def _batches(sized: Iterable[tuple[_Item, int]]) -> Iterator[list[_Item]]:
+    """Group items by their sizes, so that the values of each group make a result of moderate size."""
+    batch: list[_Item] = []
+    total = 0
+    for item, size in sized:
+        if batch and (total + size > _FETCHED_BYTES or len(batch) == _FETCHED):
+            yield batch
+            batch, total = [], 0
+        batch.append(item)
+        total += size
+    if batch:
+        yield batch

@@ -1,0 +1,194 @@
+"""Turn objects into manifests that `kubectl apply` takes on a new cluster."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections import Counter
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from itertools import groupby
+from tempfile import mkdtemp
+from urllib.parse import quote
+
+from ..errors import Error, Refused, reason_of
+from .catalog import LAST_APPLIED, Stored
+from .printing import as_yaml
+from .protobuf import Object
+from .resources import DEFINITIONS, FLEETING, Key
+from .values import dig, is_being_deleted, records
+
+DEFINITIONS_FILE = f"1-{DEFINITIONS.plural}.yaml"
+
+_TOO_LARGE = 200_000  # characters; `kubectl apply` repeats a manifest in an annotation of at most 256 KiB
+
+# kubectl applies files in the order of their names. Stage 4 has the rest. Quotas and admission come last, because they
+# refuse objects until their controllers and servers run.
+_STAGES = {
+    1: "customresourcedefinitions",
+    2: "namespaces priorityclasses runtimeclasses storageclasses ingressclasses csidrivers servicecidrs",
+    3: "serviceaccounts secrets configmaps persistentvolumes persistentvolumeclaims clusterroles roles services",
+    5: "limitranges resourcequotas apiservices mutatingwebhookconfigurations validatingwebhookconfigurations "
+    "validatingadmissionpolicybindings mutatingadmissionpolicybindings",
+}
+_STAGE_OF = {name: stage for stage, names in _STAGES.items() for name in names.split()}
+
+_OF_MACHINES = frozenset(
+    "minions csinodes csistoragecapacities volumeattachments resourceslices ipaddresses certificatesigningrequests "
+    "podcertificaterequests".split()
+)
+_BUILT_IN = frozenset(
+    (
+        "services default/kubernetes",
+        "endpoints default/kubernetes",
+        "endpointslices default/kubernetes",
+        "servicecidrs kubernetes",
+        "configmaps kube-system/extension-apiserver-authentication",
+        "configmaps kube-system/kube-apiserver-legacy-service-account-token-tracking",
+        "priorityclasses system-cluster-critical",
+        "priorityclasses system-node-critical",
+    )
+)
+_OF_THE_SERVER = (
+    "uid resourceVersion creationTimestamp generation managedFields selfLink ownerReferences deletionGracePeriodSeconds"
+)
+_ANNOTATIONS = (
+    LAST_APPLIED,
+    "deployment.kubernetes.io/revision",
+    "pv.kubernetes.io/bind-completed",
+    "pv.kubernetes.io/bound-by-controller",
+)
+_JOB_LABELS = ("controller-uid", "batch.kubernetes.io/controller-uid")
+
+
+@dataclass
+class Exported:
+    """`left_out`: numbers of objects by reason. `problems`: objects that are missing or incomplete, with the reason."""
+
+    written: int = 0
+    has_definitions: bool = False
+    has_large: bool = False
+    left_out: Counter[str] = field(default_factory=Counter)
+    problems: list[str] = field(default_factory=list)
+
+
+def why_left_out(key: Key, found: Object, selecting: set[tuple[str, str]]) -> str:
+    """Why a new cluster must not get this object; "" if it should. `selecting`: the Services that have a selector."""
+    labels, annotations = (dig(found, "metadata", name, of=dict) for name in ("labels", "annotations"))
+    is_controlled = any(one.get("controller") for one in records(found, "metadata", "ownerReferences"))
+    if key.path in FLEETING:
+        return "leases and events"
+    if key.path in _OF_MACHINES:
+        return "about the old nodes and addresses"
+    if is_being_deleted(found):
+        return "being deleted"
+    if (
+        str(key) in _BUILT_IN
+        or (key.path, key.name) == ("configmaps", "kube-root-ca.crt")
+        or labels.get("kubernetes.io/bootstrapping") == "rbac-defaults"
+        or "kube-aggregator.kubernetes.io/automanaged" in labels
+        or annotations.get("apf.kubernetes.io/autoupdate-spec") == "true"
+    ):
+        return "built into Kubernetes"
+    if is_controlled and key.path not in ("secrets", "configmaps", "persistentvolumeclaims"):  # they hold data
+        return "made by their owners"
+    if key.path == "services/endpoints" and (key.namespace, key.name) in selecting:
+        return "made by their owners"
+    if found.get("kind") == "Job" and any(
+        one.get("type") in ("Complete", "Failed") and one.get("status") == "True"
+        for one in records(found, "status", "conditions")
+    ):
+        return "finished jobs, which would run again"
+    return ""
+
+
+def make_portable(found: Object) -> None:
+    """Remove what the old cluster has added to an object, or has allocated for it."""
+    metadata, spec = found["metadata"], dig(found, "spec", of=dict)
+    _remove(found, "status")
+    _remove(metadata, *_OF_THE_SERVER.split())
+    annotations = dig(metadata, "annotations", of=dict)
+    _remove(annotations, *_ANNOTATIONS)
+    match found["apiVersion"], found["kind"]:
+        case "v1", "Service" if spec.get("clusterIP") != "None":
+            _remove(spec, "clusterIP", "clusterIPs")
+        case "v1", "Pod":
+            _remove(spec, "nodeName", "ephemeralContainers", "priority", "preemptionPolicy", "overhead")
+        case "v1", "PersistentVolume":
+            _remove(dig(spec, "claimRef", of=dict), "uid", "resourceVersion")
+        case "v1", "Secret" if found.get("type") == "kubernetes.io/service-account-token":
+            _remove(found, "data")  # the new cluster issues its own token
+            _remove(annotations, "kubernetes.io/service-account.uid")
+        case "batch/v1", "Job" if not spec.get("manualSelector"):
+            _remove(spec, "selector")
+            for holder in (metadata, dig(spec, "template", "metadata", of=dict)):
+                _remove(dig(holder, "labels", of=dict), *_JOB_LABELS)
+        case "apps/v1", "StatefulSet":
+            for claim in records(spec, "volumeClaimTemplates"):
+                _remove(claim, "status")
+    if not annotations:
+        _remove(metadata, "annotations")
+
+
+def _remove(holder: Object, *names: str) -> None:
+    for name in names:
+        holder.pop(name, None)
+
+
+def _file_name(key: Key) -> str:
+    stage = _STAGE_OF.get(key.resource.name, 4)
+    return quote(f"{stage}-{key.namespace}{'_' * bool(key.namespace)}{key.resource.name}"[:240], safe="") + ".yaml"
+
+
+def export(
+    objects: Iterable[Stored], services: Iterable[Stored], path: str, progress: Callable[[str], None]
+) -> Exported:
+    """Write a file for each resource and namespace into a new directory, which only its owner can read.
+
+    The directory gets its name when it is complete. Raises Error.
+    """
+    try:
+        if os.path.lexists(path) and (not os.path.isdir(path) or os.listdir(path)):
+            raise Refused(f"{path} already exists, and is not an empty directory", advice="Choose another name.")
+        target = os.path.realpath(path)
+        os.makedirs(os.path.dirname(target), exist_ok=True)
+        partial = mkdtemp(prefix=f"{os.path.basename(target)}.partial-", dir=os.path.dirname(target))
+        try:
+            selecting = {(one.key.namespace, one.key.name) for one in services if dig(one.object, "spec", "selector")}
+            exported = _write(objects, selecting, partial, progress)
+            os.rename(partial, target)
+        except BaseException:
+            shutil.rmtree(partial, ignore_errors=True)
+            raise
+    except OSError as error:
+        raise Error(f"cannot write {path}: {reason_of(error)}") from None
+    return exported
+
+
+def _write(
+    objects: Iterable[Stored], selecting: set[tuple[str, str]], directory: str, progress: Callable[[str], None]
+) -> Exported:
+    exported = Exported()
+
+    def is_wanted(stored: Stored) -> bool:
+        if reason := why_left_out(stored.key, stored.object, selecting):
+            exported.left_out[reason] += 1
+        elif stored.problem:
+            exported.problems.append(f"{stored.key} is not exported: {stored.problem}")
+        elif stored.lacks:
+            exported.problems.append(f"{stored.key} is incomplete: {stored.lacks}")
+        return not (reason or stored.problem)
+
+    for name, some in groupby(filter(is_wanted, objects), lambda one: _file_name(one.key)):
+        exported.has_definitions |= name == DEFINITIONS_FILE
+        descriptor = os.open(os.path.join(directory, name), os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+        with open(descriptor, "w", encoding="utf-8") as file:
+            for stored in some:
+                make_portable(stored.object)
+                text = as_yaml(stored.object)
+                file.write(f"---\n{text}")
+                exported.written += 1
+                exported.has_large |= len(text) > _TOO_LARGE
+        progress(f"written {exported.written:,} objects")
+    progress("")
+    return exported

@@ -1,0 +1,65 @@
+"""Write objects as YAML or JSON, the way kubectl does."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Iterator
+from textwrap import indent
+from typing import Any
+
+import yaml
+
+from .protobuf import Object
+
+# Texts that some reader of YAML takes for something else. Go's reader knows more of them than PyYAML.
+_AMBIGUOUS = re.compile(
+    r"|~|<<|=|null|y|n|yes|no|on|off|true|false|[-+]?\.(inf|nan)|[-+]?0[box][0-9a-f_]+"
+    r"|[-+]?(\.[\d_]+|\d[\d_]*(:[0-5]?\d)*(\.[\d_]*)?)(e[-+]?[\d_]+)?|\d{4}-\d\d?-\d\d?([t ]\s*\d.*)?",
+    re.IGNORECASE | re.ASCII,
+)
+_NEEDS_ESCAPES = re.compile("[\x85\u2028\u2029]")  # line breaks of YAML 1.1, which only quotes keep as they are
+_ESCAPED = re.compile("[<>&\x7f-\x9f\u2028\u2029]")  # as Go does, and characters that control terminals
+
+
+class _Dumper(getattr(yaml, "CSafeDumper", yaml.SafeDumper)):  # type: ignore[misc]
+    def ignore_aliases(self, _data: object) -> bool:
+        return True
+
+    def text(self, text: str) -> Any:
+        is_quoted = _AMBIGUOUS.fullmatch(text) or _NEEDS_ESCAPES.search(text)
+        return self.represent_scalar("tag:yaml.org,2002:str", text, '"' if is_quoted else "|" if "\n" in text else None)
+
+
+_Dumper.add_representer(str, _Dumper.text)
+
+
+def as_yaml(found: object) -> str:
+    text: str = yaml.dump(found, Dumper=_Dumper, allow_unicode=True, default_flow_style=False)
+    return text.removesuffix("...\n") if text.endswith("\n...\n") else text  # that would end a list, too
+
+
+def as_json(found: object) -> str:
+    text = json.dumps(found, indent=4, sort_keys=True, ensure_ascii=False)
+    return _ESCAPED.sub(lambda match: f"\\u{ord(match[0]):04x}", text) + "\n"
+
+
+def list_as_yaml(objects: Iterable[Object]) -> Iterator[str]:
+    """Yield a List in pieces."""
+    is_empty = True
+    for one in objects:
+        yield "apiVersion: v1\nitems:\n" * is_empty + as_yaml([one])
+        is_empty = False
+    yield "apiVersion: v1\nitems: []\n" * is_empty + 'kind: List\nmetadata:\n  resourceVersion: ""\n'
+
+
+def list_as_json(objects: Iterable[Object]) -> Iterator[str]:
+    """Yield a List in pieces."""
+    head, tail = as_json({"apiVersion": "v1", "items": [], "kind": "List", "metadata": {"resourceVersion": ""}}).split(
+        "[]"
+    )
+    is_empty = True
+    for one in objects:
+        yield (f"{head}[\n" if is_empty else ",\n") + indent(as_json(one).rstrip(), " " * 8)
+        is_empty = False
+    yield f"{head}[]{tail}" if is_empty else f"\n    ]{tail}"

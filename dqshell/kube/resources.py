@@ -1,0 +1,149 @@
+"""Name resources as kubectl does, and find their keys.
+
+A key is /registry/PATH/NAMESPACE/NAME, or without the namespace. PATH is the plural of most built-in resources, and
+GROUP/PLURAL for custom ones, whose group always has a dot.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from functools import cache
+
+ROOT = "/registry/"
+
+
+@dataclass(frozen=True)
+class Resource:
+    """`aliases`: short names, and a singular that is not the kind. `version`: the one that the API serves, if that may
+    differ from the stored one in nothing but its name. `is_namespaced` is None if only the keys tell."""
+
+    path: str
+    plural: str
+    kind: str = ""
+    group: str = ""
+    is_namespaced: bool | None = None
+    aliases: tuple[str, ...] = ()
+    categories: tuple[str, ...] = ()
+    version: str = ""
+
+    @property
+    def prefix(self) -> str:
+        return f"{ROOT}{self.path}/"
+
+    @property
+    def name(self) -> str:
+        """Its name for people and for kubectl. Custom resources have their group."""
+        return self.plural if self.path in BUILT_IN else self.full_name
+
+    @property
+    def full_name(self) -> str:
+        return f"{self.plural}.{self.group}" if self.group else self.plural
+
+    def key(self, namespace: str, name: str) -> str:
+        return f"{self.prefix}{namespace}/{name}" if namespace else self.prefix + name
+
+    def is_called(self, word: str) -> bool:
+        """Whether this is one of its names, perhaps followed by its group, or its version and group."""
+        name, _, group = word.lower().partition(".")
+        version, _, rest = group.partition(".")
+        groups = (group, rest) if version[:1] == "v" and version[1:2].isdigit() else (group,)
+        fits = any(f"{self.group}.".startswith(f"{one}.") or not one for one in groups)
+        return fits and name != "" and name in (self.plural, self.kind.lower(), *self.aliases)
+
+
+# Each group's kinds, with their short names. A star marks those without a namespace.
+_KINDS = {
+    "": "ConfigMap:cm Endpoints:ep Event:ev LimitRange:limits *Namespace:ns *Node:no PersistentVolumeClaim:pvc "
+    "*PersistentVolume:pv Pod:po PodTemplate ReplicationController:rc ResourceQuota:quota Secret ServiceAccount:sa "
+    "Service:svc",
+    "admissionregistration.k8s.io": "*MutatingAdmissionPolicy *MutatingAdmissionPolicyBinding "
+    "*MutatingWebhookConfiguration *ValidatingAdmissionPolicy *ValidatingAdmissionPolicyBinding "
+    "*ValidatingWebhookConfiguration",
+    "apiextensions.k8s.io": "*CustomResourceDefinition:crd:crds",
+    "apiregistration.k8s.io": "*APIService",
+    "apps": "ControllerRevision DaemonSet:ds Deployment:deploy ReplicaSet:rs StatefulSet:sts",
+    "autoscaling": "HorizontalPodAutoscaler:hpa",
+    "batch": "CronJob:cj Job",
+    "certificates.k8s.io": "*CertificateSigningRequest:csr *ClusterTrustBundle PodCertificateRequest",
+    "coordination.k8s.io": "Lease LeaseCandidate",
+    "discovery.k8s.io": "EndpointSlice",
+    "flowcontrol.apiserver.k8s.io": "*FlowSchema *PriorityLevelConfiguration",
+    "networking.k8s.io": "*IngressClass Ingress:ing *IPAddress:ip NetworkPolicy:netpol *ServiceCIDR",
+    "node.k8s.io": "*RuntimeClass",
+    "policy": "PodDisruptionBudget:pdb",
+    "rbac.authorization.k8s.io": "*ClusterRoleBinding *ClusterRole RoleBinding Role",
+    "resource.k8s.io": "*DeviceClass ResourceClaim ResourceClaimTemplate *ResourceSlice",
+    "scheduling.k8s.io": "*PriorityClass:pc",
+    "storage.k8s.io": "*CSIDriver *CSINode CSIStorageCapacity *StorageClass:sc *VolumeAttachment "
+    "*VolumeAttributesClass:vac",
+}
+_ODD_PATHS = {
+    "nodes": "minions",
+    "ingresses": "ingress",
+    "replicationcontrollers": "controllers",
+    "services": "services/specs",
+    "endpoints": "services/endpoints",
+    "customresourcedefinitions": "apiextensions.k8s.io/customresourcedefinitions",
+    "apiservices": "apiregistration.k8s.io/apiservices",
+}
+_IN_ALL = (
+    "Pod ReplicationController Service DaemonSet Deployment ReplicaSet StatefulSet HorizontalPodAutoscaler CronJob Job"
+)
+
+
+def _built_in(group: str, entry: str) -> Resource:
+    kind, *aliases = entry.lstrip("*").split(":")
+    word = kind.lower()
+    plural = word[:-1] + "ies" if word[-1] == "y" else word + "es" if word[-2:] == "ss" else word.rstrip("s") + "s"
+    categories = ("all",) if kind in _IN_ALL.split() else ()
+    return Resource(_ODD_PATHS.get(plural, plural), plural, kind, group, entry[0] != "*", tuple(aliases), categories)
+
+
+BUILT_IN = {one.path: one for group in _KINDS for one in (_built_in(group, entry) for entry in _KINDS[group].split())}
+NAMESPACES, SERVICES = BUILT_IN["namespaces"], BUILT_IN["services/specs"]
+LEASES, DEFINITIONS = BUILT_IN["leases"], BUILT_IN[_ODD_PATHS["customresourcedefinitions"]]
+
+# Paths of what is rewritten all the time, and of no use later.
+FLEETING = frozenset(("leases", "events", "masterleases", "peerserverleases", "leasecandidates"))
+# Paths of what the API server keeps for itself, and no API lists.
+INTERNAL = frozenset(("ranges", "masterleases", "peerserverleases"))
+
+
+@cache
+def resource_at(path: str) -> Resource:
+    """The resource with this path, as far as the path tells."""
+    group, _, plural = path.rpartition("/")
+    return BUILT_IN.get(path) or Resource(path, plural, group=group)
+
+
+@dataclass(frozen=True, slots=True)
+class Key:
+    """The parts of a key. `namespace` is "" for an object of the whole cluster."""
+
+    path: str
+    namespace: str
+    name: str
+
+    @property
+    def resource(self) -> Resource:
+        return resource_at(self.path)
+
+    @property
+    def words(self) -> list[str]:
+        """The arguments that name it on a command line."""
+        return [self.resource.name, self.name, *(["-n", self.namespace] if self.namespace else [])]
+
+    def __str__(self) -> str:
+        return f"{self.resource.name} {self.namespace}{'/' * bool(self.namespace)}{self.name}"
+
+
+def split(key: str) -> Key | None:
+    """The parts of an object's key; None for other rows, such as the mark of compaction."""
+    if not key.startswith(ROOT):
+        return None
+    path, _, rest = key[len(ROOT) :].partition("/")
+    if "." in path or path == "services":
+        plural, _, rest = rest.partition("/")
+        path = f"{path}/{plural}"
+    namespace, _, name = rest.partition("/") if "/" in rest else ("", "", rest)
+    return Key(path, namespace, name) if name else None

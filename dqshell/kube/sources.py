@@ -1,0 +1,172 @@
+"""Open the table without a cluster: in a node's directory, an archive, a backup, or a file of `microk8s dbctl`."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, closing, contextmanager
+from dataclasses import dataclass, field
+from time import localtime, strftime, time
+
+from ..datadir.data_places import DataPlace, find_data
+from ..datadir.page_file import scratch_database
+from ..driver import Listener
+from ..errors import ConfigurationError, Error, InterfaceError, reason_of
+from ..past.changes import INSERT
+from ..past.history import history
+from ..past.log import Log, open_newest
+from ..past.opened import FileNode, is_sqlite_file, open_file, open_moment, session_on
+from ..past.selection import ESTIMATE, during, entry_of
+from ..past.times import read_time
+from . import dbctl
+from .clock import PAUSE, renewal
+from .kine import COLUMNS, Kine, is_kine
+
+_MARGIN = 1800  # seconds by which the times in an archive may be off
+
+
+@dataclass
+class Source:
+    """`notices`: what the user should know of it. `entries`: the entry of the raft log that wrote each revision.
+    `is_damaged`: the newest entries are lost."""
+
+    kine: Kine
+    is_running: bool = False
+    has_revisions: bool = True
+    is_damaged: bool = False
+    notices: list[str] = field(default_factory=list)
+    entries: dict[int, int] = field(default_factory=dict)
+
+    def complete_after(self) -> int:
+        """The revision after which no row is missing. Raises Error."""
+        return min(self.kine.mark(), min(self.entries, default=2**63) - 1)
+
+
+def moment(text: str) -> float:
+    """A time as people type it, in seconds since 1970. Raises InterfaceError."""
+    try:
+        return read_time(text, time())[0]
+    except (ValueError, OverflowError) as error:
+        raise InterfaceError(str(error)) from None
+
+
+@contextmanager
+def open_source(
+    path: str, database: str, at: str | None, *, with_past: bool = False, since: float | None = None
+) -> Iterator[Source]:
+    """Open a path. `at`: an entry or a time. Raises Error.
+
+    `with_past`: add the rows that compaction has removed, as far as a raft log has them, or back to the time `since`.
+    """
+    with ExitStack() as stack:
+        is_file = is_sqlite_file(path)
+        if not (is_file or dbctl.is_dbctl_backup(path)):
+            yield _from_log(stack, path, database, at, with_past, since)
+            return
+        if at is not None:
+            raise ConfigurationError(f"--at needs a node's data directory or an archive, and {path} is a backup")
+        node = stack.enter_context(open_file(path, "file")) if is_file else _from_dbctl(stack, path)
+        yield Source(_table(stack, node, database, path), has_revisions=is_file)
+
+
+def _table(stack: ExitStack, node: FileNode, database: str, path: str) -> Kine:
+    return Kine(stack.enter_context(session_on(node, database, Listener())), path)
+
+
+@contextmanager
+def _temporary_space() -> Iterator[None]:
+    try:
+        yield
+    except (OSError, sqlite3.Error) as error:
+        reason = reason_of(error) if isinstance(error, OSError) else error
+        raise Error(f"cannot write a temporary file: {reason}", advice="Set TMPDIR to a larger disk.") from None
+
+
+def _from_dbctl(stack: ExitStack, path: str) -> FileNode:
+    with _temporary_space():
+        file, connection = scratch_database("mode=rw")
+        stack.enter_context(file)
+        dbctl.load(path, stack.enter_context(closing(connection)))
+    return FileNode(connection, "file", file)
+
+
+def _from_log(
+    stack: ExitStack, path: str, database: str, at: str | None, with_past: bool, since: float | None
+) -> Source:
+    places = _needed(stack.enter_context(find_data([path])), at, with_past, since)
+    log = stack.enter_context(open_newest(places))
+    index, notice = (log.last, "") if at is None else _entry_at(log, database, at)
+    node = stack.enter_context(open_moment(log, database, index, "file"))
+    source = Source(_table(stack, node, database, path), notices=[notice] * bool(notice))
+    if log.loss and at is None:
+        source.is_damaged = True
+        source.notices.append(f"lost because of damage: {log.loss.described(database)}")
+    if with_past:
+        with _temporary_space():
+            source.entries = _add_compacted(node.connection, log, database, index, source.kine.revision())
+    return source
+
+
+def _needed(places: Sequence[DataPlace], at: str | None, with_past: bool, since: float | None) -> Sequence[DataPlace]:
+    """The same places, but of archives only the part that must be read."""
+    first = last = at
+    if at is not None and not at.isdecimal():
+        first, last = (f"@{max(moment(at) + margin, 0):.0f}" for margin in (-_MARGIN, _MARGIN))
+    if with_past:
+        return during(places, None if since is None else f"@{max(since - _MARGIN, 0):.0f}", last)
+    return places if at is None else during(places, first, last)
+
+
+def _entry_at(log: Log, database: str, at: str) -> tuple[int, str]:
+    """The entry that was the last one at a moment, and a notice. Leases tell the time better than files do."""
+    if at.isdecimal():
+        return log.check(int(at)), f"{database} as it was after entry {at}"
+    wanted = moment(at)
+    before: tuple[int, float] | None = None
+    for entry, then in _renewals(log, database):
+        if then <= wanted:
+            before = entry, then
+        elif before is None:
+            raise InterfaceError(f"the log has nothing from {at}", advice=f"Its first lease is from {_shown(then)}.")
+        else:
+            part = (wanted - before[1]) / (then - before[1]) if then - before[1] <= PAUSE else 0
+            index = before[0] + int((entry - before[0]) * part)
+            span = f"between {_shown(before[1])} and {_shown(then)}"
+            return index, f"{database} as it was after entry {index}, which leases place {span}"
+    if before is not None:
+        index = log.last if wanted > before[1] else before[0]
+        return index, f"{database} as it was after entry {index}; the last lease is from {_shown(before[1])}"
+    index = entry_of(log, at)
+    return index, f"{database} as it was after entry {index}; {ESTIMATE}"
+
+
+def _shown(seconds: float) -> str:
+    return strftime("%Y-%m-%d %H:%M:%S", localtime(seconds))
+
+
+def _renewals(log: Log, database: str) -> Iterator[tuple[int, float]]:
+    """Yield the entries that renew a lease, and their times."""
+    for step in history(log, log.first, log.last, database):
+        for change in step.changes:
+            row = change.after
+            if change.change == INSERT and row and is_kine(change.table, row):
+                values = [one if isinstance(one := row[name], bytes) else b"" for name in ("value", "old_value")]
+                if (then := renewal(str(row["name"]), *values)) is not None:
+                    yield step.event.index, then
+
+
+def _add_compacted(connection: sqlite3.Connection, log: Log, database: str, last: int, revision: int) -> dict[int, int]:
+    """Put each row that the log has written or removed back into a copy of the table. Returns the entry of each."""
+    entries = {}
+    connection.execute("BEGIN")
+    connection.execute("DROP INDEX IF EXISTS kine_name_prev_revision_uindex")  # only true of rows that coexist
+    insert = f"INSERT OR IGNORE INTO kine({', '.join(COLUMNS)}) VALUES ({', '.join(f':{one}' for one in COLUMNS)})"
+    for step in history(log, log.first, last, database):
+        for change in step.changes:
+            row = change.after or change.before
+            if row and is_kine(change.table, row) and isinstance(id := row["id"], int) and id <= revision:
+                connection.execute(insert, dict(row))
+                if change.change == INSERT:
+                    entries[id] = step.event.index
+    connection.execute("COMMIT")
+    return entries

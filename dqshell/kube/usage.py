@@ -1,0 +1,174 @@
+"""Measure what takes the space in the table, and who writes to it."""
+
+from __future__ import annotations
+
+import heapq
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, field, replace
+from itertools import islice
+from operator import attrgetter
+from time import monotonic, time
+
+from ..interrupts import sleep
+from .changes import writer
+from .clock import nearest_tick
+from .compaction import Compaction, compaction_of
+from .kine import Head, Kine, Row
+from .protobuf import Undecodable
+from .resources import Key, split
+from .values import LARGEST, Encrypted, Reader, too_large
+
+SHOWN = 10  # keys, by rows and by bytes
+UNNAMED, DELETIONS = "(not recorded)", "(deletions)"
+
+_SAMPLE, _SAMPLE_BYTES = 2_000, 10_000_000  # of the newest rows, in which writers are counted
+_SPAN = 5_000  # revisions over which the rate is taken
+_RECENT = 60.0  # seconds since the last renewal of a lease, if Kubernetes runs
+_WATCHED = 1.0  # seconds for which writes are counted if no lease tells the time
+
+
+@dataclass
+class Share:
+    """Keys that are not deleted, all rows, and the bytes of their values and old values."""
+
+    objects: int = 0
+    rows: int = 0
+    bytes: int = 0
+
+    def add(self, head: Head) -> None:
+        self.objects += not head.deleted
+        self.rows += head.rows
+        self.bytes += head.bytes
+
+
+@dataclass
+class Activity:
+    """Who made some writes, and to which keys."""
+
+    writers: Counter[str] = field(default_factory=Counter)
+    keys: Counter[str] = field(default_factory=Counter)
+
+    def add(self, rows: Iterable[Row]) -> None:
+        reader = Reader()
+        for row in rows:
+            if key := split(row.name):
+                by = DELETIONS if row.deleted else writer(reader.peek(row.old_value), reader.peek(row.value))
+                self.writers[by or UNNAMED] += 1
+                self.keys[str(key)] += 1
+
+
+@dataclass
+class Usage:
+    """`size`, `free`: bytes of the database, and of its free pages. `current`: bytes of the newest values. `rate`:
+    writes a second. `encrypted`, `unknown`: numbers of objects by resource."""
+
+    compaction: Compaction
+    size: int
+    free: int
+    total: Share = field(default_factory=Share)
+    current: int = 0
+    gap_rows: int = 0
+    rate: float | None = None
+    resources: dict[str, Share] = field(default_factory=lambda: defaultdict(Share))
+    namespaces: dict[str, Share] = field(default_factory=lambda: defaultdict(Share))
+    busiest: list[Head] = field(default_factory=list)
+    largest: list[Head] = field(default_factory=list)
+    activity: Activity = field(default_factory=Activity)
+    undecodable: dict[Key, str] = field(default_factory=dict)
+    encrypted: Counter[str] = field(default_factory=Counter)
+    unknown: Counter[str] = field(default_factory=Counter)
+
+
+def page_bytes(kine: Kine) -> tuple[int, int]:
+    """The bytes of the database, and of its free pages. Raises Error."""
+    pages, free, size = (kine.query(f"PRAGMA {name}")[0][0] for name in ("page_count", "freelist_count", "page_size"))
+    return pages * size, free * size
+
+
+def survey(kine: Kine, is_running: bool, progress: Callable[[str], None], has_revisions: bool = True) -> Usage:
+    """Count all rows, and decode each current value. Raises Error.
+
+    `is_running`: it is a cluster, not a file. Without `has_revisions`, the ids tell nothing of the writes.
+    """
+    begun = monotonic()
+    usage = Usage(compaction_of(kine.query) if has_revisions else Compaction(0, 0, None), *page_bytes(kine))
+    reader = Reader()
+    for number, (head, value) in enumerate(kine.with_values(_counted(usage, kine.heads()))):
+        if number % 1000 == 0:
+            progress(f"read {usage.total.rows:,} rows")
+        _check(usage, reader, head, value)
+    if has_revisions:
+        usage.activity.add(kine.rows(newest(kine, usage.compaction.mark)))
+        usage.rate = _rate_by_leases(kine, usage.compaction.revision, is_running)
+    if usage.rate is None and is_running:
+        sleep(max(begun + _WATCHED - monotonic(), 0.0))
+        usage.rate = (kine.revision() - usage.compaction.revision) / (monotonic() - begun)
+    progress("")
+    return usage
+
+
+def _counted(usage: Usage, heads: Iterable[Head]) -> Iterator[Head]:
+    """Add all keys to the usage, and yield those of objects."""
+    some: list[Head] = []
+    for head in heads:
+        key = split(head.name)
+        usage.total.add(head if key else replace(head, deleted=True))
+        if key is None:
+            usage.gap_rows += head.rows * head.name.startswith("gap-")
+            continue
+        usage.current += 0 if head.deleted else head.size
+        usage.resources[key.resource.name].add(head)
+        if key.namespace:
+            usage.namespaces[key.namespace].add(head)
+        some.append(head)
+        if len(some) > 5000:
+            _rank(usage, some)
+            some = []
+        yield head
+    _rank(usage, some)
+
+
+def _rank(usage: Usage, heads: list[Head]) -> None:
+    usage.busiest = heapq.nlargest(SHOWN, usage.busiest + heads, key=attrgetter("rows", "bytes"))
+    usage.largest = heapq.nlargest(SHOWN, usage.largest + heads, key=attrgetter("bytes"))
+
+
+def _check(usage: Usage, reader: Reader, head: Head, value: bytes) -> None:
+    try:
+        if head.size > LARGEST:
+            raise too_large(head.size)
+        if not reader.decode(value).lacks:
+            return
+        problem = None
+    except Undecodable as error:
+        problem = error
+    key = split(head.name)
+    assert key is not None
+    if problem is None:
+        usage.unknown[key.resource.name] += 1
+    elif isinstance(problem, Encrypted):
+        usage.encrypted[key.resource.name] += 1
+    else:
+        usage.undecodable[key] = str(problem)
+
+
+def newest(kine: Kine, after: int) -> Iterator[tuple[int, int]]:
+    """Yield the ids and sizes of a sample: the newest rows after a revision. Raises Error."""
+    total = 0
+    for id, _, size in islice(kine.outline(backwards=True, after=after), _SAMPLE):
+        yield id, size
+        total += size
+        if total > _SAMPLE_BYTES:
+            return
+
+
+def _rate_by_leases(kine: Kine, revision: int, is_running: bool) -> float | None:
+    """Revisions are numbered without gaps, so two renewals tell the rate between them, even after a compaction."""
+    last = nearest_tick(kine, revision, -1)
+    if last is None or (is_running and abs(time() - last.time) > _RECENT):
+        return None
+    first = nearest_tick(kine, max(last.revision - _SPAN, min(kine.mark(), last.revision - 100), 1), 1)
+    if first is None or last.time - first.time < 1:
+        return None
+    return (last.revision - first.revision) / (last.time - first.time)

@@ -1,0 +1,94 @@
+"""Say in words why the database is large or busy, and what to do."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from ..errors import counted
+from ..shell_command import shell_command
+from .resources import split
+from .usage import DELETIONS, UNNAMED, Usage
+from .values import in_bytes
+
+_BUSY = 20.0  # writes a second; an idle control plane makes about one
+_LARGE = 50_000_000  # bytes; each node holds the database in memory, and writes all of it with each snapshot
+_HOT_ROWS = 500
+_MANY_GAPS = 1_000
+
+
+@dataclass(frozen=True)
+class Finding:
+    what: str
+    advice: str = ""
+
+
+def verdict(usage: Usage) -> list[Finding]:
+    """The findings, the most urgent one first. There is at least one."""
+    found = [*_damage(usage), *_compaction(usage), *_load(usage), *_size(usage)]
+    return found or [Finding("Nothing stands out: the database is neither large nor busy, and compaction keeps up.")]
+
+
+def _kube(*words: str) -> str:
+    return shell_command("dqshell", "kube", *words)
+
+
+def _damage(usage: Usage) -> Iterator[Finding]:
+    for key, why in usage.undecodable.items():
+        yield Finding(
+            f"{key} cannot be decoded: {why}. One damaged value makes every list of {key.resource.name} fail.",
+            f"If kubectl cannot read it either: {_kube('delete', *key.words)}",
+        )
+
+
+def _compaction(usage: Usage) -> Iterator[Finding]:
+    if usage.compaction.is_behind:
+        yield Finding(
+            f"The {usage.compaction}, so every list reads replaced rows, too.",
+            "The leader's k8s-dqlite should compact every 5 minutes. Check that it runs there, and "
+            "kine-compact-interval in its tuning.yaml. It logs a failure only with --log-level=trace.",
+        )
+    if usage.gap_rows >= _MANY_GAPS:
+        yield Finding(
+            f"There are {counted(usage.gap_rows, 'gap row')}, with which old releases fill missing revisions.",
+            "They hold no data. MicroK8s 1.32 and later write none.",
+        )
+
+
+def _load(usage: Usage) -> Iterator[Finding]:
+    writers = usage.activity.writers
+    if usage.rate is not None and usage.rate >= _BUSY:
+        what = f"Kubernetes is busy, with {usage.rate:,.0f} writes a second."
+        named = [(name, count) for name, count in writers.most_common() if name not in (UNNAMED, DELETIONS)]
+        if named and named[0][1] * 3 >= writers.total():
+            name, count = named[0]
+            yield Finding(f"{what} {name} makes {count / writers.total():.0%} of them.", "Slow it down, or stop it.")
+        else:
+            yield Finding(what, f"To see what changes: {_kube('history', '--all', '--last', '50')}")
+    for head in usage.busiest[:3]:
+        key = split(head.name)
+        if key and head.rows >= _HOT_ROWS and head.rows * 5 >= usage.total.rows:
+            yield Finding(
+                f"{key} has {head.rows / usage.total.rows:.0%} of all rows ({head.rows:,}, {in_bytes(head.bytes)}).",
+                f"To see who rewrites it, and what changes: {_kube('history', *key.words, '--last', '10')}",
+            )
+
+
+def _size(usage: Usage) -> Iterator[Finding]:
+    if usage.free * 2 >= usage.size and usage.free >= _LARGE / 5:
+        yield Finding(
+            f"{in_bytes(usage.free)} of {in_bytes(usage.size)} are free pages. New rows use them, but until then each "
+            "node holds them in memory and writes them with each snapshot.",
+            "VACUUM gives them back, but blocks Kubernetes' writes while it runs, and harms some releases of dqlite. "
+            "Read the MicroK8s page of the manual first.",
+        )
+    if usage.total.bytes >= _LARGE:
+        name, share = max(usage.resources.items(), key=lambda one: one[1].bytes)
+        what = (
+            f"The database is large: {name} take {share.bytes / usage.total.bytes:.0%} of "
+            f"{in_bytes(usage.total.bytes)}, with {counted(share.objects, 'object')} in {counted(share.rows, 'row')}."
+        )
+        if usage.current * 4 < usage.total.bytes:
+            yield Finding(what, f"Current values are only {in_bytes(usage.current)}; compaction removes most others.")
+        else:
+            yield Finding(what, f"Delete with kubectl what you do not need. To list them: {_kube('get', name, '-A')}")

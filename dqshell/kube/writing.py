@@ -1,0 +1,127 @@
+"""Change keys as k8s-dqlite does, by new rows, so that the API server's cache and all watchers notice.
+
+Each statement tests and inserts, and commits by itself. So the write lock is never held across a round trip.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from time import monotonic
+
+from ..driver import Value
+from ..errors import Cancelled, Error, Interrupted, Outcome, PartlyDone, interrupted
+from ..interrupts import sleep
+from .kine import Kine
+
+CREATE, CHANGE, DELETE = "create", "change", "delete"
+
+# Kubernetes' writes fail after 0.6 s without the lock. Statements grow while they are quick, and shrink when slow.
+_QUICK, _SLOW = 0.015, 0.04  # seconds
+_LEAST, _MOST = 16_000, 256_000  # bytes in a statement
+_PER_ROW = 4_000  # for the pages of table and index; it also keeps the parameters below the 255 of old servers
+
+_INSERT = """
+INSERT INTO kine(name, created, deleted, create_revision, prev_revision, lease, value, old_value)
+WITH wanted(place, action, seen, lease, name, value) AS (VALUES {})
+SELECT wanted.name, action = 'create', action = 'delete',
+    CASE WHEN action = 'create' THEN 0 WHEN last.created THEN last.id ELSE last.create_revision END,
+    ifnull(last.id, 0),
+    CASE WHEN action = 'delete' THEN last.lease ELSE wanted.lease END,
+    wanted.value,
+    CASE WHEN action != 'create' THEN last.value END
+FROM wanted LEFT JOIN kine AS last ON last.id = (SELECT max(id) FROM kine WHERE name = wanted.name)
+WHERE CASE WHEN action = 'create' THEN last.id IS NULL OR last.deleted ELSE last.id = seen AND NOT last.deleted END
+ORDER BY place"""
+
+
+@dataclass(frozen=True)
+class Step:
+    """One new row. CREATE takes place only if the key is absent; the others only if `seen` is its newest row.
+
+    `size`: bytes of the old and the new value. `load` returns the new one.
+    """
+
+    action: str
+    name: str
+    size: int
+    seen: int = 0
+    load: Callable[[], bytes] | None = None
+    lease: int = 0
+
+
+@dataclass
+class Written:
+    """`skipped`: the steps whose key had changed in the meantime. `longest`: the seconds of the slowest statement."""
+
+    done: list[Step] = field(default_factory=list)
+    skipped: list[Step] = field(default_factory=list)
+    longest: float = 0.0
+
+
+def write(kine: Kine, steps: Sequence[Step], progress: Callable[[str], None]) -> Written:
+    """Write the steps in their order. Raises an Error that says how many were written."""
+    written, waiting, limit = Written(), deque(steps), _LEAST * 2
+    try:
+        while waiting:
+            took = _insert(kine, _next_batch(waiting, limit), written)
+            written.longest = max(written.longest, took)
+            limit = min(limit * 2, _MOST) if took < _QUICK else max(limit // 2, _LEAST) if took > _SLOW else limit
+            progress(f"written {len(written.done):,} of {len(steps):,}")
+            if waiting:
+                sleep(min(took, 1.0))  # Kubernetes' turn
+    except Cancelled as cancelled:
+        raise _explained(cancelled.doubt or interrupted(""), written, len(steps)) from None
+    except Error as error:
+        raise _explained(error, written, len(steps)) from None
+    finally:
+        progress("")
+    return written
+
+
+def _next_batch(waiting: deque[Step], limit: int) -> list[Step]:
+    """Take the next steps. A statement does not see its own rows, so it has each key at most once."""
+    batch: dict[str, Step] = {}
+    while waiting and waiting[0].name not in batch:
+        limit -= waiting[0].size + _PER_ROW
+        if batch and limit < 0:
+            break
+        step = waiting.popleft()
+        batch[step.name] = step
+    return list(batch.values())
+
+
+def _insert(kine: Kine, batch: Sequence[Step], written: Written) -> float:
+    """Returns the seconds that the statement took."""
+    rows = [f"({place}, '{step.action}', {step.seen:d}, {step.lease:d}, ?, ?)" for place, step in enumerate(batch)]
+    params: list[Value] = [one for step in batch for one in (step.name, step.load() if step.load else None)]
+    begun = monotonic()
+    result = kine.session.run(_INSERT.format(", ".join(rows)), params)
+    took = monotonic() - begun
+    count, last = result.rows_affected or 0, result.last_insert_id or 0
+    names = {step.name for step in batch[:count]}
+    try:
+        if 0 < count < len(batch):
+            names = {row[0] for row in kine.query("SELECT name FROM kine WHERE id > ? AND id <= ?", last - count, last)}
+    finally:  # after a failure, at least their number is right
+        for step in batch:
+            (written.done if step.name in names else written.skipped).append(step)
+    return took
+
+
+def _explained(error: Error, written: Written, total: int) -> Error:
+    """Say what became of the whole plan, in place of one statement."""
+    done = f"{len(written.done):,} of {total:,} changes were written"
+    if error.outcome is Outcome.UNKNOWN:
+        error.message += f"; {done} before" * bool(written.done)
+        error.statement = "INSERT INTO kine ..."
+        error.advice = "The last write may or may not have been applied. To see what is left, run it with --dry-run."
+        return error
+    if not written.done:
+        error.statement = "INSERT INTO kine ..."
+        return error
+    kind = Interrupted if isinstance(error, Interrupted) else PartlyDone
+    partly = kind(f"{error.message}; {done}, and the others not", advice="Run it again for the others.")
+    partly.stays = True
+    return partly

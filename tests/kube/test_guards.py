@@ -1,0 +1,83 @@
+"""SQL and commands that would break Kubernetes in silence warn, and name the command that does it right."""
+
+from __future__ import annotations
+
+import pytest
+
+from dqshell.driver import Session
+from dqshell.driver.statement import Statement
+from dqshell.kube import guards
+from dqshell.sandbox.local import Sandbox
+from tests.cli.program import Finished, within
+from tests.kube.conftest import File, Running
+from tests.kube.table import thing
+
+
+def _sql(live: Running, *words: str, stdin: str = "") -> Finished:
+    done = within(*live.servers, live.session.database, *words, stdin=stdin)
+    assert done.code == 0, done
+    return done
+
+
+@pytest.mark.parametrize(
+    ("sql", "danger"),
+    [
+        ("DELETE FROM kine WHERE name LIKE 'gap-%'", guards.DELETES),
+        ('with old as (select 1) delete /* x */ from main."KINE" where id in old', guards.DELETES),
+        ("DROP TABLE IF EXISTS [kine]", guards.DELETES),
+        ("UPDATE OR IGNORE kine SET value = NULL", guards.REWRITES),
+        ("REPLACE INTO kine SELECT * FROM saved", guards.REWRITES),
+        ("INSERT OR REPLACE INTO kine(id) VALUES (1)", guards.REWRITES),
+        ("INSERT INTO kine(id) VALUES (1) ON CONFLICT DO UPDATE SET lease = 1", guards.REWRITES),
+        ("ALTER TABLE kine RENAME TO old", guards.REWRITES),
+        ("INSERT INTO kine(name) VALUES ('UPDATE')", None),
+        ("DELETE FROM saved WHERE id IN (SELECT id FROM kine)", None),
+        ("CREATE TABLE saved AS SELECT * FROM kine", None),
+        ("DELETE", None),
+    ],
+)
+def test_statements_that_kubernetes_does_not_notice(sql: str, danger: guards.Danger | None) -> None:
+    assert guards.unnoticed(Statement(sql)) is danger
+
+
+def test_a_script_that_deletes_rows_is_warned_once_and_goes_on(live: Running) -> None:
+    live.put(thing("Pod", "shop/a"), thing("Pod", "shop/b"))
+    done = _sql(live, "-q", stdin="DELETE FROM kine WHERE id = 3;\nDELETE FROM kine WHERE id = 4;\n")
+    assert done.stderr.count("warning:") == 1
+    assert "dqshell kube delete" in done.stderr
+    assert live.revision() == 2
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        ["BEGIN IMMEDIATE; COMMIT"],
+        ["BEGIN; INSERT INTO kine(name, create_revision) VALUES ('x', 0); ROLLBACK"],
+        ["--transaction", "INSERT INTO kine(name, create_revision) VALUES ('x', 0)"],
+    ],
+)
+def test_a_write_transaction_is_warned_of(live: Running, words: list[str]) -> None:
+    assert _sql(live, *words).stderr.count(guards.LOCKS.what) == 1
+
+
+def test_reading_and_new_rows_get_no_warning_and_scripts_get_the_bytes(live: Running) -> None:
+    live.write("/registry/pods/a/b", b"k8s\0\1")
+    sql = "INSERT INTO kine(name, create_revision) VALUES ('x', 0); BEGIN; SELECT value FROM kine WHERE id = 3; COMMIT"
+    done = _sql(live, "-f", "quote", sql)
+    assert (done.stdout.lower(), done.stderr) == ("x'6b38730001'\n", "")
+
+
+def test_another_table_of_that_name_is_left_alone(cluster: Sandbox, database: str) -> None:
+    with Session(cluster.addresses, database, create=True) as session:
+        session.run("CREATE TABLE kine(id, name, value)")
+    done = within("-s", ",".join(cluster.addresses), database, "BEGIN IMMEDIATE; DELETE FROM kine; COMMIT")
+    assert (done.code, done.stderr) == (0, "")
+
+
+def test_restore_over_kubernetes_warns_before_it_asks(live: Running, file: File) -> None:
+    live.put(thing("Pod", "shop/a"))
+    done = within(*live.servers, "restore", "--force", file.path, live.session.database)
+    assert done.code == 7
+    assert "frozen" in done.first
+    assert "dqshell kube restore" in done.stderr
+    assert live.revision() == 3

@@ -1,0 +1,145 @@
+"""`dqshell kube` with the values of a real API server. kubectl is the referee."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import ExitStack
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from dqshell.driver import Session
+from dqshell.kube.resources import BUILT_IN
+from tests.cli.program import Finished, within
+from tests.conftest import STEADY_LATENCY_MS, running_sandbox
+from tests.kube.table import INSERT, NEW_INDEX, SCHEMA
+from tests.peers.kubernetes import Kubectl, apiserver, etcd, etcd_keys
+
+pytestmark = [pytest.mark.peers, pytest.mark.slow]
+
+OBJECTS = list(yaml.safe_load_all((Path(__file__).parent / "objects.yaml").read_text()))
+
+
+@dataclass
+class Old:
+    """A Kubernetes on etcd, what it serves, and a dqlite node with the same keys."""
+
+    kubectl: Kubectl
+    keys: dict[str, tuple[int, bytes, int]]
+    served: dict[str, Any]
+    address: str
+
+    def kube(self, *words: str) -> Finished:
+        done = within("-s", self.address, "kube", *words)
+        assert done.code == 0, done
+        return done
+
+
+def _by_name(objects: list[Any]) -> dict[str, Any]:
+    return {f"{one['kind']} {one['metadata'].get('namespace')}/{one['metadata']['name']}": one for one in objects}
+
+
+def _served(kubectl: Kubectl) -> dict[str, Any]:
+    resources = set(kubectl("api-resources", "--verbs=watch", "-o", "name").split()) - {"events.events.k8s.io"}
+    return _by_name(
+        json.loads(kubectl("get", ",".join(resources), "-A", "-o", "json", "--show-managed-fields"))["items"]
+    )
+
+
+def _apply(kubectl: Kubectl, objects: list[Any]) -> None:
+    kubectl("apply", "-f", "-", input="\n".join(map(json.dumps, objects)))
+
+
+@pytest.fixture(scope="module")
+def old(tmp_path_factory: pytest.TempPathFactory, launcher: list[str]) -> Iterator[Old]:
+    home = tmp_path_factory.mktemp("kubernetes")
+    with ExitStack() as stack:
+        store = stack.enter_context(etcd(home / "etcd"))
+        kubectl = stack.enter_context(apiserver(home / "api", store))
+        _apply(kubectl, OBJECTS[:-1])
+        kubectl("wait", "--for=condition=Established", "crd", "--all")
+        _apply(kubectl, OBJECTS[-1:])
+        keys, served = etcd_keys(store), _served(kubectl)
+        node = stack.enter_context(running_sandbox(1, STEADY_LATENCY_MS, launcher))
+        with Session(node.addresses, "k8s", create=True) as session:
+            for sql in (SCHEMA, *NEW_INDEX, "BEGIN"):
+                session.run(sql)
+            for key, (revision, value, lease) in keys.items():
+                session.run(INSERT, (revision, key, 1, 0, 0, 0, 3600 if lease else 0, value, None))
+            session.run("COMMIT")
+        yield Old(kubectl, keys, served, node.addresses[0])
+
+
+@pytest.mark.parametrize("form", ["json", "yaml"])
+def test_get_shows_every_object_as_kubectl_does(old: Old, form: str) -> None:
+    done = old.kube("get", "-o", form, "--show-managed-fields", "--show-secrets")
+    ours = _by_name((json.loads if form == "json" else yaml.safe_load)(done.stdout)["items"])
+    assert done.stderr == ""
+    assert len({one["kind"] for one in ours.values()}) >= 42
+    compared = 0
+    for name, theirs in old.served.items():
+        # The server goes on writing a few objects of its own.
+        if name in ours and ours[name]["metadata"]["resourceVersion"] == theirs["metadata"]["resourceVersion"]:
+            assert ours[name] == theirs
+            compared += 1
+    assert compared >= len(old.served) - 3 > 200
+    assert ours.keys() >= _by_name(OBJECTS).keys()
+
+
+@pytest.mark.parametrize(
+    "words", ["deploy web -o yaml", "pod/web-1 -o json", "cm -o json", "all -o name", "wd -o name"]
+)
+def test_the_text_is_that_of_kubectl(old: Old, words: str) -> None:
+    ours, theirs = (
+        old.kube("get", "-n", "shop", *words.split()).stdout,
+        old.kubectl("get", "-n", "shop", *words.split()),
+    )
+    assert ours.replace("\\u0085", "\x85") == theirs
+
+
+def test_kubectl_reads_our_yaml_as_the_same_values(old: Old) -> None:
+    ours = old.kube("get", "cm", "settings", "-n", "shop", "-o", "yaml").stdout
+    read = json.loads(old.kubectl("create", "--dry-run=client", "-o", "json", "-f", "-", input=ours))
+    assert read["data"] == _by_name(OBJECTS)["ConfigMap shop/settings"]["data"]
+
+
+def test_the_names_of_resources_are_those_of_the_server(old: Old) -> None:
+    ours = {one.full_name: one for one in BUILT_IN.values()}
+    for line in old.kubectl("api-resources", "--verbs=watch", "--no-headers").splitlines():
+        plural, *short, version, is_namespaced, kind = line.split()
+        group = version.rpartition("/")[0]
+        if group not in ("example.com", "events.k8s.io"):
+            resource = ours[f"{plural}.{group}".rstrip(".")]
+            assert (resource.kind, resource.is_namespaced) == (kind, is_namespaced == "true")
+            assert [",".join(resource.aliases)] == (short or [""])
+
+
+def test_a_new_cluster_takes_the_export_by_the_printed_steps(old: Old, tmp_path: Path) -> None:
+    steps = old.kube("export", str(tmp_path / "out")).stdout.splitlines()[1:]
+    with etcd(tmp_path / "etcd") as store, apiserver(tmp_path / "api", store) as kubectl:
+        for step in steps:
+            kubectl(*step.split()[2:])
+        new = _served(kubectl)
+    for name in _by_name(OBJECTS):
+        if name.split()[0] in ("Node", "CSINode", "Lease", "Event"):
+            assert name not in new
+            continue
+        was, now = (dict(served[name], metadata=None, status=None) for served in (old.served, new))
+        if name.split()[0] in ("Job", "Service"):  # they have a new uid in their selector, or a new address
+            was, now = (one["spec"].get("ports") or one["spec"].get("template", {}).get("spec") for one in (was, now))
+        assert now == was, name
+
+
+def test_etcd_gets_every_key_with_its_lifetime(old: Old, tmp_path: Path) -> None:
+    with etcd(tmp_path / "etcd") as store:
+        assert f"has {len(old.keys)} keys" in old.kube("export", "--etcd", store).stdout
+        copied = etcd_keys(store)
+        again = within("-s", old.address, "kube", "export", "--etcd", store)
+        assert (again.code, etcd_keys(store)) == (7, copied)
+    was, now = ({key: (value, bool(lease)) for key, (_, value, lease) in keys.items()} for keys in (old.keys, copied))
+    assert now == was
+    assert any(has_lease for _, has_lease in now.values())
