@@ -22,7 +22,7 @@ from packaging.specifiers import SpecifierSet
 
 ROOT = Path(__file__).parent.parent
 OLDEST = "3.10"
-NOT_USED = re.compile(r"pygments/lexers/(?!__init__)")  # a third of all modules
+NOT_USED = re.compile(r"pygments/lexers/(?!_|sql\.py)")  # a third of all modules
 BEGINNING = (1980, 1, 1, 0, 0, 0)
 
 

@@ -22,7 +22,7 @@ ROOT = Path(__file__).parent.parent
 PACKAGE = "dqshell"
 
 # Every room, from the top down, and the rooms that it may import. All may import the package itself
-# (dqshell/__init__.py), and shell_command.py.
+# (dqshell/__init__.py), shell_command.py and sql_text.py.
 MAY_IMPORT = {
     "__main__": {"start"},
     "sqlalchemy": {"alembic", "driver", "errors"},
@@ -82,10 +82,11 @@ MAY_IMPORT = {
     "errors": set[str](),
     "directories": set[str](),
     "shell_command": set[str](),
+    "sql_text": set[str](),
     "__init__": set[str](),
 }
 
-OPEN_TO_ALL = {"__init__", "shell_command"}
+OPEN_TO_ALL = {"__init__", "shell_command", "sql_text"}
 
 # Third-party and standard modules that some rooms must do without.
 EVERY_ROOM = MAY_IMPORT.keys()

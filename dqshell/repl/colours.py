@@ -9,11 +9,9 @@ from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from prompt_toolkit.lexers import Lexer
-from prompt_toolkit.styles import BaseStyle, Style, merge_styles
+from prompt_toolkit.styles import BaseStyle, Style, merge_styles, pygments_token_to_classname, style_from_pygments_cls
 
-from ..driver.statement import spans
 from .context import scanner
-from .keywords import FUNCTIONS, KEYWORDS
 
 if TYPE_CHECKING:
     from prompt_toolkit.document import Document
@@ -63,7 +61,6 @@ def style(theme: str = DEFAULT, prompt_color: str = "none") -> BaseStyle:
         around.update({part: f"ansi{prompt_color} {manner}" for part, manner in manners.items()})
     if theme == DEFAULT:
         return Style.from_dict({**around, **_INPUT})
-    from prompt_toolkit.styles.pygments import style_from_pygments_cls
     from pygments.styles import get_all_styles, get_style_by_name
     from pygments.util import ClassNotFound
 
@@ -75,11 +72,11 @@ def style(theme: str = DEFAULT, prompt_color: str = "none") -> BaseStyle:
 
 
 _TURNS = re.compile("[\u202a-\u202e\u2066-\u2069]")  # prompt_toolkit handles control characters itself
-_KEYWORDS, _FUNCTIONS = frozenset(KEYWORDS), frozenset(FUNCTIONS)
 
 
 class InputLexer(Lexer):
-    """Highlights the input. The tokens that completion uses say what is open at the beginning of a line."""
+    """Highlights the lines that are shown, with Pygments. The tokens that completion uses say what is open at the
+    beginning of a line."""
 
     def lex_document(self, document: Document) -> Callable[[int], StyleAndTextTuples]:
         tokens = scanner.tokens(document.text)
@@ -95,50 +92,25 @@ class InputLexer(Lexer):
             first = tokens[place]
             if first.is_command:
                 return [("class:command", _visible(text))]
-            if first.begin >= begin:
-                return _coloured(text)
-            end = first.end - begin
-            return [(_style_of(first.text, first.is_comment), _visible(text[:end])), *_coloured(text[end:])]
+            opening = "" if first.begin >= begin else first.text[: 2 if first.is_comment else 1]
+            return _coloured(opening, text)
 
         return line
 
 
 @lru_cache(maxsize=5000)
-def _coloured(line: str) -> StyleAndTextTuples:
+def _coloured(opening: str, line: str) -> StyleAndTextTuples:
+    """The parts of a line. `opening`: the quote, or the beginning of the comment, that is open before it."""
+    from .lexer import SqliteLexer  # only now, so that the first prompt does not wait for Pygments
+
+    before = f"{opening} " if opening else ""
     parts: StyleAndTextTuples = []
-    at = 0
-    for begin, word, is_comment in spans(line):
-        end = begin + len(word)
-        is_function = word.lower() in _FUNCTIONS and line[end:].lstrip()[:1] == "("
-        parts += [("", line[at:begin]), (_NAME_OF_FUNCTION if is_function else _style_of(word, is_comment), word)]
-        at = end
-    parts.append(("", line[at:]))
-    return [(part[0], _visible(part[1])) for part in parts if part[1]]
+    for begin, token, text in SqliteLexer().get_tokens_unprocessed(before + line):
+        kind = "" if token[0] == "Text" else f"class:{pygments_token_to_classname(token)}"
+        parts.append((kind, _visible(text[max(len(before) - begin, 0) :])))
+    return parts
 
 
 def _visible(text: str) -> str:
     """Show characters that change the order of others as a sign, because pasted text may hide something."""
     return _TURNS.sub("�", text)
-
-
-_NAME_OF_FUNCTION = "class:pygments.name.function"
-
-
-def _style_of(word: str, is_comment: bool) -> str:
-    """The class of a token, with the names of Pygments."""
-    first = word[0]
-    if is_comment:
-        kind = "comment"
-    elif first == "'":
-        kind = "literal.string"
-    elif first in '"`[':
-        kind = "name.variable"
-    elif first.isdigit() or (first == "." and len(word) > 1):
-        kind = "literal.number"
-    elif first in "?:@$#":
-        kind = "name.builtin"
-    elif word.upper() in _KEYWORDS:
-        kind = "keyword"
-    else:
-        return ""
-    return f"class:pygments.{kind}"

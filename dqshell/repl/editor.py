@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING
 
 from prompt_toolkit import PromptSession
 from prompt_toolkit.application import run_in_terminal
-from prompt_toolkit.completion import DynamicCompleter
 from prompt_toolkit.enums import DEFAULT_BUFFER, EditingMode
 from prompt_toolkit.filters import Always, completion_is_selected, has_focus
 from prompt_toolkit.input.typeahead import clear_typeahead
@@ -26,10 +25,12 @@ from prompt_toolkit.output.defaults import create_output
 from ..commands.prompt import queries
 from ..errors import Cancelled, ConfigurationError
 from ..interrupts import forget, listen
-from .appearance import Continuation, forgotten, text_of, toolbar
+from .appearance import forgotten, text_of, toolbar
 from .colours import WITHOUT_COLOUR, InputLexer, style
+from .continuation import Continuation
 from .history import SuggestFromHistory, open_history
 from .input import cannot_go_on, interruption, is_complete, misplaced
+from .ornaments import GuardedCompleter, GuardedLexer, GuardedSuggestions, Ornaments
 
 if TYPE_CHECKING:
     from prompt_toolkit.completion import Completer
@@ -99,7 +100,8 @@ class Editor:
         self._background = background
         self._console = console = background.console
         self._preferences = preferences = console.preferences
-        self._prompt = prompt
+        self._ornaments = ornaments = Ornaments(console.announce)
+        self._prompt = ornaments.guarded("the prompt's text", prompt, lambda _: [("", "(state unknown)> ")])
         self._completer: Completer | None = None  # created on first use
         self._dress = ("", "")  # theme and cluster colour in use
         self._is_colourless = bool(console.environment.variables.get("NO_COLOR"))  # https://no-color.org
@@ -111,14 +113,14 @@ class Editor:
             multiline=True,
             key_bindings=_key_bindings(is_command, console.announce),
             history=history,
-            auto_suggest=SuggestFromHistory(),
-            prompt_continuation=lambda width, line, wrapped: continuation.text(
-                self._session.default_buffer.document.lines, line, width
+            auto_suggest=GuardedSuggestions(ornaments, SuggestFromHistory()),
+            prompt_continuation=ornaments.guarded(
+                "marking open quotes", continuation.prefix, lambda width, *_, **__: "...> ".rjust(width)
             ),
-            completer=DynamicCompleter(self._shell_completer),
+            completer=GuardedCompleter(ornaments, self._shell_completer),
             complete_in_thread=True,
-            lexer=InputLexer(),
-            input_processors=[TabsProcessor(char1=" ", char2=" ")],
+            lexer=GuardedLexer(ornaments, InputLexer()),
+            input_processors=[continuation, TabsProcessor(char1=" ", char2=" ")],
             include_default_pygments_style=False,
             style=WITHOUT_COLOUR if self._is_colourless else None,
             color_depth=ColorDepth.DEPTH_1_BIT if self._is_colourless else None,
@@ -128,6 +130,7 @@ class Editor:
             output=output or create_output(always_prefer_tty=True),  # stdout is only for results
         )
         self.app = self._session.app
+        ornaments.protect(self.app)
         self.app.before_render += lambda app: self._fit(app.output.get_size().rows)
         self._apply_theme()
         history.speed_up(self._session.default_buffer)
@@ -149,7 +152,10 @@ class Editor:
         try:
             with self.app.input.raw_mode():
                 return self._session.prompt(
-                    lambda: self._prompt(self._columns), default=begun, pre_run=self._watch_background
+                    lambda: self._prompt(self._columns),
+                    default=begun,
+                    pre_run=self._watch_background,
+                    set_exception_handler=False,
                 )
         finally:
             signal.signal(signal.SIGINT, handler)  # prompt_toolkit before 3.0.42 leaves another one
@@ -166,7 +172,9 @@ class Editor:
                 run_in_terminal(self._console.show_news)
             self.app.invalidate()
 
-        asyncio.get_running_loop().add_reader(self._console.changed, refresh)
+        loop = asyncio.get_running_loop()
+        loop.set_exception_handler(self._ornaments.handle)
+        loop.add_reader(self._console.changed, refresh)
 
     def discard_typed(self) -> None:
         """Discard what was typed or pasted after an interrupt, as terminals do."""
@@ -201,7 +209,9 @@ class Editor:
         """Reserve lines below the prompt for the menu."""
         self._session.reserve_space_for_menu = min(8, max(rows - 2, 0))
         self._session.complete_while_typing = rows > 6  # otherwise the menu would cover the input
-        self._session.bottom_toolbar = self._toolbar if self._preferences.flag("toolbar") and rows > 3 else None
+        has_toolbar = self._preferences.flag("toolbar") and rows > 3
+        shown = self._ornaments.guarded("the toolbar", self._toolbar, list)
+        self._session.bottom_toolbar = shown if has_toolbar else None
 
     def _toolbar(self) -> StyleAndTextTuples:
         reminder = forgotten(self._interpreter.session.transaction, monotonic())

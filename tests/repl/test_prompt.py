@@ -8,7 +8,8 @@ import pytest
 
 from dqshell.driver import Session
 from dqshell.driver.statement import Statement
-from dqshell.repl.appearance import Continuation, prompt, text_of
+from dqshell.repl.appearance import prompt, text_of
+from dqshell.repl.continuation import Continuation
 from dqshell.repl.input import ended, is_complete, is_quit
 
 

@@ -1,0 +1,113 @@
+"""Keep a fault in drawing, colouring or completing from costing input or a transaction.
+
+prompt_toolkit shows an exception on a screen that swallows keys, and drops the keys that wait. Here the ornament that
+failed is left out from then on, one notice says so, and every other key arrives.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterable
+from typing import Any, ParamSpec, TypeVar
+
+from prompt_toolkit.application import Application
+from prompt_toolkit.auto_suggest import AutoSuggest, Suggestion
+from prompt_toolkit.buffer import Buffer
+from prompt_toolkit.completion import CompleteEvent, Completer, Completion
+from prompt_toolkit.document import Document
+from prompt_toolkit.formatted_text import StyleAndTextTuples
+from prompt_toolkit.lexers import Lexer, SimpleLexer
+
+Arguments = ParamSpec("Arguments")
+Result = TypeVar("Result")
+
+
+class Ornaments:
+    """Knows which ornaments have failed. `tell` shows a notice."""
+
+    def __init__(self, tell: Callable[[str], object]) -> None:
+        self._tell = tell
+        self._failed: set[str] = set()
+        self.is_bare = False  # drawing itself has failed, so all are left out
+
+    def guarded(
+        self, name: str, ornament: Callable[Arguments, Result], plain: Callable[Arguments, Result]
+    ) -> Callable[Arguments, Result]:
+        """A function that calls `ornament` until that fails, and `plain` from then on."""
+
+        def call(*arguments: Arguments.args, **more: Arguments.kwargs) -> Result:
+            if name not in self._failed and not self.is_bare:
+                try:
+                    return ornament(*arguments, **more)
+                except Exception as error:
+                    self._report(name, error, "is left out")
+            return plain(*arguments, **more)
+
+        return call
+
+    def _report(self, name: str, error: object, consequence: str) -> None:
+        if name not in self._failed:
+            self._failed.add(name)
+            self._tell(f"notice: {name} failed, and {consequence} ({type(error).__name__}: {error}). Please report it.")
+
+    def protect(self, app: Application[str]) -> None:
+        """Survive faults in prompt_toolkit's own drawing and keys."""
+        render, keys, process_keys = app.renderer.render, app.key_processor, app.key_processor.process_keys
+
+        def render_or_skip(*arguments: Any, **more: Any) -> None:
+            try:
+                render(*arguments, **more)
+            except OSError:  # the terminal is gone
+                raise
+            except Exception as error:
+                self._report("drawing the prompt", error, "goes on without colours and completion")
+                self.is_bare = True
+
+        def process_all_keys() -> None:
+            while True:
+                waiting = keys.input_queue
+                try:
+                    return process_keys()
+                except Exception as error:
+                    self._report("a key", error, "was skipped")
+                    keys.feed_multiple(list(waiting))
+
+        app.renderer.render = render_or_skip  # type: ignore[method-assign]
+        keys.process_keys = process_all_keys  # type: ignore[method-assign]
+
+    def handle(self, _: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+        """Report any other exception of the event loop."""
+        if error := context.get("exception"):
+            self._report("work in the background", error, "was skipped")
+
+
+class GuardedLexer(Lexer):
+    def __init__(self, ornaments: Ornaments, lexer: Lexer) -> None:
+        self._ornaments = ornaments
+        self._lexer = lexer
+
+    def lex_document(self, document: Document) -> Callable[[int], StyleAndTextTuples]:
+        plain = SimpleLexer().lex_document
+        line = self._ornaments.guarded("colouring", self._lexer.lex_document, plain)(document)
+        return self._ornaments.guarded("colouring", line, plain(document))
+
+
+class GuardedCompleter(Completer):
+    """`completer` is called on each use, so that it can import the real one."""
+
+    def __init__(self, ornaments: Ornaments, completer: Callable[[], Completer]) -> None:
+        def complete(document: Document, event: CompleteEvent) -> list[Completion]:
+            return list(completer().get_completions(document, event))
+
+        self._complete = ornaments.guarded("completion", complete, lambda *_: list[Completion]())
+
+    def get_completions(self, document: Document, complete_event: CompleteEvent) -> Iterable[Completion]:
+        return self._complete(document, complete_event)
+
+
+class GuardedSuggestions(AutoSuggest):
+    def __init__(self, ornaments: Ornaments, suggest: AutoSuggest) -> None:
+        self._suggest = ornaments.guarded("suggesting from the history", suggest.get_suggestion, lambda *_, **__: None)
+
+    def get_suggestion(self, buffer: Buffer, document: Document) -> Suggestion | None:
+        return self._suggest(buffer, document)
