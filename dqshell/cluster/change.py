@@ -26,10 +26,11 @@ from ..errors import (
 )
 from ..shell_command import shell_command
 from . import transfer
-from .health import for_a_majority, leaders, several_clusters
+from .health import answering, for_a_majority, leaders, several_clusters
 from .node import Node, View
 from .plan import AddStep, AssignStep, Plan, TransferStep, after_steps, best_leader
 from .probe import Poller, look
+from .proving import ProofStep, prove_without
 from .quorum import Standing
 from .target import Target
 
@@ -53,20 +54,23 @@ _REFUSALS = frozenset(
 )
 
 
-def carry_out(plan: Plan, target: Target, listener: Listener, *, force: bool = False) -> None:
+def carry_out(plan: Plan, target: Target, listener: Listener, *, force: bool = False) -> bool:
     """Do all steps. Each may take `target.wait` seconds, or longer if nodes that were asked in time take longer to
-    answer. The listener hears about each step.
+    answer. The listener hears about each step. Returns False if a proof failed, and `force` went on without it.
 
     Raises Refused before the first step if it has become dangerous (unless `force`), and PartlyDone before a later one;
     OperationalError if the leader rejected a request; TimedOut; NoLeader; OutcomeUnknown if the result of a step cannot
     be found out.
     """
     everyone = target.reached_through([*(member.address for member in plan.before), *target.addresses])
+    is_proven = True
     for number, (step, planned) in enumerate(zip(plan.steps, plan.states[1:], strict=True)):
         begun = monotonic()
         done = str(step)
         try:
-            if isinstance(step, TransferStep):
+            if isinstance(step, ProofStep):
+                is_proven, done = _prove(step, everyone, listener, force)
+            elif isinstance(step, TransferStep):
                 leader = _move(step, everyone, listener)
                 if leader != step.address:
                     done = f"{leader} leads"
@@ -77,6 +81,18 @@ def carry_out(plan: Plan, target: Target, listener: Listener, *, force: bool = F
             steps = [str(step) for step in plan.steps]
             raise after_steps(error, steps[:number], steps[number:]) from None
         listener.notice(f"done after {monotonic() - begun:.2f} s: {done}")
+    return is_proven
+
+
+def _prove(step: ProofStep, target: Target, listener: Listener, force: bool) -> tuple[bool, str]:
+    """Returns whether the proof succeeded, and what was done. Raises Refused if it did not, unless `force`."""
+    try:
+        return True, prove_without(step, target, listener)
+    except Refused as error:
+        if not force:
+            raise
+        listener.notice(f"forced, although {error.message.removeprefix('not done: ')}")
+        return False, f"{_move(step, target, listener)} leads"
 
 
 def survey(target: Target, listener: Listener, patient: bool = False) -> View:
@@ -86,15 +102,20 @@ def survey(target: Target, listener: Listener, patient: bool = False) -> View:
     Raises Refused if the addresses belong to several clusters.
     """
     clock = Poller(target, listener)
-    view = clock.look()
-    if not view.leader_is_confirmed and not Standing(view.members()).works:
+    view = clock.settled(clock.look())
+    if not view.leader_is_confirmed and not view.majority_answers:
         view = look(target.addresses, target.network, listener=listener)  # now give slow nodes their full time
+    while error := view.out_of_reach():  # only time tells that from a leader that has just failed
+        if not clock.keep_waiting(error.message):
+            raise error
+        view = clock.settled(clock.look())
+    listener.waiting("")
+    if not view.leader_is_confirmed and not view.majority_answers and not patient:
+        if not view.voters:
+            raise NoLeader(view.no_members, view.report())
+        advice = f"Nothing can be changed without a majority of the voters: {for_a_majority(view)}."
+        raise NoLeader(str(answering(view)), view.report(), advice=advice)
     if not view.leader_is_confirmed:
-        standing = Standing(view.members())
-        if not standing.works and not patient:
-            what = str(standing) if standing.voters else view.no_members
-            advice = f"Nothing can be changed without a majority of the voters: {for_a_majority(view)}."
-            raise NoLeader(what, view.report(), advice=advice if standing.voters else None)
         view = clock.look_with_leader()
     _check_that_one_is_meant(view, target)
     return view
@@ -308,6 +329,7 @@ def _move(step: TransferStep, target: Target, listener: Listener) -> str:
         return view.leader.address
     # Otherwise any other voter.
     heir = next((node for node in view.voters if node.id == step.id and node.is_online), None)
+    heir = None if heir in view.cut_off else heir
     leader, _ = transfer.move(transfer.plan(view, heir.address if heir else None), target, listener, anywhere=True)
     return leader
 

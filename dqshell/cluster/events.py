@@ -11,6 +11,8 @@ JOINED, LEFT, ROLE = "node_joined", "node_left", "role_changed"
 LOST, BACK = "node_lost", "node_back"
 LEADER = "leader_changed"
 
+_CUT_OFF = "answers, but "
+
 _TEXTS = {
     JOINED: "{node} is a member: {after}",
     LEFT: "{node} is no longer a member; it was {before}",
@@ -24,10 +26,11 @@ class ClusterEvent:
     """A change from `before` to `after`.
 
         JOINED, LEFT, ROLE  roles
-        LOST, BACK          the reason why the node does not answer
+        LOST, BACK          the reason why the node does not answer, or does not count as a voter
         LEADER              addresses; None while there is no leader
 
     `node` is an address, or None for LEADER. `seconds`: how long there was no leader before, if known.
+    `unreached`: the sentence for a leader that is gone only for this machine.
     """
 
     def __init__(
@@ -38,10 +41,17 @@ class ClusterEvent:
         self.before = before
         self.after = after
         self.seconds = seconds
+        self.unreached = ""
 
     def __str__(self) -> str:
+        if self.kind == LOST and str(self.after).startswith(_CUT_OFF):
+            return f"{self.node} {self.after}"
+        if self.kind == BACK and str(self.before).startswith(_CUT_OFF):
+            return f"{self.node} follows the leader again"
         if self.kind != LEADER:
             return _TEXTS[self.kind].format(**vars(self))
+        if self.after is None and self.unreached:
+            return self.unreached
         if self.after is None:
             return f"no leader; it was {self.before}"
         if self.before is not None:
@@ -59,6 +69,7 @@ class Watch:
         self.roles: dict[str, str] = {}  # of members, by address
         self.leader: str | None = None
         self._errors: dict[str, str] = {}  # of nodes that did not answer the last time
+        self._cut_off: set[str] = set()  # voters that did not name the leader the last time
         self._leaderless: float | None = None  # since when there has been no leader
 
     def state(self) -> dict[str, object]:
@@ -99,6 +110,14 @@ class Watch:
 
     def _answers(self, view: View) -> list[ClusterEvent]:
         errors = {node.address: node.error.message for node in view.nodes if node.error is not None}
+        # After an election, a voter may hear of the leader a moment late. So one view is not enough.
+        for node in view.cut_off:
+            earlier = self._errors.get(node.address, "")
+            if earlier.startswith(_CUT_OFF):
+                errors[node.address] = earlier
+            elif view.leader is not None and node.address in self._cut_off:
+                errors[node.address] = f"{_CUT_OFF}{node.said}"
+        self._cut_off = {node.address for node in view.cut_off if view.leader is not None}
         seen = {node.address for node in view.nodes}
         before, self._errors = self._errors, errors
         lost = [address for address in errors if address not in before]
@@ -115,4 +134,7 @@ class Watch:
         self._leaderless = None if leader is not None else self._leaderless or now
         if leader == before:
             return []
-        return [ClusterEvent(LEADER, None, before, leader, seconds)]
+        event = ClusterEvent(LEADER, None, before, leader, seconds)
+        if error := view.out_of_reach():
+            event.unreached = error.message
+        return [event]

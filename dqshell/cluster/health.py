@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER, ServerInfo
-from ..driver.leader import ELECTION, nobody_elected, shared
+from ..driver.leader import ELECTION, if_lost, nobody_elected, shared
 from ..shell_command import shell_command
 from .node import Node, View, leads_its_own
+from .proving import Proof
 from .quorum import Standing
 
 GREEN, DEGRADED, NO_QUORUM = "green", "degraded", "no quorum"
@@ -19,6 +20,7 @@ class Health:
     `warnings` could become problems.
 
     `leader`: the address of a node that says it leads. `is_confirmed`: whether a majority of the voters agrees.
+    `named_leader`: the leader that a majority names, even if this machine cannot reach it.
     """
 
     def __init__(
@@ -28,18 +30,30 @@ class Health:
         max_latency: float | None,
         leaderless: float = 0.0,
         write_problem: str = "",
+        proof: Proof | None = None,
     ) -> None:
         """`listed`: addresses by id from a cluster.yaml. `max_latency`: the milliseconds that a voter may take.
-        `leaderless`: how many seconds there has been no leader. `write_problem`: why a test write failed."""
+        `leaderless`: how many seconds there has been no leader. `write_problem`: why a test write failed.
+        `proof`: what passing the leadership around has shown."""
         self.leader = view.leader.address if view.leader else None
         self.is_confirmed = view.leader_is_confirmed
-        self.standing = Standing(view.members())
+        unreached = view.unreached_leader
+        named = view.leader or unreached
+        self.named_leader = named.address if named and view.followers(named) >= view.quorum else None
+        failed = proof.failed if proof else {}
+        self.standing = Standing(one.changed(online=one.online and one.address not in failed) for one in view.members())
         self._members = str(self.standing) if view.authority else view.no_members
-        if view.leader is None and self.standing.works:
+        is_undecided = view.leader is None and (unreached is not None or view.majority_answers)
+        if unreached is not None:
+            self._members = f"{self.standing.counts}: this machine cannot reach the leader"
+        elif is_undecided:
             self._members = f"{self.standing.counts}: a majority answers, but there is no leader"
+        elif view.leader is None and view.authority:
+            self._members = str(answering(view))
         self.problems = _problems(view, max_latency, leaderless) + ([write_problem] if write_problem else [])
+        self.problems += proof.problems if proof else []
         self.warnings = [text for text in _warnings(view, listed) if text not in self.problems]
-        if not self.standing.works:
+        if not self.standing.works and not is_undecided:
             self.state = NO_QUORUM
         else:
             self.state = DEGRADED if self.problems else GREEN
@@ -60,6 +74,8 @@ def _problems(view: View, max_latency: float | None, leaderless: float) -> list[
     found = []
     if view.authority is None:
         pass  # no node knows of a cluster
+    elif error := view.out_of_reach():
+        found.append(f"{error.message}. {error.advice}")
     elif view.leader is None:
         found.append(nobody_leads(view, leaderless))
     elif not view.leader_is_confirmed:
@@ -78,8 +94,9 @@ def _problems(view: View, max_latency: float | None, leaderless: float) -> list[
         elif node.error is not None:
             if node.role is not None or view.authority is None:  # otherwise, it is only an address that was given
                 found.append(f"{node.address} does not answer: {node.error}")
-        elif node.role == VOTER and view.leader is not None and not node.named_leader:
-            found.append(f"{node.address} answers, but knows no leader")
+        elif node in view.cut_off and (view.leader or view.unreached_leader):
+            if not (several and node.claims_to_lead):
+                found.append(f"{node.address} answers, but {node.said}, so its vote does not count")
         elif node.role == VOTER and max_latency is not None and node.latency is not None and node.latency > max_latency:
             found.append(f"{node.address} took {node.latency:.1f} ms to answer, more than {max_latency:g}")
     return found
@@ -87,7 +104,7 @@ def _problems(view: View, max_latency: float | None, leaderless: float) -> list[
 
 def nobody_leads(view: View, seconds: float) -> str:
     """Say that there is no leader, why, and what would help. `seconds`: for how long at least."""
-    standing = Standing(view.members())
+    standing = answering(view)
     if not standing.works:
         return f"there is no leader, for lack of a majority: {for_a_majority(view)}"
     if seconds < ELECTION:
@@ -99,11 +116,16 @@ def nobody_leads(view: View, seconds: float) -> str:
     )
 
 
+def answering(view: View) -> Standing:
+    """The votes for an election. Before it, no voter names a leader, so all count that answer."""
+    return Standing(member.changed(online=member.answers) for member in view.members())
+
+
 def for_a_majority(view: View) -> str:
     """How to get a majority of the voters back."""
     down = [node.address for node in view.voters if not node.is_online and not node.is_replaced]
     if sum(node.is_online for node in view.voters) + len(down) >= view.quorum:
-        return f"start {' and '.join(down)}"
+        return f"start {' and '.join(down)}. {if_lost(down)}"
     return "too many voters have lost their data, and dqshell recover makes a cluster of the others"
 
 
@@ -129,7 +151,8 @@ def _warnings(view: View, listed: Mapping[int, str]) -> list[str]:
             found.append(f"{drained.address} is marked as drained, but must not go down: drain or undrain it")
     if len(members) > len(voters) > 0 and not any(member.role == STANDBY for member in members):
         found.append("there is no stand-by, which could take over a vote immediately")
-    found += disagreements(view)
+    said = [f"{node.address} {node.said}" for node in view.cut_off]  # these are problems
+    found += [text for text in disagreements(view) if text not in said]
     found += outdated(view.authority.members if view.authority else [], listed)
     for node in view.nodes:
         days = SOON if node.certificate_days is None else node.certificate_days

@@ -10,7 +10,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from ..driver import ROLE_NAMES, SPARE, VOTER, ServerInfo
-from ..errors import Error, InterfaceError
+from ..driver.leader import how_to_reach, out_of_reach
+from ..errors import Error, InterfaceError, NoLeader
 from .quorum import DRAINED_WEIGHT, Member, majority
 
 if TYPE_CHECKING:
@@ -109,8 +110,37 @@ class View:
     def leader_is_confirmed(self) -> bool:
         """Whether a majority of the voters names the leader. A leader that was cut off still claims to lead for some
         seconds."""
-        leader = self.leader
-        return leader is not None and sum(node.named_leader == leader.address for node in self.voters) >= self.quorum
+        return self.leader is not None and self.followers(self.leader) >= self.quorum
+
+    @property
+    def unreached_leader(self) -> Node | None:
+        """The node that voters name as their leader, if it does not answer us and no other node claims to lead."""
+        named = [node for node in self.nodes if not node.is_online and not node.is_replaced and self.followers(node)]
+        return None if self.leader is not None else max(named, key=self.followers, default=None)
+
+    @property
+    def majority_answers(self) -> bool:
+        """Whether enough voters answer for an election, whichever leader they name."""
+        return sum(node.is_online for node in self.voters) >= self.quorum
+
+    @property
+    def cut_off(self) -> list[Node]:
+        """The voters that answer, but name no leader, or another one. They help to commit nothing."""
+        leader = self.leader or self.unreached_leader
+        named = [node for node in self.voters if node.is_online and node.named_leader is not None]
+        return [node for node in named if leader is None or node.named_leader != leader.address]
+
+    def followers(self, leader: Node) -> int:
+        """How many voters name this node as the leader, itself included."""
+        return sum(node.named_leader == leader.address for node in self.voters)
+
+    def out_of_reach(self) -> NoLeader | None:
+        """The error that says so, if there is an `unreached_leader`."""
+        leader = self.unreached_leader
+        if leader is None:
+            return None
+        message = out_of_reach(leader.address, self.followers(leader), len(self.voters))
+        return NoLeader(message, self.report(), how_to_reach(leader.address))
 
     @property
     def no_members(self) -> str:
@@ -120,18 +150,20 @@ class View:
 
     def members(self) -> list[Member]:
         """The members, as plans need them."""
+        cut_off = self.cut_off
         return [
             Member(
                 node.id,
                 node.address,
                 node.role,
-                online=node.is_online,
+                online=node.is_online and node not in cut_off,
                 leads=node.is_leader,
                 domain=node.failure_domain,
                 weight=node.weight,
                 latency=node.latency,
                 drained=node.weight == DRAINED_WEIGHT and not node.is_replaced,
                 replaced=node.is_replaced,
+                cut_off=node in cut_off,
             )
             for node in self.nodes
             if node.id is not None and node.role is not None

@@ -63,9 +63,9 @@ class AssignStep:
             return found
         if any(member.id == self.id and not member.online for member in members):
             found.append(f"{self.address} does not answer, so it cannot catch up")
-        down = [member.address for member in members if member.role == VOTER and not member.online]
+        down = [member.absence for member in members if member.role == VOTER and not member.online]
         if down:
-            found.append(f"{', '.join(down)} does not answer: a voter is not added while another one is down")
+            found.append(f"{', '.join(down)}: a voter is not added while another one is down")
         return found
 
 
@@ -100,6 +100,11 @@ class TransferStep:
 
     def __str__(self) -> str:
         return f"move the leadership to {self.address}"
+
+    @property
+    def heirs(self) -> list[str]:
+        """The addresses of the nodes that get the leadership, in turn."""
+        return [self.address]
 
     def applied(self, members: Members) -> list[Member]:
         return [member.changed(leads=member.id == self.id) for member in members]
@@ -283,8 +288,13 @@ def substitute(members: Members, leaving: Member) -> Member | None:
 _REMEDIES: Sequence[tuple[str, Callable[[Member], bool], Callable[[Members], Members]]] = (
     (
         "start {}",
-        lambda one: not one.online and not one.replaced,
-        lambda members: [one if one.replaced else one.changed(online=True) for one in members],
+        lambda one: not one.answers and not one.replaced,
+        lambda members: [one if one.replaced or one.cut_off else one.changed(online=True) for one in members],
+    ),
+    (
+        "mend the network between the leader and {}",
+        lambda one: one.cut_off,
+        lambda members: [one.changed(online=True, cut_off=False) if one.cut_off else one for one in members],
     ),
     (
         "undrain {}",

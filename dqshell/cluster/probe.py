@@ -28,6 +28,7 @@ WaitRule = Callable[[Sequence[Node], Sequence[Node]], float | None]
 _PROMPT = 0.5  # a node that fails later than this has delayed us
 _STEP = 2.0  # for a step with one node, while we wait for something
 _GRACE = 0.5  # for a stand-by or a spare after all voters have answered
+_HEARD = 2.0  # for a voter to hear of its leader after an election, a promotion or a restart
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.01, 0.5  # between two polls
 
 
@@ -246,15 +247,30 @@ class Poller:
         timeout = min(target.network.timeout, _STEP)
         return look(target.addresses, target.network, timeout, self._listener, target.silence, _once_voters_answered)
 
+    def settled(self, view: View) -> View:
+        """This view, or a later one. Gives a voter that does not name the leader a moment to hear of it, once."""
+        since = self._target.cut_off
+        while view.leader is not None:
+            now = {node.address: since.get(node.address, monotonic()) for node in view.cut_off}
+            since.clear()
+            since.update(now)
+            if all(monotonic() - begun > _HEARD for begun in now.values()):
+                break
+            if not self.keep_waiting(f"{' and '.join(now)}: not following the leader"):
+                break
+            view = self.look()
+            self._listener.waiting("")
+        return view
+
     def look_with_leader(self) -> View:
         """The cluster, as soon as a majority of the voters names a leader. Raises NoLeader."""
         while True:
-            view = self.look()
+            view = self.settled(self.look())
             if view.leader_is_confirmed:
                 self._listener.waiting("")
                 return view
             if not self.keep_waiting("no leader"):
-                raise NoLeader(
+                raise view.out_of_reach() or NoLeader(
                     f"no leader within {self._target.wait:g} s that a majority of the voters names", view.report()
                 )
 

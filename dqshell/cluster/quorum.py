@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import KW_ONLY, dataclass, replace
 from typing import Any
 
 from ..driver import VOTER
@@ -12,43 +13,43 @@ from ..driver import VOTER
 DRAINED_WEIGHT = (1 << 53) - 1  # the largest integer that all JSON readers preserve
 
 
+@dataclass(eq=False)
 class Member:
     """One member of a cluster.
 
     role      0 voter, 1 stand-by, 2 spare
+    online    it answers; a voter must also name the leader
     latency   in milliseconds
     drained   it may go down at any time
     replaced  it is not online, and another node runs at its address
+    cut_off   it is not online, although it answers: a voter that names no leader, or another one
     """
 
-    def __init__(
-        self,
-        id: int,
-        address: str,
-        role: int,
-        *,
-        online: bool = True,
-        leads: bool = False,
-        domain: int | None = None,
-        weight: int | None = None,
-        latency: float | None = None,
-        drained: bool = False,
-        replaced: bool = False,
-    ) -> None:
-        self.id = id
-        self.address = address
-        self.role = role
-        self.online = online
-        self.leads = leads
-        self.domain = domain
-        self.weight = weight
-        self.latency = latency
-        self.drained = drained
-        self.replaced = replaced
+    id: int
+    address: str
+    role: int
+    _: KW_ONLY
+    online: bool = True
+    leads: bool = False
+    domain: int | None = None
+    weight: int | None = None
+    latency: float | None = None
+    drained: bool = False
+    replaced: bool = False
+    cut_off: bool = False
+
+    @property
+    def answers(self) -> bool:
+        return self.online or self.cut_off
+
+    @property
+    def absence(self) -> str:
+        """A sentence that says why it is not online."""
+        return f"{self.address} {'answers, but does not follow the leader' if self.cut_off else 'does not answer'}"
 
     def changed(self, **facts: Any) -> Member:
         """A copy with some attributes changed."""
-        return Member(**{**vars(self), **facts})
+        return replace(self, **facts)
 
 
 class Standing:

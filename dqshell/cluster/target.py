@@ -16,6 +16,7 @@ class Target:
     wait       seconds to wait for a leader, and for a change to take effect
     listed     addresses by id, if they come from a cluster.yaml
     silence    nodes that have not answered this command; see probe.py
+    cut_off    voters that do not name the leader, with the time when this command first saw that
     """
 
     def __init__(
@@ -26,6 +27,7 @@ class Target:
         self.wait = wait
         self.listed = listed or {}
         self.silence: dict[str, Any] = {}
+        self.cut_off: dict[str, float] = {}
 
     @classmethod
     def of(cls, session: Session) -> Target:
@@ -35,7 +37,7 @@ class Target:
     def reached_through(self, addresses: Iterable[str]) -> Target:
         """The same cluster, starting with other addresses."""
         same = Target(list(dict.fromkeys(addresses)), self.network, self.wait, self.listed)
-        same.silence = self.silence
+        same.silence, same.cut_off = self.silence, self.cut_off
         return same
 
     @property

@@ -33,6 +33,7 @@ _ELECTED = 3.0  # seconds in which the leadership may still move after a failed 
 _INFORMED = 2.0  # seconds for the new leader to learn the members
 _ATTEMPTS = 5
 _NO_VOTER = "server ID is not valid"  # libraft's message (RAFT_BADID) before it does anything
+CHECK_THE_NETWORK = "Check that the voters can reach each other, in both directions."
 _BY_ANOTHER = (NotLeader, MembershipChanging, Unavailable)  # errors if something else was faster
 
 
@@ -64,7 +65,8 @@ def plan(view: View, wanted: str | None, *, expected: str | None = None, away_fr
     """
     leader = view.leader
     if leader is None:
-        raise NoLeader("no node leads the cluster, so the leadership cannot be transferred", view.report())
+        message = "no node leads the cluster, so the leadership cannot be transferred"
+        raise view.out_of_reach() or NoLeader(message, view.report())
     if expected is not None and view.find(expected) is not leader:
         raise Refused(f"{leader.address} leads, not {view.find(expected).address}")
     avoided = leader if away_from is None else view.find(away_from)
@@ -81,6 +83,8 @@ def plan(view: View, wanted: str | None, *, expected: str | None = None, away_fr
 def _best(view: View) -> Node:
     heir = best_leader(view.members())
     if heir is None:
+        if view.cut_off:
+            raise Refused("no other voter follows the leader, so the leadership cannot move", advice=CHECK_THE_NETWORK)
         down = [node.address for node in view.voters if not node.is_online]
         raise Refused(
             "no other voter answers, so the leadership cannot move",
@@ -98,6 +102,16 @@ def _check_that_it_can_lead(node: Node, view: View) -> None:
             f"{node.address} does not answer ({node.error}), so it cannot lead",
             advice=f"Start {node.address} first, or name no node to choose the best voter.",
         )
+    if node in view.cut_off:
+        raise Refused(f"{node.address} answers, but {node.said}, so it cannot lead", advice=CHECK_THE_NETWORK)
+
+
+def likely_causes(heir: str) -> str:
+    """Why a voter that names the leader may fail to take over, as advice."""
+    return (
+        f"Likely causes: {heir} cannot connect to the other voters, although it hears them (check firewalls in both "
+        "directions); or it lags behind (check its link and its disk)."
+    )
 
 
 def consequence(leader: str, network: Network) -> str:
@@ -236,7 +250,8 @@ def _wait_until_it_leads(plan: TransferPlan, target: Target, begun: float, refus
             sleep(_POLL)
     if refusal is not None:
         did_not = "did not" if is_denied else "did not say that it would"
-        raise AdministrationFailed(f"{old} {did_not} transfer the leadership: {refusal.message}", node=old)
+        message = f"{old} {did_not} transfer the leadership: {refusal.message}"
+        raise AdministrationFailed(message, node=old, advice=f"{likely_causes(wanted)} {AdministrationFailed.advice}")
     silent = [node.address for node in view.voters if node.named_leader != wanted]
     raise TimedOut(
         f"after {target.wait:g} s these do not say that {wanted} leads: {', '.join(silent)}",

@@ -100,6 +100,26 @@ def nobody_elected(voters: Sequence[str], lists: Mapping[str, Sequence[ServerInf
     return f"{cause} A restart does not help. Stop the nodes, and run dqshell recover on their directories."
 
 
+def if_lost(down: Sequence[str]) -> str:
+    """The alternative to starting these voters."""
+    return (
+        f"If {'it is' if len(down) == 1 else 'they are'} lost for good, dqshell recover makes a cluster of the others"
+    )
+
+
+def out_of_reach(leader: str, naming: int, voters: int) -> str:
+    """Say that so many voters name a leader that does not answer us."""
+    return f"{leader} leads according to {naming} of {voters} voters, but this machine cannot reach it"
+
+
+def how_to_reach(leader: str) -> str:
+    """Advice for a leader that is out of reach."""
+    return (
+        f"Check the route and the firewall from here to {leader}, or run dqshell on one of the nodes. If it has only "
+        "just failed, the others notice that within seconds."
+    )
+
+
 def shared(before: Sequence[ServerInfo], now: Sequence[ServerInfo]) -> set[tuple[int, str]]:
     """The members that are in both lists, with the same id and address."""
     return {(member.id, member.address) for member in before} & {(member.id, member.address) for member in now}
@@ -253,6 +273,11 @@ class Search:
 
     def _no_leader(self, what: str, seconds: float = 0.0) -> NoLeader:
         report = [str(c.verdict or f"{c.address}: has not answered so far") for c in self._candidates.values()]
+        voters = self._voters()
+        named = [v.leader.address for v in self.verdicts if v.address in voters and v.leader and v.answered]
+        if unreached := [address for address in named if address and not self._answers_now(address)]:
+            leader = max(unreached, key=unreached.count)
+            return NoLeader(out_of_reach(leader, named.count(leader), len(voters)), report, how_to_reach(leader))
         arithmetic, next_step = self._arithmetic(seconds)
         advice = [v.error.advice for v in self.verdicts if isinstance(v.error, Unavailable) and v.error.advice]
         # Some node answered, so addresses and credentials are right.
@@ -260,11 +285,14 @@ class Search:
             advice = [next_step] if next_step else []
         return NoLeader(f"{what}: {arithmetic}", report, advice=advice[0] if advice else None)
 
-    def _arithmetic(self, seconds: float) -> tuple[str, str]:
-        """How many voters answered, and what would help; "" if that is unknown. `seconds`: how long nobody has led."""
+    def _voters(self) -> list[str]:
         source = believed(self._lists)
         members = self._members if source is None else self._lists[source]
-        voters = [member.address for member in members if member.role == VOTER]
+        return [member.address for member in members if member.role == VOTER]
+
+    def _arithmetic(self, seconds: float) -> tuple[str, str]:
+        """How many voters answered, and what would help; "" if that is unknown. `seconds`: how long nobody has led."""
+        voters = self._voters()
         if not voters:
             answered = sum(verdict.answered for verdict in self.verdicts)
             return f"{answered} of {len(self._candidates)} known nodes answered", ""
@@ -277,7 +305,8 @@ class Search:
             return f"{text}: a majority, which has not elected a leader yet", cure
         down = [address for address in missing if not self._answers_now(address)]
         text = f"{len(missing)} of {len(voters)} voters unreachable: no majority"
-        return text, f"Start {' and '.join(down)}." if 2 * (len(missing) - len(down)) < len(voters) else ""
+        advice = f"Start {' and '.join(down)}. {if_lost(down)}."
+        return text, advice if 2 * (len(missing) - len(down)) < len(voters) else ""
 
     def _answers_now(self, address: str) -> bool:
         candidate = self._candidates.get(address)

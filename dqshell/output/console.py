@@ -280,6 +280,11 @@ class Console(Listener):
 
     # Questions, and the databases and members that a session finds.
 
+    @property
+    def can_confirm(self) -> bool:
+        """Whether `confirm` can get a yes: from --yes, or from somebody at a terminal."""
+        return self._assume_yes or self.environment.interactive
+
     def confirm(self, question: str) -> None:
         """Ask on a terminal. Raises Refused unless the answer is yes."""
         if self._assume_yes:

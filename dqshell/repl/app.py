@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 from prompt_toolkit.input import Input
 from prompt_toolkit.output import Output
 
-from ..cluster.quorum import Standing
 from ..commands.framework.call import Quit
 from ..commands.framework.dot_command import named
 from ..commands.framework.unknown_words import unknown_at_prompt
@@ -210,7 +209,7 @@ class Prompt:
         if not self._interpreter.session.was_cut_off or self._interpreter.interrupted or code is ExitCode.NO_LEADER:
             return
         view = self._console.view
-        if view is None or Standing(view.members()).works:
+        if view is None or view.majority_answers:
             try:
                 self._interpreter.session.connect()
             except Error as error:

@@ -98,7 +98,7 @@ def forgotten(transaction: Transaction, now: float) -> str:
 
 
 def toolbar(view: View | None, width: int, waiting: str = "", reminder: str = "") -> StyleAndTextTuples:
-    """As much as fits: the leader, then nodes that do not answer, then the others.
+    """As much as fits: the leader, then nodes that do not answer or are cut off, then the others.
 
     `waiting`: the current wait in the background, which comes first. So does a `reminder`.
     """
@@ -109,19 +109,24 @@ def toolbar(view: View | None, width: int, waiting: str = "", reminder: str = ""
         return [(_BAD, text), *(toolbar(view, width - len(text)) if width > len(text) + _LEAST else [])]
     if view is None:
         return [("", " looking at the cluster ...")]
-    leader = view.leader
-    parts: StyleAndTextTuples = [
-        (f"{_BAR}.leader", f" leader {safe(leader.address)}{_latency(leader)} ") if leader else (_BAD, " no leader ")
-    ]
+    leader, unreached = view.leader, view.unreached_leader
+    parts: StyleAndTextTuples = [(_BAD, " no leader ")]
+    if leader is not None:
+        parts = [(f"{_BAR}.leader", f" leader {safe(leader.address)}{_latency(leader)} ")]
+    elif unreached is not None:
+        parts = [(_BAD, f" cannot reach leader {safe(unreached.address)} ")]
     name = _names(view)
-    silent = [node for node in view.nodes if not node.is_online]
+    silent = [node for node in view.nodes if not node.is_online and node is not unreached]
+    cut_off = view.cut_off if leader or unreached else []
     broken = [f"{safe(name(node))} {_role(node)}does not answer" for node in silent]
-    if len(parts[0][1]) + sum(len(text) + 3 for text in broken) >= width:
-        broken = [f"{len(silent)} of {len(view.nodes)} nodes {'does' if len(silent) == 1 else 'do'} not answer"]
+    broken += [f"{safe(name(node))} voter is cut off" for node in cut_off]
+    if broken and len(parts[0][1]) + sum(len(text) + 3 for text in broken) >= width:
+        does, what = "does" if len(broken) == 1 else "do", "work" if cut_off else "answer"
+        broken = [f"{len(broken)} of {len(view.nodes)} nodes {does} not {what}"]
     for text in broken:
         parts += [("", "│"), (_BAD, f" {text} ")]
     for node in view.nodes:
-        if node.is_leader or not node.is_online:
+        if node.is_leader or not node.is_online or node in cut_off:
             continue
         text = f" {safe(name(node))} {_role(node) or 'no member '}{_latency(node).lstrip()}".rstrip() + " "
         if len(text_of(parts)) + len(text) + 2 > width:

@@ -198,7 +198,9 @@ class SessionKeeper:
         nobody_there = not any(node.is_online for node in view.nodes)
         if nobody_there or self._leaderless == 2:
             what = "no node answers" if nobody_there else "no node leads the cluster now"
-            lines = [f"  {node.address}: {node.error or 'knows no leader'}" for node in view.nodes]
+            if unreached := view.out_of_reach():
+                what = unreached.message
+            lines = [f"  {node.address}: {node.error or node.said}" for node in view.nodes]
             self._say("\n".join([f"notice: {what}", *lines]))
 
     def _say(self, text: str) -> None:

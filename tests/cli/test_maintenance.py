@@ -56,13 +56,14 @@ def test_the_vote_and_the_leadership_go_and_the_vote_comes_back(fresh_cluster: C
     shown = run(cluster, "plan", "drain", "--", node)
     assert shown.stdout.splitlines()[0] == f"1. make {cluster.addresses[3]} a voter"
     assert shown.stdout.splitlines()[1].startswith("2. move the leadership to ")
-    assert shown.stdout.splitlines()[2:-1] == [
+    assert shown.stdout.splitlines()[2:-2] == [
         f"3. make {node} a spare",
         f"before: {THREE}",
         f"after:  {THREE}",
         f"while it is down: {THREE}",
     ]
-    assert shown.stdout.splitlines()[-1].startswith(f"transactions that are open on {node} ")
+    assert shown.stdout.splitlines()[-2].startswith(f"transactions that are open on {node} ")
+    assert shown.stdout.splitlines()[-1] == Facts("these steps prove", node)
     assert list(state.rglob("*.json")) == []
 
     drained = run(cluster, "drain", "--yes", node)
@@ -148,7 +149,7 @@ def test_the_node_itself_gets_its_vote_back_whatever_the_application_made_of_it(
 def test_where_nobody_can_take_the_vote_that_is_said(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
     node = cluster.addresses[leader_of(cluster) % 3]
-    done = run(cluster, "drain", node)
+    done = run(cluster, "drain", "--yes", node)
     assert (done.code, done.stdout) == (0, Facts(f"{node} is drained", "can go down", THREE))
     assert f"notice: while it is down: {TWO_OF_THREE}\n" in done.stderr
     assert done.stderr == Facts("no stand-by", node, "0 instead of 1 failures")
@@ -159,9 +160,9 @@ def test_where_nobody_can_take_the_vote_that_is_said(fresh_cluster: ClusterFacto
     back = run(cluster, "undrain", node)
     assert (back.code, back.stdout) == (0, f"{node} is a voter and follows; {THREE}\n")
     assert f"{node} kept its vote. Cannot tell whether it has caught up" in back.stderr
-    cluster.kill(leader_of(cluster) % 3 + 1)
-    other = cluster.addresses[(leader_of(cluster, [n.number for n in cluster.nodes if n.address != node]) - 1)]
-    refused = run(cluster, "drain", "--yes", other)
+    leading = leader_of(cluster)
+    cluster.kill(leading % 3 + 1)
+    refused = run(cluster, "drain", "--yes", cluster.addresses[leading - 1])
     assert (refused.code, "while it is down, the quorum is lost" in refused.stderr) == (7, True)
 
 

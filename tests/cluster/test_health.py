@@ -73,7 +73,7 @@ def test_voters_that_answer_and_elect_nobody_for_long_are_no_election() -> None:
     for node in cluster.nodes:
         node.named_leader, node.is_leader = "", False
     health = Health(cluster.view, {}, None, leaderless=15.2)
-    assert health.summary == Facts("degraded: 3 voters, 3 online, quorum 2: a majority answers", "no leader")
+    assert health.summary == Facts("degraded: 3 voters, 0 online, quorum 2: a majority answers", "no leader")
     [problem] = health.problems
     assert problem == Facts("no leader for 15 s", "3 of 3 voters answer")
 

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import partial
 from time import time
 
 import click
 
-from ...cluster import drains
+from ...cluster import drains, proving
 from ...cluster import plan as plans
 from ...cluster.change import wait_until_followed
 from ...cluster.drains import DrainRecord
@@ -16,12 +15,13 @@ from ...cluster.plan import NOTHING_CHANGED, AssignStep, Plan
 from ...cluster.proofs import TABLE, has_database, wait_until_caught_up
 from ...cluster.quorum import DRAINED_WEIGHT, Member, Standing
 from ...driver import ROLE_NAMES, SPARE, VOTER
-from ...errors import Cancelled, Error, Refused
+from ...errors import Cancelled, Error, NoLeader, Refused
 from ...shell_command import shell_command
 from ..framework.call import Call
 from ..framework.operator import Operator, member, still_present
-from ..framework.options import change_options
+from ..framework.options import change_options, format_option
 from ..framework.parsing import Command, Kind
+from .membership import no_proof_option
 
 _OLD = 86400.0  # seconds after which a record may belong to an earlier drain
 
@@ -29,8 +29,14 @@ _OLD = 86400.0  # seconds after which a record may belong to an earlier drain
 @click.command(cls=Command, changes=True)
 @click.argument("node", type=Kind("NODE"))
 @change_options
-def drain(call: Call, wanted: str) -> None:
+@no_proof_option
+@format_option
+def drain(call: Call, wanted: str, *, no_proof: bool, format: str | None) -> None:
     """Prepare NODE for being down: move the leadership away, and give its vote to a stand-by or spare, if there is one.
+
+    Says "can go down" only after a proof that the other voters can commit without NODE. If NODE keeps its vote, the
+    leadership moves through a majority of them; if that fails, the exit code is 7. With --no-proof, or in a script
+    without --yes, the result is "not proven". `-f json` has it as the key "proven".
 
     The changes are recorded on this machine, for `undrain`. NODE is also marked by its weight, which other machines see
     until it is restarted.
@@ -43,7 +49,12 @@ def drain(call: Call, wanted: str) -> None:
     view, members = operator.members()
     node = member(view, members, wanted)
     plan = plans.drain(members, node)
+    is_proof_a_step = proving.is_needed(plan, node)
+    can_ask = plan.steps or operator.dry_run or operator.console.can_confirm
+    plan = operator.with_proof(plan, node, "--no-proof" if no_proof else "" if can_ask else "the proof needs --yes")
     operator.show(plan)
+    if node.role == VOTER and operator.is_proven and not is_proof_a_step:
+        operator.tell(f"these steps prove that the other voters can commit without {node.address}")
     _report_lost_safety(operator, plan, node)
     if operator.dry_run:
         return
@@ -59,10 +70,9 @@ def drain(call: Call, wanted: str) -> None:
         except BaseException:
             record.replace_with(earlier)
             raise
-    judge = None if operator.force else partial(_check_that_it_can_go, plan, node)
     try:
         operator.perform(plan)
-        operator.conclude(f"{node.address} is drained, and can go down", judge)
+        _report_drained(operator, plan, node, as_row=format is not None)
     except (Error, Cancelled) as error:
         if isinstance(error, Error) and error.exit_code in NOTHING_CHANGED:
             operator.weigh(node, node.weight or 0)
@@ -231,19 +241,32 @@ def _mark(operator: Operator, plan: Plan, node: Member) -> None:
         raise
 
 
-def _check_that_it_can_go(plan: Plan, node: Member, members: Sequence[Member]) -> None:
-    """Check the members after the drain, because somebody who had not seen the mark may have changed them.
+def _report_drained(operator: Operator, plan: Plan, node: Member, as_row: bool) -> None:
+    """Say whether the node can go down. Raises Error if it must not, unless forced.
 
-    A node that was marked later does not matter: that drain has seen our mark, and stops. Raises Error.
+    Checks the members again, because somebody who had not seen the mark may have changed them. A node that was marked
+    later does not matter: that drain has seen our mark, and stops.
     """
+    try:
+        _, members = operator.members()
+    except (NoLeader, Refused) as error:
+        message = f"{node.address} is drained, but must not go down: {error.message}"
+        raise Error(message, advice="Check the nodes.") from None
     before = _others_drained(plan)
-    members = [member.changed(drained=member.id in before) for member in members]
-    if dangers := Plan(members, [], node.id).dangers:
+    dangers = Plan([one.changed(drained=one.id in before) for one in members], [], node.id).dangers
+    if dangers and not operator.force:
         raise Error(
             f"{node.address} is drained, but must not go down: somebody has changed the cluster in the meantime: "
             f"{'; '.join(dangers)}",
             advice="Check the nodes.",
         )
+    is_proven, now = operator.is_proven and not dangers, Standing(members)
+    if as_row:
+        columns = ("node", "proven", "voters", "online", "quorum", "tolerates")
+        operator.console.show(columns, [(node.address, is_proven, now.voters, now.online, now.quorum, now.tolerates)])
+    else:
+        verdict = "and can go down" if is_proven else "but it is not proven that the others can commit without it"
+        operator.console.line(f"{node.address} is drained, {verdict}; {now}")
 
 
 def _others_drained(plan: Plan) -> list[int]:

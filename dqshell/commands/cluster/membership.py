@@ -25,6 +25,10 @@ from .nodes import find_node
 
 ROLES = {name.replace("-", ""): role for role, name in enumerate(ROLE_NAMES)}
 
+no_proof_option = click.option(
+    "--no-proof", is_flag=True, help="do not move the leadership to prove that the other voters can commit"
+)
+
 
 def _role(text: str) -> int:
     """The number of a role, by its name. Raises InterfaceError."""
@@ -51,8 +55,11 @@ def identity(text: str) -> int:
 @click.argument("node", type=Kind("NODE"))
 @click.argument("role", type=Kind("voter|standby|spare"))
 @change_options
-def assign(call: Call, node: str, role: str) -> None:
+@no_proof_option
+def assign(call: Call, node: str, role: str, *, no_proof: bool) -> None:
     """Make NODE a voter, a standby or a spare. If it leads and will not vote, the leadership moves first.
+
+    Before a voter loses its vote, the others are proven as for `drain`.
 
     Examples:
       dqshell assign 10.0.0.3:9001 standby
@@ -60,15 +67,16 @@ def assign(call: Call, node: str, role: str) -> None:
     new = _role(role)
     operator = call.operator()
     view, members = operator.members()
-    _assign(operator, members, member(view, members, node), new)
+    _assign(operator, members, member(view, members, node), new, no_proof)
 
 
-def _assign(operator: Operator, members: Sequence[Member], node: Member, new: int) -> None:
+def _assign(operator: Operator, members: Sequence[Member], node: Member, new: int, no_proof: bool = False) -> None:
     plan = plans.assign(members, node, new)
     if not plan.steps:
         operator.console.line(f"{node.address} is a {ROLE_NAMES[new]} already")
         return
     operator.check("assign", node.address)
+    plan = operator.with_proof(plan, node, "--no-proof" if no_proof else "")
     question = f"Make {node.address} a {ROLE_NAMES[new]} (it is a {ROLE_NAMES[node.role]} now)"
     if operator.carry_out(plan, question):
         operator.conclude(f"{node.address} is a {ROLE_NAMES[new]}")
@@ -151,8 +159,11 @@ def _check_that_it_is_free(newcomer: Node, view: View) -> None:
 @click.command(cls=Command, changes=True)
 @click.argument("node", type=Kind("NODE"))
 @change_options
-def remove(call: Call, node: str) -> None:
+@no_proof_option
+def remove(call: Call, node: str, *, no_proof: bool) -> None:
     """Remove NODE from the cluster. If it leads, the leadership moves first.
+
+    Before a voter is removed, the others are proven as for `drain`.
 
     Examples:
       dqshell remove 10.0.0.3:9001
@@ -165,7 +176,8 @@ def remove(call: Call, node: str) -> None:
     leaving = member(view, members, node)
     operator.check("remove", leaving.address)
     question = f"Remove {leaving.address} (a {ROLE_NAMES[leaving.role]}) for good"
-    if operator.carry_out(plans.remove(members, leaving), question):
+    plan = operator.with_proof(plans.remove(members, leaving), leaving, "--no-proof" if no_proof else "")
+    if operator.carry_out(plan, question):
         _forget_drain(operator, leaving)
         operator.conclude(f"{leaving.address} is no longer a member")
 

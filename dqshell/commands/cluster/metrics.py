@@ -38,9 +38,9 @@ def metrics(call: Call, directory: str | None, view: View, health: Health) -> It
     sizes, election = _sizes(call, view), _last_election(call, directory)
     found: Sequence[tuple[str, str, Samples]] = (
         ("healthy", "Whether dqshell health is green.", [({}, health.state == GREEN)]),
-        ("has_leader", "Whether a majority of the voters names the leader.", [({}, health.is_confirmed)]),
+        ("has_leader", "Whether a majority of the voters names the leader.", [({}, health.named_leader is not None)]),
         ("voters", "Members that vote.", [({}, standing.voters)]),
-        ("voters_online", "Voters that answer.", [({}, standing.online)]),
+        ("voters_online", "Voters that answer and name the leader.", [({}, standing.online)]),
         ("failures_tolerated", "Voters that may still fail; negative without a majority.", [({}, standing.tolerates)]),
         ("node_up", "Whether the node answers.", [(labels, node.is_online) for labels, node in nodes]),
         ("node_leads", "Whether it leads.", [(labels, node.is_leader) for labels, node in nodes]),

@@ -8,19 +8,22 @@ from functools import partial
 
 import click
 
-from ...cluster.health import GREEN, Health, disagreements, outdated
+from ...cluster import drains
+from ...cluster.health import GREEN, Health, disagreements, for_a_majority, outdated
 from ...cluster.node import Node, View
 from ...cluster.probe import Poller, look, once_heard, once_led
 from ...cluster.proofs import prove_write
-from ...cluster.quorum import DRAINED_WEIGHT, Standing
+from ...cluster.proving import Proof, prove_all
+from ...cluster.quorum import DRAINED_WEIGHT
 from ...cluster.target import Target
+from ...cluster.transfer import consequence
 from ...config.schema import MILLISECONDS, number
-from ...driver import ROLE_NAMES, Connection, Search
+from ...driver import ROLE_NAMES, VOTER, Connection, Search
 from ...driver.leader import search_with_others
-from ...errors import Cancelled, ConfigurationError, ExitCode, NoLeader, Unavailable
+from ...errors import Cancelled, ConfigurationError, ExitCode, NoLeader, Refused, Unavailable
 from ...output.console import Cell, Console
 from ..framework.call import Call
-from ..framework.options import connection_options, show_options
+from ..framework.options import connection_options, show_options, yes_option
 from ..framework.parsing import Command, Kind
 
 _LOOK = 2.0  # seconds for a step with a node, if a program waits that has 4 for everything (MicroK8s)
@@ -90,9 +93,13 @@ def show_nodes(console: Console, target: Target) -> None:
     if view.leader is None:
         if view.authority is not None:
             console.notice(f"the members come from {view.authority.address}, whose list may be old")
+        if unreached := view.out_of_reach():
+            raise NoLeader(unreached.message, advice=unreached.advice)
         # The advice concerns the way to the nodes, which is right if any node answers.
         reasons = [] if any(node.is_online for node in view.nodes) else [node.error for node in view.nodes]
         advice = next((error.advice for error in reasons if isinstance(error, Unavailable) and error.advice), None)
+        if view.voters and not view.majority_answers:
+            advice = f"To get a majority, {for_a_majority(view)}."
         raise NoLeader(_nobody_leads(view), advice=advice)
 
 
@@ -201,7 +208,7 @@ def leader(call: Call, *, id: bool, fresh: bool, wait: float | None) -> None:
         console.line(str(found.id) if id else found.address)
         return
     if view.leader is None:
-        raise NoLeader(_nobody_leads(view), view.report())
+        raise view.out_of_reach() or NoLeader(_nobody_leads(view), view.report())
     if not view.leader_is_confirmed:
         console.notice(_unconfirmed(view.leader))
     console.line(str(view.leader.id) if id else view.leader.address)
@@ -238,6 +245,8 @@ _PROMETHEUS = "prometheus"
 @click.option(
     "--write", is_flag=True, help="also test a write, which changes nothing, in DATABASE or the configured one"
 )
+@click.option("--prove", is_flag=True, help="prove that each voter can commit, by moving the leadership to each")
+@yes_option
 @click.option("--require-leader", is_flag=True, help="also exit with 3 if no majority of the voters names the leader")
 @click.option("--max-latency", type=Kind("MS", MILLISECONDS.parse), help="milliseconds that a voter may take to answer")
 @click.option(
@@ -249,6 +258,7 @@ def health(
     database: str | None = None,
     *,
     write: bool,
+    prove: bool,
     require_leader: bool,
     max_latency: float | None,
     directory: str | None,
@@ -257,13 +267,18 @@ def health(
 ) -> ExitCode:
     """Say whether the cluster is green, degraded or without a quorum, with the numbers and the problems.
 
-    Exits with 0 if the cluster is healthy (there may be warnings), with 3 if no node answers or there is no leader, and
-    with 6 otherwise. If there is no leader, waits for an election, at most `--wait` seconds. For probes, `-q` prints a
-    single line; for programs, there is `-f json`. `-f prometheus` writes metrics for the textfile collector of
-    node_exporter; with -C, it finds the data directory of a product on this machine.
+    Exits with 0 if the cluster is healthy (there may be warnings), with 3 if there is no leader or it cannot be
+    reached, and with 6 otherwise. If there is no leader, waits for an election, at most `--wait` seconds. For probes,
+    `-q` prints a single line; for programs, there is `-f json`. `-f prometheus` writes metrics for the textfile
+    collector of node_exporter; with -C, it finds the data directory of a product on this machine.
+
+    A voter counts only if it names the leader. One that lags behind, or cannot connect to the others, looks sound from
+    outside; only `--prove` finds it. That pauses writes briefly, rolls back open transactions, and leaves the
+    leadership with the last voter.
 
     Examples:
       dqshell health
+      dqshell health --prove --yes
       dqshell health --write library
       dqshell health -q --require-leader --max-latency 200
       dqshell health -f prometheus
@@ -277,12 +292,18 @@ def health(
     database = (database or call.database) if write else None
     if write and not database:
         raise ConfigurationError("--write needs a database that exists", advice="dqshell health --write DATABASE")
+    if prove and call.readonly:
+        raise Refused("--prove refused: it moves the leadership, and this session is read-only")
     console, target = call.console, call.target
     view, leaderless = _look_for_a_leader(console, target)
     took, problem = 0.0, ""
     if database:
         took, problem = prove_write(database, view, target, console, call.readonly)
-    found = Health(view, target.listed, max_latency, leaderless, problem)
+    proof = _prove(call, view) if prove and view.leader_is_confirmed else None
+    if proof is not None:
+        view, leaderless = _look_for_a_leader(console, target)
+    found = Health(view, target.listed, max_latency, leaderless, problem, proof)
+    unchecked = _unchecked(view, proof, bool(database))
     if format == _PROMETHEUS:
         from .metrics import metrics
 
@@ -291,13 +312,14 @@ def health(
     elif format is not None:
         facts = {
             "state": found.state,
-            "leader": found.leader,
+            "leader": found.leader or found.named_leader,
             "voters": found.standing.voters,
             "online": found.standing.online,
             "quorum": found.standing.quorum,
             "tolerates": found.standing.tolerates,
             "problems": found.problems,
             "warnings": found.warnings,
+            "unchecked": unchecked,
         }
         console.show(list(facts), [list(facts.values())])
     elif quiet:
@@ -308,6 +330,10 @@ def health(
             console.line(f"problem: {text}")
         for text in found.warnings:
             console.line(f"warning: {text}")
+        for text in unchecked:
+            console.line(f"not checked: {text}")
+        if proof is not None and len(proof.heard) > 1:
+            console.line(f"{len(proof.heard)} voters have led in turn; {found.leader or 'none'} leads now")
         if database and not problem:
             console.line(f"a write to {database} took {took:.0f} ms")
     if found.leader is None or (require_leader and not found.is_confirmed):
@@ -315,11 +341,43 @@ def health(
     return ExitCode.OK if found.state == GREEN else ExitCode.NOT_HEALTHY
 
 
+def _prove(call: Call, view: View) -> Proof:
+    """Ask, then pass the leadership to each voter. Drained ones are left out, because they may go down."""
+    assert view.leader is not None
+    console, target = call.console, call.target
+    voters = [one for one in drains.marked(view.members()) if one.role == VOTER and one.online]
+    if heirs := [one.address for one in voters if not one.leads and not one.drained]:
+        what_then = consequence(view.leader.address, target.network)
+        console.confirm(f"Move the leadership to {', then to '.join(heirs)}; {what_then}")
+    proof = prove_all([view.leader.address, *heirs], target, console)
+    if proof.has_moved:
+        call.leadership_moved()
+    return proof
+
+
+def _unchecked(view: View, proof: Proof | None, has_written: bool) -> list[str]:
+    """What may be wrong although nobody sees it, and the option that checks it."""
+    if view.leader is None:
+        return []
+    found = []
+    if proof is None and len(view.voters) > 1:
+        found.append("whether the voters reach each other and keep up (--prove)")
+    elif proof is not None:
+        tried = [*proof.heard, *proof.failed]
+        found += [f"whether {node.address} can commit" for node in view.voters if node.address not in tried]
+    return found if has_written else [*found, "whether a database accepts writes (--write)"]
+
+
 def _look_for_a_leader(console: Console, target: Target) -> tuple[View, float]:
-    """The cluster, and how many seconds there has been no leader. If a majority answers, wait for an election."""
+    """The cluster, and how many seconds there has been no leader.
+
+    If a majority answers, wait for an election. Also wait if a leader is out of reach: it may just have failed.
+    """
     clock = Poller(target, console)
-    view = look_at_all(console, target)
-    while view.leader is None and Standing(view.members()).works and clock.keep_waiting("nobody leads"):
-        view = clock.look()
+    view = clock.settled(look_at_all(console, target))
+    while view.leader is None and (view.majority_answers or view.unreached_leader):
+        if not clock.keep_waiting("the leader does not answer" if view.unreached_leader else "nobody leads"):
+            break
+        view = clock.settled(clock.look())
     console.waiting("")
     return view, clock.elapsed if view.leader is None else 0.0

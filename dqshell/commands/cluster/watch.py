@@ -93,6 +93,7 @@ class Picture:
         self._colour = colour
         self._nodes: Sequence[Node] = ()
         self._state = ""
+        self._trouble: dict[str, str] = {}  # why nodes do not count, by address
         self._latencies: dict[str, deque[float | None]] = {}  # by address, in the order of their first appearance
         self._leaders: deque[str | None] = deque(maxlen=_HISTORY)
         self._log: deque[str] = deque(maxlen=_LOG)
@@ -101,6 +102,7 @@ class Picture:
         """Add a view. `state`: the cluster's health in one line. `now`: seconds since the epoch."""
         self._nodes = view.nodes
         self._state = state
+        self._trouble = {node.address: node.said for node in view.nodes if node.error or node in view.cut_off}
         self._leaders.append(view.leader.address if view.leader else None)
         latencies = {node.address: node.latency if node.is_online else None for node in view.nodes}
         for address in latencies:
@@ -126,16 +128,16 @@ class Picture:
         """The lines about nodes, and their colours."""
         wide = max([len("address"), *(len(safe(node.address)) for node in self._nodes)])
         left = 3 + wide + 2 + 8 + 2 + 8 + 2
-        lost = any(not node.is_online for node in self._nodes)
-        room = max(min(width - left - (_ERROR + 2 if lost else 0), _HISTORY), min(10, width - left), 0)
+        room = max(min(width - left - (_ERROR + 2 if self._trouble else 0), _HISTORY), min(10, width - left), 0)
         rows = [(f"{'#':>2} {'address':<{wide}}  {'role':<8}  {'ms':>8}  latency", _DIM)]
         numbers = {address: str(number) for number, address in enumerate(self._latencies, 1)}
         for node in self._nodes:
             latency = f"{node.latency:8.2f}" if node.is_online and node.latency is not None else f"{'lost':>8}"
             spark = sparkline(list(self._latencies[node.address])[-room:] if room else [])
             text = f"{numbers[node.address]:>2} {safe(node.address):<{wide}}  {node.role_name or 'stranger':<8}  "
-            text += f"{latency}  {spark:<{room}}" + (f"  {safe(node.error.message)}" if node.error else "")
-            rows.append((text, _RED if not node.is_online else _GREEN if node.is_leader else _PLAIN))
+            trouble = self._trouble.get(node.address)
+            text += f"{latency}  {spark:<{room}}" + (f"  {safe(trouble)}" if trouble else "")
+            rows.append((text, _RED if trouble else _GREEN if node.is_leader else _PLAIN))
         leaders = [numbers[address][-1] if address else _NOBODY for address in self._leaders]
         rows.append((f"{'leader':>{left - 2}}  {''.join(leaders[-room:]) if room else ''}", _PLAIN))
         return rows

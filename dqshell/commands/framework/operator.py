@@ -5,10 +5,10 @@ Refuse or mention what the cluster's product takes back, or would be broken by.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 
-from ...cluster import drains, product_members
+from ...cluster import drains, product_members, proving
 from ...cluster.change import carry_out, survey
 from ...cluster.node import View
 from ...cluster.plan import Plan, TransferStep, after_steps, remedy
@@ -24,6 +24,7 @@ class Operator:
     """Changes the cluster `target`, and informs the user through `console`.
 
     `force`: ignore safety checks. `dry_run`: only show the plan. `done`: descriptions of all changes so far.
+    `is_proven`: False if a node is given up without a proof that the other voters can commit.
     """
 
     def __init__(self, console: Console, target: Target, *, force: bool = False, dry_run: bool = False) -> None:
@@ -32,6 +33,7 @@ class Operator:
         self.force = force
         self.dry_run = dry_run
         self.done: list[str] = []
+        self.is_proven = True
         self._view = View([])  # the latest
 
     def survey(self, patient: bool = False) -> View:
@@ -47,16 +49,35 @@ class Operator:
         view = self.survey(patient)
         return view, drains.marked(view.members())
 
+    def with_proof(self, plan: Plan, node: Member, declined: str = "") -> Plan:
+        """Add the proof that the other voters can commit without `node`, if the plan needs one.
+
+        `declined`: why the user wants none. Then, or if it is impossible, say so and return the same plan.
+        """
+        if plan.dangers:
+            self.is_proven = False
+        elif proving.is_needed(plan, node):
+            proven = None if declined else proving.with_proof(plan, node)
+            if proven is not None:
+                return proven
+            self.is_proven = False
+            why = declined or "too few of them are online and not drained"
+            self.tell(f"not proven: that the other voters can commit without {node.address} ({why})")
+        return plan
+
     def show(self, plan: Plan) -> None:
         """Show the plan. Raises Refused if it is dangerous."""
         for line in plan.lines():
             self.tell(line)
-        if any(isinstance(step, TransferStep) for step in plan.steps):
-            leader = next(member.address for member in plan.before if member.leads)
+        leaders = [member.address for member in plan.before if member.leads]
+        leaders += [heir for step in plan.steps if isinstance(step, TransferStep) for heir in step.heirs]
+        for leader in leaders[:-1]:
             self.tell(consequence(leader, self.target.network))
         for member in plan.before:
             if member.replaced:
                 self.console.notice(f"{member.address} does not count: another node runs at its address")
+            elif member.cut_off:
+                self.console.notice(f"{member.address} does not count: it answers, but does not follow the leader")
         if plan.dangers and not self.force:
             advice = f"{remedy(plan)} --force does it anyway.".lstrip()
             raise Refused(f"not done: {'; '.join(plan.dangers)}", advice=advice)
@@ -78,12 +99,13 @@ class Operator:
 
     def perform(self, plan: Plan) -> None:
         """Carry out a plan that was shown. Raises as `dqshell.cluster.change.carry_out` does."""
-        carry_out(plan, self.target, self.console, force=self.force)
+        if not carry_out(plan, self.target, self.console, force=self.force):
+            self.is_proven = False
         self.done += map(str, plan.steps)
 
     def weigh(self, node: Member, weight: int) -> None:
         """Set a node's weight, which may mark it as drained. A node that does not answer needs no mark."""
-        if node.online:
+        if node.answers:
             try:
                 with self.target.network.connect(node.address) as connection:
                     connection.weight(weight)
@@ -99,17 +121,14 @@ class Operator:
         except (Error, Cancelled) as error:
             raise after_steps(error, self.done) from None
 
-    def conclude(self, what: str, judge: Callable[[Sequence[Member]], object] | None = None) -> None:
-        """Report the result and the present quorum, even if there is no leader any more. `judge` checks the same
-        members first, and may raise Error."""
+    def conclude(self, what: str) -> None:
+        """Report the result and the present quorum, even if there is no leader any more."""
         try:
             _, members = self.members()
         except (NoLeader, Refused) as error:
             self.console.line(f"{what}; but since then: {error.message}")
-            return
-        if judge is not None:
-            judge(members)
-        self.console.line(f"{what}; {Standing(members)}")
+        else:
+            self.console.line(f"{what}; {Standing(members)}")
 
     # Clusters that a product manages.
 

@@ -1,0 +1,180 @@
+"""What is said about the cluster is true on a network that loses packets.
+
+L leads, B and C follow. After each "can go down", the node is killed, and a write must succeed.
+"""
+
+from __future__ import annotations
+
+import json
+from typing import TYPE_CHECKING
+
+import pytest
+
+from tests.cli.program import within
+from tests.facts import Facts
+from tests.partitions.sites import until
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from pathlib import Path
+
+    from dqshell.config.sandbox import SandboxNode
+    from tests.cli.program import Finished
+    from tests.partitions.sites import Site
+
+SOON = ("--wait", "2.5", "--timeout", "1")  # a transfer fails after 1.5 s
+
+
+@pytest.fixture(autouse=True)
+def _own_records(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+
+
+def run(site: Site, *arguments: str) -> Finished:
+    return within("-s", site.servers, *arguments)
+
+
+def roles(site: Site) -> list[str]:
+    return [row["role"] for row in json.loads(run(site, "nodes", "-f", "json").stdout)]
+
+
+def check_that_it_can_go(site: Site, node: SandboxNode) -> None:
+    done = run(site, "drain", "--yes", node.address)
+    assert (done.code, done.stdout) == (0, Facts(node.address, "can go down")), done
+    site.kill(node.number)
+    assert site.can_write()
+
+
+def check_refusal(site: Site, *words: str) -> Finished:
+    before = roles(site)
+    done = run(site, *words, "--yes", *SOON)
+    assert (done.code, done.stdout) == (7, ""), done
+    assert roles(site) == before
+    assert "drained" not in run(site, "health", "--wait", "0").stdout
+    assert site.can_write()
+    return done
+
+
+def test_a_deaf_voter_counts_nowhere(site: Site) -> None:
+    leader, b, c = site.by_role()
+    site.deafen(c)
+    until(lambda: not site.named_leader(c), "C to miss the leader")
+    health = run(site, "health", "--wait", "0")
+    assert (health.code, health.stdout) == (6, Facts("2 online", "tolerates 0", c.address, "knows no leader"))
+    metrics = run(site, "health", "--wait", "0", "-f", "prometheus").stdout
+    assert metrics == Facts("dqlite_voters_online 2", "dqlite_failures_tolerated 0")
+    for words in ["drain", b.address], ["drain", leader.address], ["remove", b.address], ["assign", b.address, "spare"]:
+        done = run(site, *words, "--yes", "--wait", "0.1")
+        assert (done.code, done.stderr) == (7, Facts("quorum", "lost", "Mend the network", c.address)), done
+        assert "Start" not in done.stderr
+    assert run(site, "transfer", "--yes", "--wait", "0.1", c.address).code == 7
+    check_that_it_can_go(site, c)
+
+
+@pytest.mark.parametrize("words", [["drain"], pytest.param(["remove"], marks=pytest.mark.slow)])
+def test_a_mute_voter_is_found_before_another_one_goes(site: Site, words: list[str]) -> None:
+    _, b, c = site.by_role()
+    site.mute(c)
+    done = check_refusal(site, *words, b.address)
+    assert done.stderr == Facts("not proven", f"{c.address} could not take the leadership", "firewalls", "lags")
+
+
+@pytest.mark.slow
+def test_a_lagging_voter_is_found_until_it_has_caught_up(site: Site) -> None:
+    leader, b, c = site.by_role()
+    site.slow(c)
+    site.fill("library")
+    check_refusal(site, "assign", b.address, "standby")
+    site.heal()
+    until(lambda: run(site, "health", "--prove", "--yes").code == 0, "C to catch up")
+    check_that_it_can_go(site, leader)
+
+
+@pytest.mark.slow
+def test_the_leader_stays_if_the_others_cannot_reach_each_other(site: Site) -> None:
+    """All looks well, and each of them could take over, with the vote of the node that is to go."""
+    leader, b, c = site.by_role()
+    site.deafen(b, c)
+    assert run(site, "health").code == 0
+    done = run(site, "drain", "--yes", leader.address)
+    assert (done.code, done.stdout, done.stderr) == (7, "", Facts("not proven", "does not hear", "has moved")), done
+    assert site.can_write()
+
+
+@pytest.mark.parametrize("place", [0, 1])
+def test_a_sound_cluster_is_proven(site: Site, place: int) -> None:
+    check_that_it_can_go(site, site.by_role()[place])
+
+
+@pytest.mark.slow
+def test_of_five_voters_one_may_be_mute_but_not_two(new_site: Callable[..., Site]) -> None:
+    site = new_site(5)
+    _, mute, other, _, node = site.by_role()
+    site.mute(mute)
+    site.mute(other)
+    check_refusal(site, "drain", node.address)
+    site.heal()
+    until(lambda: run(site, "health").code == 0, "all to follow")
+    site.mute(next(one for one in site.by_role()[1:] if one is not node))
+    check_that_it_can_go(site, node)
+
+
+def test_a_spare_that_takes_the_vote_makes_up_for_a_mute_voter(new_site: Callable[..., Site]) -> None:
+    site = new_site(spares=1)
+    _, b, c, _ = site.by_role()
+    site.mute(c)
+    check_that_it_can_go(site, b)
+
+
+def test_a_declined_proof_is_no_promise(site: Site) -> None:
+    leader, b, c = site.by_role()
+    site.mute(c)
+    for words in [], ["--yes", "--no-proof"]:
+        done = run(site, "drain", b.address, *words)
+        assert (done.code, done.stdout, "can go down" in done.stdout) == (0, Facts("drained", "not proven"), False)
+        assert json.loads(run(site, "drain", b.address, *words, "-f", "json").stdout)[0]["proven"] is False
+    assert site.by_role()[0] is leader
+
+
+@pytest.mark.slow
+def test_a_forced_drain_is_no_promise(site: Site) -> None:
+    leader, _, c = site.by_role()
+    site.mute(c)
+    done = run(site, "drain", "--yes", "--force", leader.address)
+    assert (done.code, done.stdout, "can go down" in done.stdout) == (0, Facts("drained", "not proven"), False), done
+    assert site.by_role()[0] is not leader
+
+
+@pytest.mark.slow
+def test_health_says_what_it_has_not_checked_and_checks_it_on_request(site: Site) -> None:
+    _, _, c = site.by_role()
+    site.mute(c)
+    assert run(site, "health").stdout == Facts("green", "not checked", "(--prove)")
+    assert run(site, "health", "--prove").code == 7, "it needs --yes"
+    done = run(site, "health", "--prove", "--yes", *SOON)
+    assert (done.code, done.stdout) == (6, Facts("2 online", "tolerates 0", f"{c.address} could not take")), done
+
+
+@pytest.mark.slow
+def test_a_failed_transfer_names_the_likely_causes(site: Site) -> None:
+    _, _, c = site.by_role()
+    site.mute(c)
+    done = run(site, "transfer", "--yes", c.address, *SOON)
+    assert (done.code, done.stderr) == (5, Facts(f"{c.address} cannot connect", "lags behind")), done
+
+
+def test_a_leader_that_only_the_client_cannot_reach_still_leads(site: Site) -> None:
+    leader, b, c = site.by_role()
+    site.cut_client(leader)
+    commands = [["library", "SELECT 1"], ["nodes"], ["leader"], ["health"], ["drain", "--yes", b.address]]
+    for words in commands:
+        done = run(site, "--wait", "0.5", "--timeout", "0.3", *words)
+        said = done.stdout + done.stderr
+        assert (done.code, said) == (3, Facts(f"{leader.address} leads according to 2 of 3 voters", "cannot reach")), (
+            done
+        )
+        assert not any(wrong in said.lower() for wrong in ("restart", "start ", "no leader", "no quorum")), done
+    site.cut_client(c)
+    done = run(site, "--wait", "0.5", "--timeout", "0.3", "health")
+    assert (done.code, done.stdout) == (3, Facts("degraded", f"{leader.address} leads according to 1 of 3 voters"))
+    assert site.can_write()
