@@ -1,14 +1,21 @@
 """The regular expressions for quotes and comments in SQL, as SQLite reads them (src/tokenize.c).
 
-They are parts to build patterns from: none captures, and none depends on a flag. A quote inside quotes is doubled.
+They are parts to build patterns from: none captures, and none depends on a flag.
 """
 
-CLOSED_STRING = r"'[^']*(?:''[^']*)*'"
-CLOSED_NAME = r'(?:"[^"]*(?:""[^"]*)*"|`[^`]*(?:``[^`]*)*`|\[[^\]]*\])'
-
-# These may be open, and then reach to the end of the text.
-STRING = rf"{CLOSED_STRING}?"
-QUOTED_NAME = r'(?:"[^"]*(?:""[^"]*)*"?|`[^`]*(?:``[^`]*)*`?|\[[^\]]*\]?)'
 BLOCK_COMMENT = r"/\*(?s:.*?)(?:\*/|\Z)"
-COMMENT = rf"(?:--[^\n]*|{BLOCK_COMMENT})"
-NO_CODE = rf"(?:{STRING}|{QUOTED_NAME}|{COMMENT})"
+COMMENT = rf"--[^\n]*|{BLOCK_COMMENT}"
+
+# From one quote to the next. A doubled quote ends one such run and begins another, which is enough to skip them.
+STRING_RUN = "'[^']*'"
+_NAME_RUNS = ('"[^"]*"', "`[^`]*`", r"\[[^\]]*\]")
+QUOTED_RUN = "|".join((STRING_RUN, *_NAME_RUNS))
+
+# The same if the closing quote may be missing: then the run reaches to the end of the text.
+OPEN_RUN = "|".join(f"{run}?" for run in (STRING_RUN, *_NAME_RUNS))
+NO_CODE = f"{OPEN_RUN}|{COMMENT}"
+
+# Whole tokens, with their doubled quotes. Only the first is certain to be closed.
+CLOSED_STRING = f"(?:{STRING_RUN})+"
+STRING = f"(?:{STRING_RUN}?)+"
+QUOTED_NAME = "(?:{}?)+|(?:{}?)+|{}?".format(*_NAME_RUNS)

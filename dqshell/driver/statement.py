@@ -11,21 +11,22 @@ from functools import lru_cache
 from itertools import pairwise
 
 from ..errors import ProgrammingError, counted
+from ..sql_text import COMMENT, NO_CODE, QUOTED_NAME, STRING
 from ..wire.values import Encoded, Params, Value
 
 # One token of SQL, as in SQLite's src/tokenize.c. Any character beyond ASCII may be part of a name. The pattern lists
 # the characters that a name cannot contain: that compiles in 1 ms, and the opposite in 8 ms. It is compiled on first
 # use.
-_TOKEN = r"""(?xsa)
-        (?P<skip>[ \t\n\f\r][ \t-\r]*|\ufeff|--[^\n]*|/\*.*?(?:\*/|\Z))
-      | (?P<word>[^\x00-@\[-^`{-\x7f][^\x00-\#%-/:-@\[-^`{-\x7f]*)
-      | '[^']*(?:''[^']*)*(?:'|\Z) | "[^"]*(?:""[^"]*)*(?:"|\Z) | `[^`]*(?:``[^`]*)*(?:`|\Z) | \[[^]]*(?:\]|\Z)
-      | \.?\d[\w.]* | [?:@\#$][^\x00-\#%-/:-@\[-^`{-\x7f]*
+_TOKEN = rf"""(?xsa)
+        (?P<skip>[ \t\n\f\r][ \t-\r]*|\ufeff|{COMMENT})
+      | (?P<word>[^\x00-@\[-^`{{-\x7f][^\x00-\#%-/:-@\[-^`{{-\x7f]*)
+      | {STRING} | {QUOTED_NAME}
+      | \.?\d[\w.]* | [?:@\#$][^\x00-\#%-/:-@\[-^`{{-\x7f]*
       | ."""
 # A plain first word. It is all that most statements need, so they are not tokenized.
 _FIRST_WORD = re.compile(r"[ \t\n\f\r]*([A-Za-z]+)(?=[ \t\n\f\r(]|\Z)").match
 # Semicolons, and everything that can contain one without ending the statement.
-_SEMICOLON = r"""(?s)'[^']*(?:'|\Z)|"[^"]*(?:"|\Z)|`[^`]*(?:`|\Z)|\[[^]]*(?:\]|\Z)|--[^\n]*|/\*.*?(?:\*/|\Z)|;"""
+_SEMICOLON = f"{NO_CODE}|;"
 
 # PRAGMAs that only read, with or without an argument.
 _READING_PRAGMAS = frozenset(
@@ -308,7 +309,7 @@ _NAME = r"[^\x00-\#%-/:-@\[-^`{-\x7f]"  # a character of a name, as in _TOKEN
 # The last two are errors that the server reports. They are skipped as a whole: scanning them again takes too long.
 _SIGNED = rf"(?:[:@]|\#(?![0-9])|(?<!{_NAME})\$) (?:::)*{_NAME}(?:{_NAME}|::)*"
 _PARAMETER = rf"""(?xs)
-        '[^']*(?:'|\Z) | "[^"]*(?:"|\Z) | `[^`]*(?:`|\Z) | \[[^]]*(?:\]|\Z) | --[^\n]* | /\*.*?(?:\*/|\Z)
+        {NO_CODE}
       | (\?[0-9]* | {_SIGNED}(?:\([^\s)]*\)|(?!\(|::|{_NAME})))
       | {_SIGNED}\([^\s)]* | ::+"""
 

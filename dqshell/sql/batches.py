@@ -16,6 +16,7 @@ from ..driver.pack import OneRequest
 from ..driver.state import Transaction
 from ..driver.statement import Statement
 from ..errors import Error, Interrupted, TransactionLost
+from ..sql_text import STRING_RUN
 from .script import Item
 from .splitter import SplitStatement
 
@@ -33,7 +34,7 @@ _insert = re.compile(
     rf"(?i)(?:INSERT(?:\s+OR\s+(?:REPLACE|IGNORE|ABORT))?|REPLACE)\s+INTO\s+{_NAME}\s*(?:\([^()]*\)\s*)?VALUES"
 ).match
 _change = re.compile(rf"(?i)(?:UPDATE|DELETE\s+FROM)\s+{_NAME}\s").match
-_value = re.compile(r"'[^']*'|\b[0-9][\w.]*").sub
+_value = re.compile(rf"{STRING_RUN}|\b[0-9][\w.]*").sub
 _LONGEST_CHANGE = 500  # characters
 
 # Outside of text literals, these may be a parameter, hide something, return rows, take long, or depend on earlier

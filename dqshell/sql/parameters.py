@@ -13,12 +13,13 @@ from ..driver import Session, Value
 from ..driver.statement import names
 from ..errors import InterfaceError, NoValue, ProgrammingError
 from ..render.values import real_text, text_literal
+from ..sql_text import CLOSED_STRING
 from .script import DotCommand, Script
 from .splitter import IncompleteStatement
 
 _NUMBER = re.compile(r"[+-]?(?:(?:0|[1-9][0-9]*)(\.[0-9]*)?|(\.[0-9]+))([eE][+-]?[0-9]+)?")
 _BLOB = re.compile(r"[xX]'((?:[0-9a-fA-F]{2})*)'")
-_TEXT = re.compile(r"'([^']*(?:''[^']*)*)'")
+_TEXT = re.compile(CLOSED_STRING)
 # EXPLAIN works without values, and a server has a better message for anything else, such as MySQL's SET @a = 1.
 _ABOUT_ROWS = re.compile(r"(?i)(?:SELECT|VALUES|INSERT|REPLACE|UPDATE|DELETE|WITH|CREATE\b[^(]*\bTABLE\b[^(]*\bAS)\b")
 _SIGNS = ":@$?"
@@ -143,8 +144,8 @@ def literal(text: str) -> tuple[bool, Value]:
         if any(number.groups()):
             return True, text if isinf(float(word)) else float(word)
         return True, int(word) if len(word) < 21 and -(2**63) <= int(word) < 2**63 else text
-    if quoted := _TEXT.fullmatch(word):
-        return True, quoted[1].replace("''", "'")
+    if _TEXT.fullmatch(word):
+        return True, word[1:-1].replace("''", "'")
     if blob := _BLOB.fullmatch(word):
         return True, bytes.fromhex(blob[1])
     return word.upper() == "NULL", None

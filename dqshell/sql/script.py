@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, TypeAlias
 from ..driver.statement import Statement
 from ..interrupts import look
 from ..render.values import text_literal
+from ..sql_text import CLOSED_STRING, NO_CODE
 from . import script_file
 from .splitter import IncompleteStatement, SplitStatement, Splitter, UnreadableScript
 
@@ -171,9 +172,7 @@ def is_complete(text: str) -> bool:
 
 _UNISTR = "unistr("
 # A call, or anything that could contain its name.
-_CALL = r"""(?i)'[^']*(?:'|\Z)|"[^"]*(?:"|\Z)|`[^`]*(?:`|\Z)|\[[^\]]*(?:\]|\Z)|--[^\n]*|/\*(?s:.*?)(?:\*/|\Z)|""" + (
-    r"""(?<![\w$])unistr\(\s*'([^']*(?:''[^']*)*)'\s*\)"""
-)
+_CALL = rf"(?i){NO_CODE}|(?<![\w$])unistr\(\s*({CLOSED_STRING})\s*\)"
 _ESCAPE = r"\\(?:(\\)|\+([0-9A-Fa-f]{6})|u?([0-9A-Fa-f]{4})|U([0-9A-Fa-f]{8})|)"
 
 
@@ -189,7 +188,7 @@ def _text_of(call: re.Match[str]) -> str:
         return call[0]
     try:
         text = re.sub(
-            _ESCAPE, lambda code: code[1] or chr(int(code[code.lastindex or 0], 16)), call[1].replace("''", "'")
+            _ESCAPE, lambda code: code[1] or chr(int(code[code.lastindex or 0], 16)), call[1][1:-1].replace("''", "'")
         )
         text.encode()
     except ValueError:  # the escape is not valid, which the server reports

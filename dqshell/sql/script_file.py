@@ -15,6 +15,7 @@ from typing import BinaryIO
 
 from ..environment import Reader
 from ..errors import InterfaceError, reason_of
+from ..sql_text import BLOCK_COMMENT, OPEN_RUN
 
 PIECE = 1 << 20  # bytes of a line that are processed together
 _READ = 1 << 16  # bytes that are read at once
@@ -27,7 +28,7 @@ _MARKS = (  # longer ones first, because one begins like another
     (BOM_UTF16_BE, "utf-16"),
 )
 # A carriage return, or what may contain one.
-_RETURN = rb"""(?s)'[^']*'?|"[^"]*"?|`[^`]*`?|\[[^\]]*\]?|--[^\r\n]*|/\*.*?(?:\*/|\Z)|\r\n?"""
+_RETURN = rf"{OPEN_RUN}|--[^\r\n]*|{BLOCK_COMMENT}|\r\n?".encode()
 
 
 def check_script(path: str) -> None:

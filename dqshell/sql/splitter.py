@@ -10,6 +10,7 @@ import re
 from collections.abc import Sequence
 
 from ..errors import InterfaceError, ProgrammingError
+from ..sql_text import NO_CODE, QUOTED_RUN
 
 # The states of sqlite3_complete. In PLAIN and BODY, only a semicolon matters; in the others, the next token does.
 _START, _PLAIN, _EXPLAIN, _CREATE, _BODY, _SEMICOLON, _END = range(7)
@@ -31,7 +32,7 @@ _LONGEST_WORD = len("temporary")
 # by step.
 _COMMENT = r"--[^\n]*\n|/\*[^*]*\*+(?:[^*/][^*]*\*+){0,100}/"
 _RUN = (
-    r"""[^;'"`\[/-]*(?:(?:'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|-(?=[^-])|/(?=[^*])|"""
+    rf"""[^;'"`\[/-]*(?:(?:{QUOTED_RUN}|-(?=[^-])|/(?=[^*])|"""
     rf"""{_COMMENT})[^;'"`\[/-]*){{0,500}}"""
 )
 _WORD = r"[^\x00-#%-/:-@\[-\^`{-\x7f]"  # letters, digits, _, $ and anything beyond ASCII
@@ -43,7 +44,6 @@ _run = re.compile(_RUN).match
 _WHOLE = rf"""(?=[^ \t\r\n\f;'"`\[/-])(?![CcEe][RrXx])({_RUN});{_SPACE}"""
 _between = re.compile(_SPACE).match
 _word = re.compile(f"{_WORD}+").match
-_NO_CODE = r"""'[^']*'?|"[^"]*"?|`[^`]*`?|\[[^\]]*\]?|--[^\n]*|/\*.*?(?:\*/|\Z)"""
 
 
 _begins_late = re.compile(r"\n[ \t\r\n\f;]").search
@@ -136,7 +136,7 @@ class Splitter:
         if not self.begun:
             return ""
         for part, code in zip(self._parts[self._counted :], self._code[self._counted :], strict=True):
-            plain = re.sub(_NO_CODE, "", part[code:], flags=re.DOTALL)
+            plain = re.sub(NO_CODE, "", part[code:])
             self._depth += plain.count("(") - plain.count(")")
         self._counted = len(self._parts)
         if self._depth > 0:

@@ -9,6 +9,7 @@ from ...render.literals import identifier
 from ...render.values import text_literal
 from ...shell_command import shell_command
 from ...sql.schema import COLUMNS, Description, relations
+from ...sql_text import CLOSED_STRING
 from ..framework.dot_command import Shell
 from ..framework.words import quoted
 
@@ -25,8 +26,8 @@ _NAMES = dict(
     ).split()
 )
 # The arguments of \copy. Other options do not match, because ignoring them would change the data.
-_COPY = r"""(?isx)
-    (\(.*\) | (?![\w.]+\()\S+) \s+ (from|to) \s+ ('(?:[^']|'')*' | \S+)
+_COPY = rf"""(?isx)
+    (\(.*\) | (?![\w.]+\()\S+) \s+ (from|to) \s+ ({CLOSED_STRING} | \S+)
     (?: [\s(),]+ (?: with | format | text | encoding\s+'?utf-?8'? | (csv)
                    | header\s+(?:false|off|0) | (header)(?:\s+(?:true|on|1))?
                    | delimiter\s+(?:as\s+)?e?'(.|\\t)' | quote\s+'"' )

@@ -21,6 +21,7 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from ...errors import DatabaseError, ProgrammingError
+from ...sql_text import STRING_RUN
 from ...wire.rows import Page, Rows
 from ...wire.values import Params
 from ..connection import Connection
@@ -56,7 +57,7 @@ def _of_schema(sql: str, schema: str, triggers: str = "SELECT * FROM main.sqlite
 FIRST_LOOK = (_VERSION, _of_schema(_COLUMNS, "main"), _of_schema(_VIEWS, "main"))
 """What is asked on each new connection."""
 
-_NAMES = re.compile(r"'[^']*'|([^\W\d]\w*)").findall  # finds names, and an empty string for each text literal
+_NAMES = re.compile(rf"{STRING_RUN}|([^\W\d]\w*)").findall  # finds names, and an empty string for each text literal
 _BEGINNING = 2000  # characters of a write that are searched for names
 _REMEMBERED = 1000  # number of words or statements
 _OLD = 1.0  # seconds after which the schema is looked at again
