@@ -16,6 +16,7 @@ Each class owns four facts: its *outcome* (what became of the statement), whethe
     OutcomeUnknown    LeadershipLost, ConnectionLost, NoAnswer, Abandoned, ServerFailed, RowsYielded,
                       AdministrationFailed, RemoteProtocolError
     LeadershipLost    StoppedByServer
+    NoAnswer          ConnectionDropped
 
 Codes and their meaning are those of dqlite's src/gateway.c, src/leader.c and src/translate.c, and of SQLite.
 """
@@ -223,7 +224,10 @@ class OperationalError(DatabaseError):
 class Busy(OperationalError):
     """Another writer holds the database. Servers wait only if their program has configured that."""
 
-    advice = "Another connection has an open transaction; it must end first (see dqshell sql --busy-timeout)."
+    advice = (
+        "Another connection has an open transaction; it must end first (see dqshell sql --busy-timeout). "
+        "If the network has lost that connection, dqshell transfer ends it."
+    )
 
 
 class BusySnapshot(Busy):
@@ -370,6 +374,15 @@ class TransactionLost(NotApplied):
     advice = "Run ROLLBACK, then begin the transaction again."
 
 
+# While the same node leads, a request may still be in the network, in a proxy, or unread in the node's socket. A node
+# that has given the leadership up refuses it.
+MAY_STILL_ARRIVE = (
+    "It may or may not have been applied, and was not repeated. It may still arrive or be running, so looking is not "
+    "enough yet. Run dqshell transfer (with a single voter, restart the node). Then check its effect with a SELECT "
+    "after another write has succeeded. dqshell sql --exactly-once settles such cases by itself."
+)
+
+
 class OutcomeUnknown(OperationalError):
     """The statement was sent, but nothing tells whether it was applied. It must never be repeated blindly."""
 
@@ -377,8 +390,8 @@ class OutcomeUnknown(OperationalError):
     exit_code = ExitCode.UNKNOWN
     survives = False
     advice = (
-        "It may or may not have been applied, and was not repeated. Before you run it again, check its effect with a "
-        "SELECT after another write has succeeded; before that, a new leader may not show it."
+        "It may or may not have been applied, and was not repeated. It cannot arrive any more, so looking is enough: "
+        "check its effect with a SELECT after another write has succeeded. Before that, a new leader may not show it."
     )
 
 
@@ -407,9 +420,17 @@ class ConnectionLost(OutcomeUnknown):
 class NoAnswer(OutcomeUnknown):
     """The node stopped answering while it ran the statement. Closing the connection does not stop it."""
 
+    advice = MAY_STILL_ARRIVE
+
+
+class ConnectionDropped(NoAnswer, ConnectionLost):
+    """The network has lost the request or its answer. The node may be sound."""
+
 
 class Abandoned(OutcomeUnknown):
     """The user stopped waiting for the answer. The server continues with what it has begun."""
+
+    advice = MAY_STILL_ARRIVE
 
 
 def interrupted_too(error: Error) -> Error:

@@ -132,6 +132,7 @@ FAILURES = [
 FOUND_OUT_HERE = {
     "ConnectionLost": (UNKNOWN, False, 5),  # end of file, reset or broken pipe after the first byte was sent
     "NoAnswer": (UNKNOWN, False, 5),
+    "ConnectionDropped": (UNKNOWN, False, 5),
     "Abandoned": (UNKNOWN, False, 5),
     "RemoteProtocolError": (UNKNOWN, False, 5),
     "NotSent": (NOT_APPLIED, False, 4),  # refused, or lost before the first byte

@@ -44,6 +44,8 @@ class SettingType:
         """Check a value from a TOML file. Raises ValueError with what was expected."""
         if self is SERVERS and isinstance(value, list) and value and all(isinstance(one, str) and one for one in value):
             return ",".join(value)
+        if self is ROUTES:
+            return self._routes(value)
         if self.of is float and type(value) is int:
             value = float(value)
         if type(value) is self.of:
@@ -51,6 +53,16 @@ class SettingType:
                 return value
             if isinstance(value, (int, float)) and (value is False or self.limits[0] <= value <= self.limits[1]):
                 return value
+        raise ValueError(self.words)
+
+    def _routes(self, value: object) -> str:
+        """Pairs as one text, from a text, a list of texts, or a table."""
+        if isinstance(value, Mapping) and all(isinstance(one, str) for one in (*value, *value.values())):
+            value = [f"{member}={address}" for member, address in value.items()]
+        if isinstance(value, (list, tuple)) and all(isinstance(one, str) for one in value):
+            value = ",".join(value)
+        if isinstance(value, str) and "\0" not in value and all("=" in pair for pair in value.split(",") if pair):
+            return value
         raise ValueError(self.words)
 
     def parse(self, text: str) -> Setting:
@@ -83,6 +95,7 @@ TEXT = SettingType("text")
 PATH = SettingType("a path", is_path=True)
 PIN = SettingType("a path, or a SHA-256 in hexadecimal", is_path=True)
 SERVERS = SettingType('text or a list of texts, like ["10.0.0.1:9001", "10.0.0.2:9001"]')
+ROUTES = SettingType("MEMBER=ADDRESS, like 10.0.0.1:9001=127.0.0.1:19001; several as a list or a table")
 FLAG = SettingType("true or false", bool)
 SECONDS = SettingType("a number of seconds", float)
 MILLISECONDS = SettingType("a number of milliseconds", float)
@@ -151,6 +164,7 @@ CLUSTER = _table(
         variable="DQSHELL_SERVERS",
     ),
     Key("database", TEXT, "the default database", variable="DQSHELL_DATABASE"),
+    Key("via", ROUTES, "where to dial a member that is reached only through a tunnel or a NAT; one for each member"),
     Key(
         "transport",
         choice(*TRANSPORTS),

@@ -117,6 +117,8 @@ def read_dsn(text: str, origin: str) -> dict[str, Setting]:
             close = get_close_matches(name, CLUSTER.keys() - {"servers", "database"}, 1)
             hint = f"Did you mean {close[0]}?" if close else None
             raise ConfigurationError(f"{origin}: unknown parameter {name!r}", advice=hint)
+        if key.name == "via" and "via" in found:  # repeatable, like the option
+            value = f"{found.pop('via')},{value}"
         if key.name in found:
             raise ConfigurationError(f"{origin}: {name} occurs twice")
         try:

@@ -108,6 +108,11 @@ def databases() -> str:
     return os.path.join(directories.cache(), "databases")
 
 
+def lost_locks() -> str:
+    """The directory that notes connections that were lost while they held a lock."""
+    return os.path.join(directories.cache(), "lost")
+
+
 _pipes: dict[str, ConfigFile] = {}  # by path; a pipe can be read only once
 
 
@@ -153,6 +158,8 @@ def cluster(
     exported: dict[str, Setting] = {}
     for key in CLUSTER.values():
         value = options.get(key.option)
+        if isinstance(value, tuple):  # of a repeatable option
+            value = ",".join(value) or None
         if value is not None and value is not False:  # 0 is a valid value
             given[key.name] = value  # type: ignore[assignment]
         elif options.get(key.off):
@@ -171,6 +178,9 @@ def cluster(
     chosen.add(exported, lambda key: CLUSTER[key].variable)
     if chosen.name is not None:
         _add_named(chosen, chosen.name, variables, file, profiles)
+    if via := chosen.text("via"):
+        members = ",".join(pair.partition("=")[0] for pair in via.split(","))
+        chosen.add({"servers": members}, lambda _: chosen.origin("via"))  # unless there are some
     return chosen
 
 

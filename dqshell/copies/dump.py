@@ -15,12 +15,13 @@ from ..driver import Connection
 from ..driver.current import Voters
 from ..driver.databases import apply_log
 from ..driver.servers import check_database
-from ..errors import DatabaseError, Error, NotLeader, OutcomeUnknown, ProgrammingError, ReadCutOff
+from ..errors import ConnectionDropped, DatabaseError, Error, NotLeader, OutcomeUnknown, ProgrammingError, ReadCutOff
 from ..interrupts import sleep
 from ..storage.header import MAGIC
 from ..wire.messages import Failure, QuerySql
 
 _TELL = 0.1  # seconds between two progress messages
+_NEEDS_MEMORY = "Run it again. The node needs as much free memory as the database has."
 _PAUSE = 0.1  # seconds before the voters are asked again
 
 
@@ -73,7 +74,7 @@ def fetch(
         raise ReadCutOff(
             f"{error.message}; the copy was incomplete, and was deleted",
             node=connection.address,
-            advice="Run it again. The node needs as much free memory as the database has.",
+            advice="Run it again." if isinstance(error, ConnectionDropped) else _NEEDS_MEMORY,
         ) from None
     except ProgrammingError as error:
         if error.code != 1002:
@@ -142,7 +143,7 @@ def _copy(
         if is_leader and isinstance(answer := connection.ask(QuerySql(0, "SELECT 1")), Failure):
             raise _not_leading(connection, answer.message)
         for event in connection.dump(database):
-            connection.timeout = usual
+            connection.timeout = 3 * usual + 6  # long enough to find out whether the network is the cause
             if isinstance(event, bytes):
                 file.write(event)
                 done += len(event)

@@ -12,8 +12,9 @@ from ..config.servers import GivenServers
 from ..config.settings import ChosenSettings
 from ..errors import ConfigurationError, Refused
 from . import transport
-from .transport import Tls
-from .transport.dial import Dial, check_address
+from .network import Network
+from .transport import Tls, Via
+from .transport.dial import check_address
 
 if TYPE_CHECKING:
     from ..config.file import ConfigFile
@@ -100,12 +101,16 @@ def credentials(chosen: ChosenSettings, is_watched: bool = False) -> Tls | None:
     return Tls(**words, insecure=insecure)
 
 
-def dialer(
+def network_of(
     chosen: ChosenSettings, tls: Tls | None, addresses: Sequence[str], passphrase: Callable[[str], str] | None = None
-) -> Dial | None:
-    """The function that connects to nodes with these addresses; None for plain TCP. Raises ConfigurationError."""
-    if tls is None:
-        return None
+) -> Network:
+    """The way to the nodes of the cluster at these addresses. Raises ConfigurationError."""
+    via = Via.parse(chosen.text("via") or "", chosen.origin("via"))
     host = chosen.text("http_host")
     hosts = dict.fromkeys(addresses, host) if host else None
-    return transport.dialer(chosen.text("transport"), tls, passphrase, hosts)
+    dial = None
+    if tls is not None or via.routes:
+        dial = transport.dialer(chosen.text("transport"), tls, passphrase, hosts, via if via.routes else None)
+    network = Network(chosen.seconds("timeout"), dial, chosen.text("transport") or "")
+    network.via = via
+    return network

@@ -26,6 +26,7 @@ from ..wire.framing import FilesStart, Frame
 from ..wire.rows import Page, RowDecoder, Rows
 from ..wire.values import Params, Value
 from .exchange import Exchange, Patience
+from .silence import Awaited, Inquiry
 from .transport.dial import Dial, dial
 from .transport.stream import Stream
 
@@ -51,9 +52,14 @@ class Connection(Exchange, ABC):
         self.server: messages.Server | None = None
         self.reply_timeout: Patience | None = None
         self.dial: Dial = dial
+        self.witness: Callable[[str, Awaited], str] | None = None  # see witness.find_loss
         self._prepared: set[int] = set()
         self._kept: dict[str, messages.Stmt] = {}
         self._decoder = RowDecoder()
+        self._database: str | None = None
+        self._query = ""  # the statement whose rows are awaited
+        self._is_streaming = False  # its first rows have arrived
+        self._is_dumping = False
 
     @classmethod
     def connect(cls, address: str, timeout: float = 5.0, dial: Dial = dial) -> Connection:
@@ -138,6 +144,7 @@ class Connection(Exchange, ABC):
     def open(self, database: str) -> None:
         """Open a database. dqlite creates it if it does not exist. A connection can open only one."""
         self._question(messages.Db, messages.Open(database))
+        self._database = database
 
     def exec(
         self, sql: str, params: Params = (), meanwhile: Meanwhile | None = None, reply_timeout: Patience | None = None
@@ -248,7 +255,11 @@ class Connection(Exchange, ABC):
         from ..wire.files import FilesDecoder
 
         self._send(messages.encode(messages.Dump(database)), None)
-        frame = self._frame(None)
+        self._is_dumping = True
+        try:
+            frame = self._frame(None)
+        finally:
+            self._is_dumping = False
         if not isinstance(frame, FilesStart):
             self._awaiting = False
             self._check(messages.Files, frame, "dump", None)
@@ -328,7 +339,9 @@ class Connection(Exchange, ABC):
     def _rows(self, sql: str, reply_timeout: Patience | None) -> Rows:
         """Read the next answer as a result set, up to its first page."""
         self._decoder.begin()
+        self._query, self._is_streaming = sql, False
         page, complete = self._page(sql, reply_timeout)
+        self._is_streaming = not complete
         return Rows(self._decoder, page, complete, partial(self._page, sql, reply_timeout), self.close)
 
     def _page(self, sql: str, reply_timeout: Patience | None) -> tuple[Page | str, bool]:
@@ -337,7 +350,7 @@ class Connection(Exchange, ABC):
             raise ConnectionLost("the connection was closed before the result was complete", node=self.address)
         frame = self._frame(reply_timeout)
         if frame.type != messages.Rows.type:
-            self._awaiting = False
+            self._awaiting, self._query = False, ""
             self._check(messages.Rows, frame, "query", sql)
         try:
             page, complete = self._decoder.decode(frame.body)
@@ -346,8 +359,17 @@ class Connection(Exchange, ABC):
             raise
         except RemoteProtocolError as error:
             raise self._broken(error) from None
-        self._awaiting = not complete
+        if complete:
+            self._awaiting, self._query = False, ""
         return page, complete
+
+    def _inquiry(self) -> Inquiry | None:
+        is_made = self._is_dumping or not self._reader.at_boundary
+        if self.witness is None or not (is_made or self._query):
+            return None
+        tcp = self._stream.tcp
+        awaited = Awaited(is_made, self._query, self._is_streaming, self._database, tcp and tcp.endpoint)
+        return partial(self.witness, self.address, awaited)
 
     def _check(
         self, expected: type[messages.AnyResponse], frame: Frame, kind: str, statement: str | None

@@ -23,11 +23,11 @@ from .. import errors
 from ..config.schema import FLAG
 from ..errors import BusySnapshot, ConfigurationError, Error, InterfaceError, ProgrammingError, Refused, counted
 from .adapting import sql_parameters
-from .configured import choose, credentials, dialer, usable
+from .configured import choose, credentials, network_of, usable
 from .fetching import Unfetched, row_maker
 from .foreign_keys import turns_on
 from .many_rows import ManyRows, after_changes
-from .network import Limits, Network
+from .network import Limits
 from .reply import Result
 from .servers import LOSES_RETURNING
 from .session import Session
@@ -80,12 +80,12 @@ def connect(
         raise InterfaceError("no database was named", advice='Name it, as in connect("10.0.0.1:9001", "library").')
     addresses = usable(chosen.servers())
     step = chosen.seconds("timeout")
-    dial = dialer(chosen, credentials(chosen), addresses)
+    network = network_of(chosen, credentials(chosen), addresses)
     session = Session(
-        addresses,
+        network.via.as_members(addresses),
         name,
         limits=Limits(step, chosen.seconds("wait"), chosen.seconds("busy_timeout")),
-        network=Network(step, dial, chosen.text("transport") or ""),
+        network=network,
         same_cluster_only=True,
         readonly=chosen.flag("read_only"),
         exactly_once=chosen.flag("exactly_once"),

@@ -8,16 +8,30 @@ from collections.abc import Callable
 from time import monotonic
 from weakref import WeakSet
 
-from ..errors import ConnectionLost, Error, InterfaceError, NoAnswer, NotSent, RemoteProtocolError, reason_of
+from ..errors import (
+    MAY_STILL_ARRIVE,
+    ConnectionDropped,
+    ConnectionLost,
+    Error,
+    InterfaceError,
+    NoAnswer,
+    NotSent,
+    RemoteProtocolError,
+    reason_of,
+)
 from ..wire.framing import HANDSHAKE, ROWS, FilesStart, Frame, FrameReader
 from ..wire.rows import DONE
 from .signals import is_from_handler
+from .silence import LOOK_AGAIN, Inquiry, Silence
 from .transport.stream import Stream
+from .transport.tcp import GIVEN_UP
 
 # Called with the seconds of silence so far. Returns how many more to wait, or raises an error.
 Patience = Callable[[float], float]
 
 _BUFFER_SIZE = 1 << 18
+_PAGE, _SECONDS_A_PAGE = 4096, 2.0  # a proxy may acknowledge a request at once, and pass it on this slowly
+_DROPPED = "the network does not deliver our packets"
 
 _all: WeakSet[Exchange] = WeakSet()
 
@@ -55,6 +69,9 @@ class Exchange:
         self.waiting: Callable[[str], object] = lambda _: None
         self.was_cut = False
         self._stream = stream
+        self._step = timeout  # `timeout` is changed for single requests
+        self._silence: Silence | None = None
+        self._request_size = 0
         self._reader = FrameReader()
         self._buffer = memoryview(bytearray(_BUFFER_SIZE))
         self._greeting = HANDSHAKE
@@ -100,6 +117,19 @@ class Exchange:
     def closed(self) -> bool:
         return self._closed
 
+    @property
+    def is_orphaned(self) -> bool:
+        """Whether it is closed, and the node may not learn of that."""
+        return self._stream.is_orphaned
+
+    def discard_at_end(self, on: bool) -> None:
+        """Choose whether the end of the connection, or of the process, discards requests that were not delivered.
+
+        That is the default. Without it, the node is more likely to learn of the end, and to release its locks.
+        """
+        if self._stream.tcp is not None:
+            self._stream.tcp.discard_at_end(on)
+
     def _broken(self, error: Error) -> Error:
         error.node, self.linger = self.address, 0.0
         self.close()
@@ -123,20 +153,23 @@ class Exchange:
         silent = 0.0
         self._awaiting = True
         self.requests += 1
+        self._request_size = len(data)
         try:
             while sent < len(data):
                 wait = self._wait(reply_timeout, silent)
                 try:
                     sent += self._stream.send(data[sent:], wait)
                     silent = 0.0
+                    if self._silence is not None:
+                        self._end_silence()
                 except TimeoutError as error:
-                    if is_from_handler(error):
+                    if error.errno is not None or is_from_handler(error):
                         raise
-                    silent += wait
+                    silent = self._watch(reply_timeout, silent + wait, is_sent=False)
         except BaseException as error:
             if isinstance(error, OSError) and not is_from_handler(error):
-                lost = ConnectionLost if sent else NotSent
-                raise self._broken(lost(f"the connection was lost: {reason_of(error)}")) from None
+                lost = self._lost(error)
+                raise self._broken(lost if sent else NotSent(lost.message)) from None
             self.linger = 0.0  # half a request has no answer
             self.close()
             raise
@@ -185,23 +218,68 @@ class Exchange:
             except OSError as error:
                 if is_from_handler(error):
                     raise
-                if isinstance(error, TimeoutError) and error.errno is None:
-                    silent += wait
-                    continue
-                raise ConnectionLost(f"the connection was lost: {reason_of(error)}", node=self.address) from None
+                if not isinstance(error, TimeoutError) or error.errno is not None:
+                    raise self._lost(error) from None
+                silent = self._watch(reply_timeout, silent + wait, is_sent=True)
+                continue
             if not received:
-                raise ConnectionLost("the node closed the connection", node=self.address)
+                raise self._lost(None)
+            if self._silence is not None:
+                self._end_silence()
             self._reader.feed(self._buffer[:received])
             return
 
     def _wait(self, reply_timeout: Patience | None, silent: float) -> float:
         """How many seconds to wait now, after `silent` seconds without data. Raises NoAnswer."""
         if reply_timeout is not None:
-            return reply_timeout(silent)
+            return min(reply_timeout(silent), LOOK_AGAIN)
         left = self.timeout - silent
         if left < 0.001:
+            tcp = self._stream.tcp
+            if tcp is not None and tcp.counters().is_stuck:
+                raise ConnectionDropped(f"no answer within {self.timeout:g} s: {_DROPPED}", node=self.address)
             raise NoAnswer(f"no answer within {self.timeout:g} s", node=self.address)
-        return left
+        return min(left, LOOK_AGAIN)
+
+    # Silence.
+
+    def _watch(self, reply_timeout: Patience | None, silent: float, is_sent: bool) -> float:
+        """Check the network after `silent` seconds without data. Returns how many of them count, since a slow link is
+        not a silent node. Raises ConnectionDropped."""
+        silence = self._silence = self._silence or Silence(self._stream.tcp, self._step)
+        try:
+            if silence.has_moved():
+                return silent if reply_timeout is None else 0.0
+            goes_on = is_sent and (reply_timeout is not None or self.timeout - silent > LOOK_AGAIN)
+            delay = self._request_size // _PAGE * _SECONDS_A_PAGE
+            if goes_on and silence.is_time_to_inquire(delay) and (inquiry := self._inquiry()):
+                silence.inquire(inquiry)
+        except OSError as error:
+            if is_from_handler(error):
+                raise
+            raise self._lost(error) from None
+        except ConnectionDropped as error:
+            error.node = self.address
+            raise
+        return silent
+
+    def _inquiry(self) -> Inquiry | None:
+        """How to find out whether the awaited answer was lost; None if it is too small for that."""
+        return None
+
+    def _end_silence(self) -> None:
+        if self._silence is not None:
+            self._silence.end()
+        self._silence = None
+
+    def _lost(self, error: OSError | None) -> Error:
+        """The error for a connection that has failed like this, or has ended."""
+        if error is not None and error.errno in GIVEN_UP:
+            return ConnectionDropped(f"{reason_of(error)}: {_DROPPED}", node=self.address)
+        is_relayed = self._stream.is_relayed
+        ended = "the node or the tunnel closed the connection" if is_relayed else "the node closed the connection"
+        what = ended if error is None else f"the connection was lost: {reason_of(error)}"
+        return ConnectionLost(what, node=self.address, advice=MAY_STILL_ARRIVE if is_relayed else None)
 
     # Answers that nobody reads.
 

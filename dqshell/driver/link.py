@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from time import monotonic
 
 from ..errors import (
+    ConnectionDropped,
     ConnectionLost,
     DatabaseError,
     EndangersServer,
@@ -27,7 +28,7 @@ from .current import Vote, Voters
 from .event import ask_all
 from .leader import Search, another_cluster, search_with_others, shared
 from .network import Limits, Listener, Network
-from .servers import KINDS, QUESTIONS, RUNS_ALONE, check_statement, identify
+from .servers import KINDS, QUESTIONS, check_statement, identify
 from .statement import Statement
 
 MayOpen = Callable[[str, Sequence[ServerInfo]], bool]
@@ -88,6 +89,7 @@ class Link:
         self.questions: Sequence[str] = ()
         self.may_open: MayOpen = lambda *_: True
         self.is_told = False  # whether an error has named the cause
+        self.was_dropped = False  # whether the network was the cause
         self._quiet = False
         self._latest: Search | None = None
 
@@ -95,6 +97,10 @@ class Link:
     def addresses(self) -> list[str]:
         """All known nodes: the last known members, and the addresses given at the start."""
         return list(dict.fromkeys([member.address for member in self.members] + self._servers))
+
+    @property
+    def database(self) -> str:
+        return self._database or ""
 
     @property
     def is_open(self) -> bool:
@@ -111,7 +117,7 @@ class Link:
         self.before, was_cut = self.connection.address, self.connection.was_cut
         self.connection = self.address = None
         self.lost = reason
-        self.is_told = False
+        self.is_told = self.was_dropped = False
         self._quiet = quietly
         if was_cut:
             self.listener.notice(
@@ -136,6 +142,7 @@ class Link:
             self.address = address = self.connection.address
             if self.lost and not (self._quiet and address == self.before):
                 who = "it leads again" if address == self.before else f"{address} leads now"
+                who = "connected again" if address == self.before and self.was_dropped else who
                 why = "" if self.is_told else f"{self.lost}; "
                 self.listener.notice(f"{why}{who} (found after {monotonic() - begun:.2f} s){then}")
         return self.connection
@@ -192,18 +199,6 @@ class Link:
             return False
         return named.id != (self.connection.server or named).id or self.other_leader() is not None
 
-    def is_idle(self) -> bool:
-        """Whether the connected node is certainly not running any SQL. Takes at most two seconds.
-
-        Some servers run SQL in the thread that answers requests. So if they answer, they are not working on ours.
-        """
-        assert self.connection is not None
-        try:
-            with self.network.connect(self.connection.address, _LOOK) as another:
-                return identify(another).may(RUNS_ALONE)
-        except DatabaseError:
-            return False
-
     # The search.
 
     def _find(self, begun: float, is_for_reading: bool) -> Connection:
@@ -234,7 +229,8 @@ class Link:
                     raise
                 if monotonic() - begun >= self.limits.wait:
                     message = f"{connection.address} leads, but cannot be used: {error.message}"
-                    raise NoLeader(message, advice=_STUCK if silent else None) from None
+                    is_stuck = silent and not isinstance(error.__cause__, ConnectionDropped)
+                    raise NoLeader(message, advice=_STUCK if is_stuck else None) from None
                 sleep(0.02)
             except BaseException:
                 connection.close()
@@ -347,6 +343,8 @@ def _open(connection: Connection, database: str, questions: Sequence[str]) -> No
             connection.exec(_KEEP_IN_CACHE)  # some servers access the database only with the first SQL
         except (ProgrammingError, NotSupportedError):  # the server does not allow the setting
             pass
+    except ConnectionDropped as error:
+        raise NodeUnreachable(error.message, node=error.node) from error
     except ConnectionLost as error:
         raise NodeUnreachable(
             f"{connection.address}, which leads, closed the connection when the database {database[:40]!r} was opened",

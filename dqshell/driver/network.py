@@ -8,8 +8,11 @@ from typing import TYPE_CHECKING
 from ..errors import Refused
 from ..wire.messages import ServerInfo
 from .connection import Connection
+from .lost_locks import LostLocks
 from .remembered import Remembered
+from .silence import Awaited
 from .transport.dial import Dial, dial
+from .transport.via import Via
 
 if TYPE_CHECKING:
     from ..products import Product
@@ -20,9 +23,10 @@ SILENCE = 600.0  # seconds; no honest statement on a database in memory is known
 class Network:
     """Connects to nodes through `dial`: plain TCP and unix sockets, or another `transport`. Each step with a node may
     take `timeout` seconds. `remembered`: where to look for other members if the named servers do not answer.
-    `product`: what runs the nodes, if that is known."""
+    `product`: what runs the nodes, if that is known. `lost_locks`: our own connections that nodes may still keep.
+    `via`: the tunnels that `dial` uses, for hints."""
 
-    __slots__ = ("dial", "product", "remembered", "timeout", "transport")
+    __slots__ = ("dial", "lost_locks", "product", "remembered", "timeout", "transport", "via")
 
     def __init__(self, timeout: float = 5.0, dial_: Dial | None = None, transport: str = "") -> None:
         self.timeout = timeout
@@ -30,10 +34,19 @@ class Network:
         self.transport = transport
         self.product: Product | None = None
         self.remembered: Remembered | None = None
+        self.lost_locks = LostLocks()
+        self.via = Via()
 
     def connect(self, address: str, timeout: float | None = None) -> Connection:
         """Connect to one node. Raises NodeUnreachable, ConfigurationError."""
-        return Connection.connect(address, self.timeout if timeout is None else timeout, self.dial)
+        connection = Connection.connect(address, self.timeout if timeout is None else timeout, self.dial)
+        connection.witness = self._find_loss
+        return connection
+
+    def _find_loss(self, address: str, awaited: Awaited) -> str:
+        from .witness import find_loss  # seldom needed, and it loads what reads SQL
+
+        return find_loss(self.dial, self.timeout, address, awaited)
 
 
 class Limits:

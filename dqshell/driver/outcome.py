@@ -7,6 +7,7 @@ transaction around it.
 from __future__ import annotations
 
 from ..errors import (
+    ConnectionDropped,
     ConnectionLost,
     DatabaseError,
     LeadershipLost,
@@ -44,9 +45,11 @@ def judge(error: DatabaseError, statement: Statement, transaction: Transaction, 
         return _converted(TransactionLost, error, "; the transaction was not applied", advice=RUN_AGAIN)
     if commits and unknown:
         what = f"; whether {statement.verb} took effect is unknown" if transaction.is_open else ""
-        return _converted(NoAnswer if isinstance(error, TimedOut) else type(error), error, what)
+        if isinstance(error, TimedOut):
+            return _converted(NoAnswer, error, what)
+        return _converted(type(error), error, what, error.advice)
     if isinstance(error, OutcomeUnknown):
-        advice = NotApplied.advice if isinstance(error, LeadershipLost) else None
+        advice = NotApplied.advice if isinstance(error, (LeadershipLost, ConnectionDropped)) else None
         return _converted(OperationalError if isinstance(error, ServerFailed) else ReadCutOff, error, advice=advice)
     return error
 
@@ -62,7 +65,7 @@ def may_run_again(error: DatabaseError, statement: Statement, transaction: Trans
         return True
     if not isinstance(error, OutcomeUnknown) or commits:
         return False
-    if isinstance(error, ConnectionLost):
+    if isinstance(error, ConnectionLost) and not isinstance(error, ConnectionDropped):
         return bool(statement.control)
     return isinstance(error, (LeadershipLost, NoAnswer))
 

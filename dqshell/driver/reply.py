@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from time import monotonic
 from typing import Any
 
-from ..errors import GOES_ON, NoAnswer, TimedOut
+from ..errors import GOES_ON, NoAnswer, OutcomeUnknown, TimedOut
 from ..wire.rows import Form, Page, Rows, compiled
 from .link import Link
 from .network import Listener
@@ -29,20 +29,20 @@ class ReplyTimeout:
     The wait ends when another node leads, or at the hard limit: the limit for statements, or `limit` seconds from now.
     `moment`: seconds by which an interrupt is delayed. `listener`: receives messages instead of the link's listener.
     `has_rows`: the answer is a result. If a node loses the leadership while a part of it is on its way, some crash as
-    soon as we have read that part. So after a gap, find out before reading on. `streaming`: more rows of a result are
-    expected; servers before 1.18.2 forget them if they lose and regain the leadership.
+    soon as we have read that part. So after a gap, find out before reading on.
+
+    The connection itself notices if the network has lost the request or the answer (see silence.py).
     """
 
     def __init__(
         self, link: Link, limit: float | None = None, moment: float = 0.0, listener: Listener | None = None
     ) -> None:
         self.moment = moment
-        self.has_rows = self.streaming = False
+        self.has_rows = False
         self._link = link
         self._listener = listener or link.listener
         self._limit = link.limits.statement if limit is None else limit
         self.begun = self._called = monotonic()
-        self._was_idle = False  # at the last check, while rows were expected
         self._is_told = False  # that the node is stuck
         self._looks = 0.0  # seconds of this silence that were spent asking other nodes
 
@@ -62,7 +62,6 @@ class ReplyTimeout:
             self._look_around(silent)
             wait = min(step, _LOOK_AGAIN)
         else:
-            self._was_idle = False
             if silent:
                 self._listener.pausing()
             wait = min(step - silent, _PAUSE) if silent < 2.5 * _PAUSE else step - silent
@@ -80,13 +79,8 @@ class ReplyTimeout:
         """Ask whether waiting makes sense, and tell the user. Raises NoAnswer."""
         link, node, begun = self._link, self._link.address, monotonic()
         if other := link.other_leader():
-            raise NoAnswer(f"no answer for {silent:.1f} s, and {other} took over in the meantime", node=node)
-        is_idle = self.streaming and link.is_idle()
-        if is_idle and self._was_idle:
-            raise NoAnswer(
-                f"no rows for {silent:.1f} s, although the node is idle: it has forgotten the rest", node=node
-            )
-        self._was_idle = is_idle
+            what = f"no answer for {silent:.1f} s, and {other} took over in the meantime"
+            raise NoAnswer(what, node=node, advice=OutcomeUnknown.advice)
         self._listener.waiting(f"waiting for the answer of {node} ({silent:.0f} s)")
         if silent >= _LONG and not self._is_told:
             self._is_told = True

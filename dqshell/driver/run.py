@@ -23,6 +23,7 @@ from ..errors import (
     Abandoned,
     Busy,
     BusySnapshot,
+    ConnectionDropped,
     DatabaseError,
     Error,
     IntegrityError,
@@ -215,7 +216,7 @@ class Run:
                     again = may_run_again(error, statement, state.transaction, self._commits) and not (
                         asked_another and isinstance(error, NoAnswer)
                     )
-                    again = again and monotonic() - begun < limits.wait
+                    again = again and (isinstance(error, ConnectionDropped) or monotonic() - begun < limits.wait)
                     asked_another = asked_another or isinstance(error, NoAnswer)
                 if not again:
                     verdict = self._settle(error, is_taken_back=isinstance(params, BulkWork))
@@ -267,6 +268,8 @@ class Run:
 
     def _attempt(self, connection: Connection, params: Params | BulkWork) -> Result:
         state, statement, transaction = self._state, self._statement, self._state.transaction
+        # What cannot commit may arrive late. The end of the connection then follows it, and releases the lock.
+        connection.discard_at_end(not transaction.is_open or transaction.would_commit(statement))
         if isinstance(params, BulkWork):
             assert transaction.is_open
             return self._send(connection, params, Phase.HARMLESS)
@@ -307,6 +310,8 @@ class Run:
         limit = ReplyTimeout(state.link, moment=MOMENT if state.transaction.would_commit(statement) else 0.0)
         self._phase, self._requests = phase, connection.requests
         state.transaction.sent(statement)
+        if self._once is not None and statement.lasts and not before:
+            state.transaction.may_hold_lock = True  # `once` has begun a transaction for it
         has_lock = statement.returning or state.transaction.may_have_written
         may_hang = has_lock and statement.yields_rows and state.link.kind.may(HANGS_ON_CUT_RESULTS)
         connection.linger = state.link.limits.wait if may_hang else 0.0
@@ -320,6 +325,8 @@ class Run:
             execute = connection.exec_again if self._is_repeated and not (before or behind) else connection.exec
             answer = execute(before + statement.sql + behind, params, self._meanwhile, limit)
             state.transaction.succeeded(statement)
+            if not state.has_written and statement.lasts and not statement.control:
+                state.wrote(connection)
             result = Result(connection.address)
             if statement.changes_rows:
                 result.rows_affected, result.last_insert_id = answer.rows_affected, answer.last_insert_id
@@ -352,7 +359,6 @@ class Run:
             result.pages = iter(rows)  # all rows are here
             return result
         state.rows = rows
-        limit.streaming = True
         # A statement that may write is applied only when its last row has arrived.
         result.pages = self._pages(rows) if statement.reads else iter(list(rows))
         result._rows = rows
@@ -393,6 +399,8 @@ class Run:
         ends = state.transaction.would_commit(statement)
         was_open = state.transaction.is_open
         state.drop_if_closed(error)
+        if type(verdict) is Busy:
+            state.link.network.lost_locks.explain(verdict, state.link.address, state.link.database)
         if was_open and state.link.connection is not None and not state.link.is_bare:
             # After COMMIT or OR ROLLBACK, nothing more is meant for the transaction. A full disk comes as a surprise.
             is_expected = ends or isinstance(verdict, IntegrityError)

@@ -8,12 +8,13 @@ from enum import Enum
 from functools import partial
 from time import monotonic
 
-from ..errors import DatabaseError, NotApplied, TransactionLost
+from ..errors import ConnectionDropped, DatabaseError, NotApplied, TransactionLost
 from ..wire.rows import Rows
 from .connection import Connection
 from .current import BEFORE_READING, QUICK
 from .foreign_keys import ForeignKeys
 from .link import Link
+from .lost_locks import HOW_TO_RELEASE
 from .reply import ReplyTimeout
 from .servers import KEEPS_TRANSACTIONS, OURS
 from .servers.declared import FIRST_LOOK, DeclaredTypes
@@ -59,6 +60,7 @@ class Transaction:
         self.state = TransactionState.DISCONNECTED
         self.may_have_written = False
         self.blocks_others = False
+        self.may_hold_lock = False  # also while the answer to BEGIN IMMEDIATE is awaited
         self.began = 0.0
         self.is_inherited = False
         self.unbegun = self.undone = ""
@@ -86,6 +88,7 @@ class Transaction:
     def disconnected(self) -> None:
         """The connection ended, and an open transaction with it."""
         self._savepoints.clear()
+        self.may_hold_lock = False
         if not self.is_lost:
             self.state = TransactionState.LOST if self.is_open else TransactionState.DISCONNECTED
 
@@ -94,6 +97,7 @@ class Transaction:
         self._savepoints.clear()
         self.unbegun = self.undone = ""
         self.is_inherited = False
+        self.may_hold_lock = False
         self.state = TransactionState.IDLE if connected else TransactionState.DISCONNECTED
 
     def did_not_begin(self, reason: str) -> None:
@@ -138,13 +142,14 @@ class Transaction:
             self.may_have_written = statement.control == BEGIN and not _BEGIN_TO_WRITE.isdisjoint(tokens(statement.sql))
         elif statement.lasts and not statement.control:
             self.may_have_written = True
+        self.may_hold_lock = self.may_have_written
 
     def succeeded(self, statement: Statement) -> None:
         """The server has run the statement."""
         control = statement.control
         if not self.is_open:
             self.began = monotonic()
-            self.blocks_others = self.may_have_written
+            self.blocks_others = self.may_hold_lock = self.may_have_written
         elif statement.lasts and not control:
             self.blocks_others = True
         if control in (BEGIN, SAVEPOINT):
@@ -272,6 +277,7 @@ class State:
         self.reads = Reads()
         self.foreign_keys = ForeignKeys(link)
         self.rows: Rows | None = None
+        self.has_written = False  # on this connection
         self.look_back: Callable[[Connection], object] | None = None
 
     def check(self) -> None:
@@ -358,10 +364,23 @@ class State:
         """Drop the connection if the error closed it."""
         if self.link.connection is not None and not self.link.is_open:
             self.drop(f"{error.node}: {error.message}")
+            self.link.was_dropped = isinstance(error, ConnectionDropped)
+
+    def wrote(self, connection: Connection) -> None:
+        """The first write on this connection has succeeded, so no earlier one holds the lock."""
+        self.has_written = True
+        self.link.network.lost_locks.forget(connection.address, self.link.database)
 
     def drop(self, reason: str, quietly: bool = False) -> None:
         """Close the connection. `quietly`: we chose to, so it needs no notice."""
+        connection, self.has_written = self.link.connection, False
         self.link.drop(reason, quietly)
+        if connection is not None and connection.is_orphaned and self.transaction.may_hold_lock:
+            self.link.network.lost_locks.note(connection.address, self.link.database)
+            self.link.listener.notice(
+                f"{connection.address} may not learn that our connection is gone, and keep the database locked. "
+                f"If so, {HOW_TO_RELEASE}"
+            )
         if self.reads.unconfirmed and not quietly:
             node = self.link.before
             self.reads.lost = f"the connection to {node} was lost before a majority had confirmed the results"

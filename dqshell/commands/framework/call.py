@@ -10,8 +10,9 @@ from ...cluster.target import Target
 from ...config import settings
 from ...config.schema import CLUSTER as KEYS
 from ...config.settings import ChosenSettings
-from ...driver import Limits, Network, Session
-from ...driver.configured import credentials, dialer, product_of, select, usable
+from ...driver import Limits, Session
+from ...driver.configured import credentials, network_of, product_of, select, usable
+from ...driver.lost_locks import LostLocks
 from ...driver.network import SILENCE
 from ...driver.remembered import Databases, Remembered
 from ...environment import Environment
@@ -148,11 +149,12 @@ class Call:
         addresses = usable(servers)
         notices = servers.flaws
         tls = credentials(chosen, is_watched=self.environment.interactive)
-        dial = None
-        if tls is not None:  # most scripts do not import more
+        if tls is None:
+            network = network_of(chosen, None, addresses)
+        else:  # most scripts do not import more
             from .security import ask_passphrase, warnings
 
-            dial = dialer(chosen, tls, addresses, None if quietly else ask_passphrase)
+            network = network_of(chosen, tls, addresses, None if quietly else ask_passphrase)
             notices = notices + warnings(tls, chosen)
         if not quietly:
             console = early_console(self.environment, self.values)
@@ -161,17 +163,17 @@ class Call:
                 console.tell("notice", told, shown=True)  # shown even with --quiet
             for notice in notices:
                 console.notice(notice)
-        network = Network(chosen.seconds("timeout"), dial, chosen.text("transport") or "")
         network.product = product_of(chosen, self.environment.variables)
         network.remembered = Remembered(settings.remembered())
-        return Target(addresses, network, chosen.seconds("wait"), servers.listed)
+        network.lost_locks = LostLocks(settings.lost_locks())
+        return Target(network.via.as_members(addresses), network, chosen.seconds("wait"), servers.listed)
 
     @property
     def names_cluster(self) -> bool:
         """Whether an option or the environment names a cluster."""
         values, variables = self.values, self.environment.variables
         named = values["cluster"], values["servers"], variables.get(settings.NAME), variables.get("DQSHELL_SERVERS")
-        return any(named)
+        return any(named) or bool(values.get("via"))
 
     @cached_property
     def database(self) -> str | None:

@@ -11,7 +11,7 @@ from ...driver.exactly_once.journal import Journal
 from ...driver.transport.certificate import is_text
 
 # Settings that describe the way to a cluster.
-_KEPT = ("transport", "cert", "key", "ca", "pin", "server_name", "http_host")
+_KEPT = ("transport", "cert", "key", "ca", "pin", "server_name", "http_host", "via")
 _SHORT = {"cluster": "-C", "servers": "-s"}
 
 

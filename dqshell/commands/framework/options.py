@@ -188,6 +188,7 @@ readonly_options = together(
 connection_options = together(
     cluster_option,
     _setting("-s --servers SERVERS"),
+    click.option("--via", type=Kind("MEMBER=ADDRESS", _KEYS["via"].kind.parse), multiple=True, help=_KEYS["via"].help),
     _setting("--transport TRANSPORT"),
     _setting("-c --cert FILE", _certificate),
     _setting("-k --key FILE"),

@@ -209,8 +209,10 @@ class ExactlyOnce:
         try:
             fate = self._doubts.settle(doubt, connect)
         except Error as reason:
+            link = self._link
+            is_ours = isinstance(reason, Busy) and link.network.lost_locks.explain(reason, link.address, link.database)
             verdict.message += f"; it could not be settled so far: {reason.message}"
-            verdict.advice = self.postpone() or verdict.advice
+            verdict.advice = (self.postpone() or verdict.advice) + (f" {reason.advice}" if is_ours else "")
             raise verdict from None
         self.in_doubt = None
         if fate is Fate.UNTOLD:

@@ -101,6 +101,9 @@ MIXES_PAGES = Releases("1.18.2", "1.18.2")
 one table for those of another. The second commit repairs that. If the node leads again before, it spreads the damage.
 """
 
+FORGETS_RESULTS = Releases("", "1.18.1")
+"""A node that loses and regains the leadership while it sends a result never sends the rest."""
+
 RUNS_ALONE = Releases("", "1.18.2")
 """A node answers nothing else while it runs a statement."""
 

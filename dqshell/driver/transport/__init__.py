@@ -12,8 +12,9 @@ from collections.abc import Callable, Mapping
 from ...config.schema import TRANSPORTS
 from ...errors import ConfigurationError
 from .dial import Dial, Tls, dial
+from .via import Via
 
-__all__ = ["TRANSPORTS", "Tls", "dialer"]
+__all__ = ["TRANSPORTS", "Tls", "Via", "dialer"]
 
 
 def dialer(
@@ -21,27 +22,35 @@ def dialer(
     tls: Tls | None = None,
     passphrase: Callable[[str], str] | None = None,
     http_hosts: Mapping[str, str] | None = None,
+    via: Via | None = None,
 ) -> Dial:
     """Return the function that reaches nodes. If `transport` is None, use TLS if anything in `tls` is set, and TCP
     otherwise.
 
     All certificates are read now, so that errors appear before the first connection. `passphrase` is called with the
     name of an encrypted key. `http_hosts`: the names by which HTTPS servers know themselves, by the address that we
-    dial. Raises ConfigurationError.
+    dial. `via`: where to dial members that are not reached at their own addresses. Raises ConfigurationError.
     """
     tls = tls or Tls()
     transport = transport or ("tls" if tls else "tcp")
     if transport not in TRANSPORTS:
         raise ConfigurationError(f"no transport {transport!r}", advice=f"There are: {', '.join(TRANSPORTS)}.")
+    reach = _dialer(transport, tls, passphrase, http_hosts or {}, via)
+    return reach if via is None else via.marking(reach)
+
+
+def _dialer(
+    transport: str, tls: Tls, passphrase: Callable[[str], str] | None, http_hosts: Mapping[str, str], via: Via | None
+) -> Dial:
     if transport == "tcp":
-        return dial
+        return dial if via is None else via.dial
     from .tls import Client
 
     if transport == "tls":
-        return Client(tls, passphrase).dial
+        return Client(tls, passphrase, via=via).dial
     from ...products import UPGRADES
     from .upgrade import Upgrade
 
     upgrade = UPGRADES[transport]
-    client = Client(tls, passphrase, newest_only=upgrade.tls_1_3)
-    return Upgrade(client.dial, upgrade.paths, http_hosts or {}).dial
+    client = Client(tls, passphrase, newest_only=upgrade.tls_1_3, via=via)
+    return Upgrade(client.dial, upgrade.paths, http_hosts).dial

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Callable
+from contextlib import suppress
 from select import POLLIN, POLLOUT, poll
 from time import monotonic
 from typing import TYPE_CHECKING, TypeVar
 
 from ...interrupts import look, wait
+from .tcp import Tcp
 
 if TYPE_CHECKING:
     from .certificate import Certificate
@@ -21,13 +23,6 @@ R = TypeVar("R")
 # costs 40 ms, which this option prevents. The kernel resets the option, so we set it before each receive, except the
 # first one after a request: an answer in one piece then costs no extra packet.
 _QUICKACK = getattr(socket, "TCP_QUICKACK", None)
-
-# A machine that loses power does not close its connections. After 10 s of silence, the kernel probes it three times.
-_KEEPALIVE = [
-    (getattr(socket, name), value)
-    for name, value in (("TCP_KEEPIDLE", 10), ("TCP_KEEPINTVL", 5), ("TCP_KEEPCNT", 3))
-    if hasattr(socket, name)
-]
 
 _PERHAPS_TLS = "If the node expects TLS, name your certificate: --cert, --key (and --transport for LXD or Incus)."
 
@@ -43,6 +38,10 @@ class Stream:
     answered anything.
     """
 
+    tcp: Tcp | None = None  # None for a unix socket, and after `close`
+    is_relayed = False  # it goes through a tunnel, which may still deliver what we have sent after it has ended
+    is_orphaned = False  # it is closed, and the peer may not learn of that
+
     # Whether the answer to the last request cannot have arrived yet, so that waiting before reading is faster.
     _answers_later = True
 
@@ -55,10 +54,7 @@ class Stream:
         self._quickack = False
         sock.setblocking(False)
         if sock.family != socket.AF_UNIX:
-            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-            for option, value in _KEEPALIVE:
-                sock.setsockopt(socket.IPPROTO_TCP, option, value)
+            self.tcp = Tcp(sock)
             self._quickack = _QUICKACK is not None
 
     @property
@@ -117,5 +113,9 @@ class Stream:
         return bool(self._poll.poll(0))
 
     def close(self) -> None:
+        tcp, self.tcp = self.tcp, None
+        if tcp is not None:
+            with suppress(OSError):
+                self.is_orphaned = tcp.prepare_end()
         self._socket.close()
         self._poll = None  # another file may soon get this descriptor's number

@@ -21,6 +21,7 @@ from . import certificate
 from .certificate import Certificate, is_pem, sha256, text_of, where_from
 from .dial import Tls, connect, split_address
 from .stream import Stream
+from .via import Via
 
 _NO_TLS = "It does not seem to speak TLS. If the node does not use TLS, use --transport tcp."
 _NO_CERT = "It may require a certificate: name yours with --cert and --key."
@@ -111,7 +112,13 @@ class Client:
     `newest_only`: use only TLS 1.3. Raises ConfigurationError for unusable files.
     """
 
-    def __init__(self, tls: Tls, passphrase: Callable[[str], str] | None = None, newest_only: bool = False) -> None:
+    def __init__(
+        self,
+        tls: Tls,
+        passphrase: Callable[[str], str] | None = None,
+        newest_only: bool = False,
+        via: Via | None = None,
+    ) -> None:
         if not (tls.cert or tls.ca or tls.pin or tls.insecure):
             raise ConfigurationError(
                 "TLS needs a certificate to trust",
@@ -120,6 +127,7 @@ class Client:
             )
         if tls.key and not tls.cert:
             raise ConfigurationError("a key without a certificate", advice="Name the certificate, too: --cert.")
+        self._via = via
         self._where = where_from(tls.cert or "")
         self.own = certificate.read(tls.cert)[0] if tls.cert else None
         self._context = context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -207,7 +215,7 @@ class Client:
         try:
             stream = self._connect(address, deadline)
         except OSError as error:
-            raise self._failure(error, address, deadline - begun) from None
+            raise self._failure(error, address, deadline - begun) from error
         if self._pin is not None and stream.fingerprint != self._pin:
             stream.close()
             raise NodeUnreachable(
@@ -243,7 +251,8 @@ class Client:
         raise self._untrusted(*first, address, deadline)
 
     def _shake_hands(self, context: ssl.SSLContext, address: str, name: str | None, deadline: float) -> TlsStream:
-        with socket.socket(fileno=connect(address, deadline).detach()) as sock:  # wrapping takes its descriptor
+        reach = connect if self._via is None else self._via.connect
+        with socket.socket(fileno=reach(address, deadline).detach()) as sock:  # wrapping takes its descriptor
             sock.setblocking(False)
             try:
                 secured = context.wrap_socket(sock, server_hostname=name, do_handshake_on_connect=False)
@@ -276,9 +285,12 @@ class Client:
     def _failure(self, error: OSError, address: str, seconds: float) -> NodeUnreachable:
         advice: str | None = _NO_TLS
         if isinstance(error, TimeoutError):
-            problem, advice = f"no end of the handshake within {seconds:.3g} s", None  # probably frozen
+            causes = "the node is frozen, or the network loses large packets"
+            problem, advice = f"no end of the handshake within {seconds:.3g} s: {causes}", None
         elif isinstance(error, (ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError)):
             problem = "the node closed the connection during the handshake"
+            if self._via is not None and address in self._via.routes:
+                advice = f"Check that the other end of {self._via.routes[address]} reaches it."
         elif _alert(error) in _REFUSALS:
             return self.refusal(_alert(error), address)
         elif _alert(error) in _STRANGERS:

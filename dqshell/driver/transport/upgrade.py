@@ -78,7 +78,7 @@ def _refusal(status: int, reason: str, body: str, address: str) -> NodeUnreachab
     what = f"{status} {visible(reason, 100)}".strip() + (f": {visible(said, 200)}" if said else "")
     advice = "A proxy or another web server seems to answer instead." if page else _ADVICE.get(status)
     if "Invalid request address" in body:
-        advice = "It knows itself by another address: use that one, or set http_host to it."
+        advice = "It knows itself by another address: name that one with --via, or set http_host to it."
     if status == 101:
         what = "the server switches to another protocol than dqlite"
     return NodeUnreachable(f"HTTP: {what}", node=address, advice=advice)

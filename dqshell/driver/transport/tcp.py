@@ -1,0 +1,132 @@
+"""Set a TCP socket up for a network that loses packets, and read what the kernel knows about its packets.
+
+A machine acknowledges packets even while its node is busy or frozen. So the kernel can tell a slow statement from a
+dead connection, which no timeout can. TCP_USER_TIMEOUT is not used: it also ends a connection whose peer only does not
+read, as a node does during somebody's long statement.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import socket
+import struct
+from dataclasses import dataclass
+from time import monotonic
+
+# The kernel's reasons when it gives a silent peer up.
+GIVEN_UP = frozenset((errno.ETIMEDOUT, errno.EHOSTUNREACH, errno.ENETUNREACH, errno.EHOSTDOWN))
+
+# Keepalive: seconds of silence before the first probe, seconds between probes, and how many may be lost.
+_WHILE_IDLE = (10, 5, 3)  # a machine that loses power does not close its connections
+_MOST_PROBES = 127  # that the kernel allows; while an answer is awaited, `Tcp.watch` decides
+
+_RESET, _ORDERLY = struct.pack("ii", 1, 0), struct.pack("ii", 0, 0)  # struct linger
+
+# The fields of Linux's struct tcp_info that `Counters` has. Older kernels send fewer, and those count as 0.
+_INFO = struct.Struct("=2x B B 20x I 28x I 8x I 48x Q 16x I 4x I")
+
+
+@dataclass(frozen=True)
+class Counters:
+    """What the kernel has counted for one connection."""
+
+    retransmits: int  # of the oldest packet that is not acknowledged
+    probes: int  # in a row that had no answer
+    unacknowledged: int  # packets
+    since_acknowledgement: int  # milliseconds
+    round_trip: int  # microseconds
+    acknowledged: int  # bytes
+    unsent: int  # bytes
+    arrived: int  # packets with data, also those behind a gap
+
+    @property
+    def is_stuck(self) -> bool:
+        """Whether the peer's machine has failed to acknowledge something."""
+        return bool(self.retransmits or self.probes > 1)
+
+
+class Tcp:
+    """The kernel's side of one connection.
+
+    By default, the end of the socket discards what the peer has not got. This is arranged in advance, so it holds even
+    if the process is killed. Otherwise, the kernel would deliver a request minutes after we have reported its outcome
+    as unknown, when the user has already looked and repeated it.
+    """
+
+    def __init__(self, sock: socket.socket) -> None:
+        self._socket = sock
+        self._process = os.getpid()
+        self._discards = False
+        self._seen: Counters | None = None  # at the last look of this silence
+        self._silent_since = self._acknowledged_at = 0.0
+        self._is_probing = False
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        self._keep_alive(*_WHILE_IDLE)
+        self.discard_at_end(True)
+
+    def _keep_alive(self, idle: int, interval: int, count: int) -> None:
+        self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, idle)
+        self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, interval)
+        self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, count)
+
+    @property
+    def endpoint(self) -> tuple[str, int]:
+        """The host and port at the other end. Raises OSError."""
+        host, port, *_ = self._socket.getpeername()
+        return host, port
+
+    def counters(self) -> Counters:
+        info = self._socket.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _INFO.size)
+        return Counters(*_INFO.unpack(info.ljust(_INFO.size, b"\0")))
+
+    def discard_at_end(self, on: bool) -> None:
+        """Choose whether the end of the socket discards what was not delivered.
+
+        Discarding resets the connection with a single packet, which may be lost, too. An orderly end is repeated until
+        it arrives, so a node that holds a lock for us learns of it when the network has healed.
+        """
+        if on != self._discards:
+            self._discards = on
+            self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _RESET if on else _ORDERLY)
+
+    def prepare_end(self) -> bool:
+        """Choose an orderly end if there is nothing to discard. Returns whether the peer may not learn of the end."""
+        if self._process != os.getpid():  # the parent of a fork goes on with the connection
+            return False
+        now = self.counters()
+        is_undelivered = bool(now.unacknowledged or now.unsent)
+        if not is_undelivered:
+            self.discard_at_end(False)
+        return is_undelivered or now.is_stuck
+
+    def watch(self, patience: float) -> bool:
+        """Check the connection during a silence; call it about once a second, and `rest` when the silence is over.
+
+        Returns whether data has moved since the last call, as it does on a slow link. Raises TimeoutError, as the
+        kernel would much later, if the peer's machine has acknowledged nothing for `patience` seconds.
+        """
+        before, now, time = self._seen, self.counters(), monotonic()
+        self._seen = now
+        if before is None:
+            self._silent_since = self._acknowledged_at = time
+            return False
+        if now.acknowledged != before.acknowledged:
+            self._acknowledged_at = time
+        if not self._is_probing and time - self._silent_since > 0.4:
+            self._is_probing = True  # a connection with nothing to send shows its state only by probes
+            self._keep_alive(1, 1 + int(patience) // _MOST_PROBES, _MOST_PROBES)
+        stalled = time - self._acknowledged_at
+        if now.retransmits < 2:
+            stalled = min(stalled, now.since_acknowledgement / 1e3) if now.probes > 2 else 0.0
+        if stalled >= patience + 4 * now.round_trip / 1e6:
+            raise TimeoutError(errno.ETIMEDOUT, os.strerror(errno.ETIMEDOUT))
+        return (now.acknowledged, now.arrived) != (before.acknowledged, before.arrived)
+
+    def rest(self) -> None:
+        """End the watch."""
+        self._seen = None
+        if self._is_probing:
+            self._is_probing = False
+            self._keep_alive(*_WHILE_IDLE)
