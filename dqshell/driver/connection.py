@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING
@@ -189,6 +189,28 @@ class Connection(Exchange, ABC):
             self._send(request, reply_timeout)
             self._ahead.extend(behind)
         return self._rows(sql, reply_timeout)
+
+    def arrived(self, queries: Iterable[str]) -> Iterator[tuple[list[str], Page]]:
+        """The columns and rows of these queries, which were sent in advance, as far as they are here already.
+
+        It never waits, and ends before the first answer that is not a whole, plain result. `query` reads that one.
+        """
+        reader, decoder = self._reader, self._decoder
+        for sql in queries:
+            frame = None
+            try:
+                if not self.has_sent(sql) or (frame := reader.next_frame()) is None:
+                    return
+                decoder.begin()
+                page, complete = decoder.decode(frame.body) if frame.type == messages.Rows.type else ([], False)
+            except (LocalProtocolError, RemoteProtocolError):
+                page, complete = [], False
+            if not complete or decoder.is_converted or isinstance(page, str):
+                if frame is not None:
+                    reader.put_back(frame)
+                return
+            self._ahead.popleft()
+            yield decoder.columns, page
 
     def has_sent(self, sql: str) -> bool:
         """Whether the next answer belongs to this very string, which was sent in advance.

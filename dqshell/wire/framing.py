@@ -127,6 +127,13 @@ class FrameReader:
         self._at = stop = start + length
         return Frame(kind, schema, bytes(memoryview(buffer)[start:stop]))
 
+    def put_back(self, frame: Frame) -> None:
+        """Undo the last `next_frame`, which returned this frame. Nothing may have been fed since."""
+        if isinstance(frame, FilesStart):
+            self._at, self._owed = self._at - 8, 0
+        else:
+            self._at -= 8 + len(frame.body)
+
     def take_body(self) -> bytes:
         """The part of a FILES body that has arrived and was not taken; b"" if there is none."""
         start = self._at
