@@ -5,6 +5,8 @@ the code that reads a node's directory reads an archive, too (see datadir/packed
 
     copying   copies the new entries and snapshots of a node
     store     writes, merges and removes the files of an archive
+    keeping   whether runs are frequent enough, and what --keep removes
+    survey    tells what an archive has and lacks
     checking  proves that every moment can be rebuilt
 
 These situations are recognised, because a backup must neither lose nor mix anything:
@@ -15,6 +17,9 @@ These situations are recognised, because a backup must neither lose nor mix anyt
     two runs at the same time                      the second one ends with an error
     the node has removed entries before the copy   the gap is reported; a new snapshot follows it. Moments before and
                                                    after it can be rebuilt
+    a file of the archive is lost                  it is copied again if the node still has its entries; otherwise each
+                                                   run reports the gap
+    a clock was wrong                              times that are out of order are not used (datadir/file_times.py)
     the node took back what was not committed,     the archive takes back the same entries
     after an election
     the node was wiped, and joined again           like any node: its new log continues the archive, or there is a gap

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import closing
 from itertools import pairwise
 
 from ..cluster.progress import Progress
 from ..datadir.inspect import read_and_check
-from ..datadir.packed import PackedFolder
+from ..datadir.packed import SUFFIX, PackedFolder
 from ..datadir.page_file import Copies
 from ..storage.damage import entries
+from ..storage.names import Closed
+from .survey import part_of
 
 
 def check_archive(
@@ -27,13 +29,14 @@ def check_archive(
         if before:
             problems.append(f"{entries(before + 1, first - 1)} are missing")
         before = last
-        bases = [one.index for one in files.snapshots() if first - 1 <= one.index <= last]
+        bases = [one.index for one in files.bases(run)]
         if first == 1:
             bases = [0, *(one for one in bases if one)]
         if not bases:
             problems.append(f"{entries(first, last)} have no snapshot")
             continue
         known = len(problems)
+        problems += _check_files(files, run, bases[0])
         for base, end in pairwise([*bases, last]):
             progress(f"checking entries {base + 1} to {end}")
             with closing(Copies()) as copies:
@@ -41,6 +44,22 @@ def check_archive(
             problems += [f"{one.file}: {one.what}" for one in found.damage if one.kind != "behind"]
         if len(problems) > known:
             continue
-        times = [mark.time for one in run for mark in files.marks(one.file) if mark.entry >= bases[0]]
-        times += [files.modified(one.file) for one in files.snapshots() if one.index == bases[0]]
-        yield max(bases[0], 1), last, min(times), max(times)
+        part = part_of(files, run)
+        yield max(bases[0], 1), last, part.since, part.until
+
+
+def _check_files(files: PackedFolder, run: Sequence[Closed], base: int) -> Iterator[str]:
+    """Yield what is wrong with what no moment needs: the segments before the snapshot `base`, and the marks."""
+    for segment in filter(lambda one: one.file, run):
+        try:
+            ends = [mark.entry for mark in files.marks(segment.file)]
+            if segment.last <= base:
+                files.open(segment.file).close()
+        except OSError as error:
+            if error.errno:
+                raise
+            if segment.last <= base:  # the others are reported with their moments
+                yield f"{segment.file}: {str(error).rpartition(f'{SUFFIX}: ')[2]}"
+            continue
+        if ends != sorted(ends) or ends[-1:] != [segment.last] or ends[0] < segment.first:
+            yield f"{segment.file}: it is damaged: its first lines name other entries"

@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from contextlib import closing
 from dataclasses import dataclass, field
+from itertools import pairwise
+from time import time as now
 
 from ..datadir.data_places import DataPlace
-from ..datadir.packed import LAST, Mark
+from ..datadir.file_times import SLACK
+from ..datadir.packed import LAST
+from ..datadir.packed_file import Mark
 from ..draft import explained
 from ..errors import Error
 from ..past.log import elections, open_log
@@ -15,7 +19,7 @@ from ..storage.damage import Damaged, Finding, entries
 from ..storage.directory import read_directory
 from ..storage.files import Folder, HeldFolder
 from ..storage.log import LogReader
-from ..storage.names import META, Chain, SnapshotName, chain, complete_snapshots
+from ..storage.names import LOCK, META, Chain, SnapshotName, chain, complete_snapshots
 from ..storage.pages import Collector, read_snapshot
 from ..storage.segments import Entry
 from ..storage.source import ByteSource
@@ -23,6 +27,7 @@ from .store import Store
 
 _Entries = dict[int, tuple[int, int]]  # term and checksum, by index
 
+_FIRST_FILES = "metadata1", "metadata2", "info.yaml", LOCK
 _FIRST_IDS = 1, 0x2DC171858C3155BE  # the first node of every cluster has one of these
 
 
@@ -33,28 +38,34 @@ class _Parted(Exception):
 @dataclass
 class Copied:
     """What a run has done: the number of `new` entries, and what the user should know: `lacks` of the archive, and
-    `notes`."""
+    `notes`. `gap`: the first entry of a gap that `lacks` explains."""
 
     new: int = 0
+    gap: int = 0
     lacks: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
 
 
-def copy_new(directory: DataPlace, store: Store, copied: Copied) -> None:
-    """Copy what is new, and describe it in `copied`. Raises Error; the archive is whole nevertheless."""
+def copy_new(directory: DataPlace, store: Store, copied: Copied, oldest: float = 0.0) -> None:
+    """Copy what is new, and what the archive has lost. Describe it in `copied`. `oldest`: the time from which on the
+    archive keeps everything. Raises Error; the archive is whole nevertheless."""
     try:
         with explained("copy", directory.shown, sudo=True), closing(HeldFolder(directory.path)) as files:
             try:
-                _Copier(directory.shown, files, store, copied).run()
+                _Copier(directory.shown, files, store, copied, oldest).run()
             except _Parted:
                 if _take_back(directory.shown, files, store, copied):
-                    _Copier(directory.shown, files, store, copied).run()
+                    _Copier(directory.shown, files, store, copied, oldest, is_compared=True).run()
     except Damaged as error:
         raise Error(f"{store.path} is damaged: {error.what}", advice="Run archive with --verify.") from None
 
 
 class _Copier:
-    def __init__(self, shown: str, files: Folder, store: Store, copied: Copied) -> None:
+    def __init__(
+        self, shown: str, files: Folder, store: Store, copied: Copied, oldest: float, is_compared: bool = False
+    ) -> None:
+        self.oldest = oldest
+        self.is_compared = is_compared  # entry by entry, which is better than by the sum in a mark
         self.shown = shown
         self.files = files
         self.store = store
@@ -87,6 +98,8 @@ class _Copier:
                 self.write_snapshot(self.snapshots[-1])
         elif not self.checked:
             self.check()
+        if self.before and last >= self.before.entry and not self.damage:
+            self.fill_gaps()
         if self.store.last:
             self.copy_snapshot()
         if self.damage:
@@ -115,9 +128,50 @@ class _Copier:
         first = self.waiting[0].index
         name = next(one.file for one in self.reader.segments if one.first <= first <= one.last)
         with self.files.source(name) as source:
-            self.store.write_entries(source, self.waiting, self.files.modified(name))
+            time = self.files.modified(name)
+            self.store.write_entries(source, self.waiting, time, self.first_mark(self.waiting, time))
+        if time > now() + SLACK or (self.before and time < self.before.time - SLACK):
+            self.copied.notes[:] = [f"a clock is or was wrong: the times around entry {first} are estimates"]
         self.copied.new += len(self.waiting)
         self.waiting = []
+
+    def first_mark(self, new: list[Entry], time: float) -> list[Mark]:
+        """The time of entry 1. A segment has only that of its last entry, but other files are from the start."""
+        if new[0].index > 1 or len(new) == 1:
+            return []
+        times = [self.files.modified(name) for name in self.files.names() if name in _FIRST_FILES]
+        return [Mark(1, min([time, *times]), new[0].term, 1, 0)]
+
+    def fill_gaps(self) -> None:
+        """Copy the entries that the archive lacks before its last one, as far as the node has them."""
+        runs = self.store.files.runs()
+        gaps = [(one[-1].last + 1, other[0].first - 1) for one, other in pairwise(runs)]
+        young = [one.first for one in self.chain.used if self.files.modified(one.file) > self.oldest + SLACK]
+        begin = min(young, default=LAST) if self.store.files.bases(runs[0]) else self.chain.first
+        for first, last in [(begin, runs[0][0].first - 1), *gaps]:
+            if max(first, self.chain.first) <= last:
+                self.fill(max(first, self.chain.first), last)
+
+    def fill(self, first: int, last: int) -> None:
+        found: dict[int, Entry] = {}
+
+        def take(_: ByteSource, entry: Entry) -> None:
+            if first <= entry.index <= last and not self.damage:
+                found[entry.index] = entry
+
+        used = [one for one in self.chain.used if one.last >= first] or self.chain.used[-1:]
+        needed = Chain(0 if used else self.chain.covered, used, opened=self.chain.opened)
+        reader = LogReader(self.files, needed, self.damage.append, take)
+        reader.read()
+        following = self.store.files.times([one for one in self.store.files.segments() if one.first > last][:1])
+        for segment in reader.segments:
+            if some := [found[index] for index in range(segment.first, segment.last + 1) if index in found]:
+                time = min([self.files.modified(segment.file), *following.values()])
+                with self.files.source(segment.file) as source:
+                    self.store.write_entries(source, some, time, self.first_mark(some, time))
+        if found:
+            self.copied.new += len(found)
+            self.copied.notes.append(f"copied what the archive lacked: {entries(min(found), max(found))}")
 
     def begin(self, index: int) -> None:
         """Prepare the archive for this entry, which is the next one that the node has."""
@@ -133,6 +187,7 @@ class _Copier:
                 what = "was removed before it was copied: run it more often"
             else:
                 what = "were removed before they were copied: run it more often"
+            self.copied.gap = self.before.entry + 1
             self.copied.lacks.append(f"{missing} {what}")
         if terms := elections(self.files):
             self.store.write_term(max(terms), terms[max(terms)])
@@ -142,7 +197,7 @@ class _Copier:
         self.checked = True
         before = self.before
         if before and self.chain.first <= before.since <= before.entry:
-            if (self.term, self.sum) != (before.term, before.sum):
+            if (self.term, self.sum) != (before.term, before.sum) and not self.is_compared:
                 raise _Parted
         elif before:  # the node has removed what could be compared
             self.check_cluster()
@@ -172,6 +227,9 @@ class _Copier:
         run = self.store.files.runs()[-1]
         usable = [one for one in self.snapshots if run[0].first - 1 <= one.index <= run[-1].last]
         there = [one.index for one in self.store.files.snapshots() if one.index >= run[0].first - 1]
+        is_lost = usable and there and usable[0].index < min(there) and run[0].first > 1
+        if is_lost and self.files.modified(usable[0].file) > self.oldest + SLACK:
+            self.write_snapshot(usable[0])
         if not usable or usable[-1].index <= max(there, default=0):
             return
         if not there and run[0].first > 1:
@@ -185,7 +243,9 @@ class _Copier:
 
     def write_snapshot(self, snapshot: SnapshotName) -> None:
         """Copy a snapshot if it is sound, because --keep removes everything before it."""
-        mark = Mark(snapshot.index, self.files.modified(snapshot.file), snapshot.term, snapshot.index + 1, 0)
+        mark = Mark(
+            snapshot.index, min(self.files.modified(snapshot.file), now()), snapshot.term, snapshot.index + 1, 0
+        )
         for name in (snapshot.file, snapshot.file + META):
             with self.files.source(name) as source:
                 try:
@@ -201,12 +261,14 @@ class _Copier:
 
 
 def _take_back(shown: str, files: Folder, store: Store, copied: Copied) -> bool:
-    """Remove entries that were never committed, if the node has later ones instead. Returns whether it has. Raises
-    Error."""
+    """Remove entries that were never committed, if the node has later ones instead. Returns whether its log
+    continues the archive now. Raises Error."""
     theirs, ours = _entries(files, store)
     agreed = _agreement(theirs, ours)
     with open_log(DataPlace(store.path, store.path)) as log:
         last, committed = log.last, log.committed
+    if agreed == last:  # only the mark was wrong, which has no checksum in format 1
+        return True
     their_term, our_term = (next((log[at][0] for at in log if at > agreed), 0) for log in (theirs, ours))
     if agreed < committed or their_term == our_term:
         raise _other_cluster(shown, store)

@@ -10,9 +10,12 @@ from itertools import chain
 from time import time as now
 from zlib import crc32
 
-from ..datadir.packed import SUFFIX, Mark, PackedFolder, is_packed, pack
+from ..datadir.file_times import SLACK
+from ..datadir.packed import LAST, SUFFIX, PackedFolder, is_packed
+from ..datadir.packed_file import Mark, pack
 from ..draft import Draft, explained, lock
 from ..errors import Error
+from ..past.outline import Outline
 from ..storage.metadata import RaftMetadata, encode_metadata
 from ..storage.names import META, Closed, SnapshotName, closed_segments, snapshot_names
 from ..storage.segments import COMMAND, FIRST_BATCH, Entry, encode_head, read_batches, read_command
@@ -20,8 +23,11 @@ from ..storage.source import ByteSource, checksum
 
 _MERGED = 64  # small segments that become one
 _LARGE = 1 << 20  # bytes, uncompressed; a segment of this size stays as it is
+_OF_A_DISK = "lost+found"
 _TERM = RaftMetadata(1, 0, 0)
 _LEFT_FOR_READERS = 3600.0  # seconds until a merged segment is removed, because somebody may be reading it
+
+MOVE_IT = "Move that file out of the archive. The next run copies it again, if the node still has its entries."
 
 
 class Store:
@@ -58,8 +64,11 @@ class Store:
             pass  # a network share without locks
         names = set(os.listdir(self.path))
         left = {name for name in names if name.endswith(f"{SUFFIX}.partial") or name == f"{_TERM.file}.partial"}
-        if not is_packed(self.path) and names - left - {_TERM.file}:
-            raise Error(f"{self.path} contains other files", advice="Name a new folder for the archive.")
+        if not is_packed(self.path) and (others := names - left - {_TERM.file, _OF_A_DISK}):
+            raise Error(
+                f"{self.path} contains other files, such as {min(others)!r}",
+                advice="Name a new folder for the archive.",
+            )
         for name in names:
             stem = name.removesuffix(SUFFIX).removesuffix(META)
             if snapshot_names([stem]) and not {stem + SUFFIX, stem + META + SUFFIX} <= names:
@@ -68,32 +77,37 @@ class Store:
             os.unlink(os.path.join(self.path, name))
 
     def _last(self) -> Mark | None:
-        names = [one.file for one in self.files.segments()[-1:]] + [one.file for one in self.files.snapshots()[-1:]]
-        marks = [mark for name in names for mark in self.files.marks(name)[-1:]]
+        ends = [(one.last, one.file) for one in self.files.segments()[-1:]]
+        ends += [(one.index, one.file) for one in self.files.snapshots()[-1:]]
+        try:  # the name tells the entry, also if a file of format 1 has a wrong one
+            marks = [replace(mark, entry=last) for last, name in ends for mark in self.files.marks(name)[-1:]]
+        except OSError as error:
+            if error.errno:
+                raise
+            raise Error(f"cannot read {self.path}: {error}", advice=MOVE_IT) from None
         return max(marks, key=lambda one: one.entry, default=None)
 
-    def write(self, name: str, size: int, pieces: Iterable[bytes], marks: Sequence[Mark]) -> None:
+    def write(self, name: str, size: int, pieces: Iterable[bytes], marks: Sequence[Mark], outline: bytes = b"") -> None:
         """Compress `pieces`, which have `size` bytes, to a file. Raises Error."""
         path = self._path_of(name)
         with suppress(FileNotFoundError):
             os.unlink(path)  # a merged segment
         with Draft(path) as draft:
             with explained("write", path):
-                pack(draft.file, size, pieces, marks)
+                pack(draft.file, size, pieces, marks, outline)
             draft.publish()
 
     def write_entries(
         self, source: ByteSource, entries: Sequence[Entry], time: float, marks: Sequence[Mark] = ()
     ) -> None:
-        """Add entries of a segment, which follow the last one. `marks`: earlier ones for the same file. Raises
+        """Add entries of a segment: after the last one, or into a gap. `marks`: earlier ones for the same file. Raises
         Error."""
-        since, total = (self.last.since, self.last.sum) if self.last else (entries[0].index, 0)
+        before = self.last if self.last and self.last.entry + 1 == entries[0].index else None
+        since, total = (before.since, before.sum) if before else (entries[0].index, 0)
         for entry in reversed(entries):
             if entry.type == COMMAND and (frames := read_command(source, entry)) and frames.numbers:
                 since, total = entry.index, 0
                 break
-        if self.last:
-            time = max(time, self.last.time)
         crc = 0
         for entry in entries:
             for piece in source.pieces(entry.at, entry.at + entry.size):
@@ -101,13 +115,17 @@ class Store:
                 if entry.index >= since:
                     total = crc32(piece, total)
         last = entries[-1]
-        mark = Mark(last.index, time, last.term, since, total)
+        mark = Mark(last.index, min(time, now()), last.term, since, total)
         head = encode_head([(one.term, one.type, one.size) for one in entries], crc)
-        size = len(head) + sum(one.size for one in entries)
+        size, outline = len(head), Outline()
+        for entry in entries:
+            outline.add(source, entry, size)
+            size += entry.size
         name = f"{entries[0].index:016}-{last.index:016}"
         data = (piece for one in entries for piece in source.pieces(one.at, one.at + one.size))
-        self.write(name, size, chain([head], data), [*marks, mark])
-        self.last = mark
+        self.write(name, size, chain([head], data), [*marks, mark], outline.encode())
+        if self.last is None or self.last.entry <= mark.entry:
+            self.last = mark
 
     def write_term(self, term: int, time: float) -> None:
         """Write the small file with the term, which began at this time. Raises Error."""
@@ -121,11 +139,6 @@ class Store:
             draft.file.flush()
             os.utime(draft.partial, (time, time))
             draft.publish()
-
-    def size(self) -> int:
-        """The bytes of all files."""
-        with os.scandir(self.path) as entries:
-            return sum(entry.stat().st_size for entry in entries)
 
     def size_of(self, name: str) -> int:
         return os.stat(self._path_of(name)).st_size
@@ -145,7 +158,9 @@ class Store:
         if len(small) >= _MERGED or (len(small) > 1 and size >= _LARGE):
             marks = [mark for one in small for mark in self.files.marks(one.file)]
             size -= FIRST_BATCH * (len(small) - 1)
-            self.write(f"{small[0].first:016}-{small[-1].last:016}", size, self._joined(small), marks)
+            self.write(
+                f"{small[0].first:016}-{small[-1].last:016}", size, self._joined(small), marks, self._outline(small)
+            )
         for one in set(self._all_segments()).difference(segments):
             if now() - os.stat(self._path_of(one.file)).st_mtime > _LEFT_FOR_READERS:
                 os.unlink(self._path_of(one.file))
@@ -162,16 +177,39 @@ class Store:
                 yield from source.pieces(at, source.size)
             at = FIRST_BATCH
 
-    def remove_before(self, time: float) -> None:
-        """Remove what is not needed to know the databases from this time on."""
-        snapshots = self.files.snapshots()
-        base = max([one.index for one in snapshots if self.files.modified(one.file) <= time], default=0)
-        for segment in self._all_segments():
-            if segment.last < base:  # the snapshot's own entry is a kept moment
-                os.unlink(self._path_of(segment.file))
-        for snapshot in snapshots:
-            if snapshot.index < base:
-                self._remove_snapshot(snapshot)
+    def _outline(self, segments: Iterable[Closed]) -> bytes:
+        """The outline of these segments when they are joined."""
+        outline, shift = Outline(), 0
+        for segment in segments:
+            with self.files.source(segment.file) as source:
+                for batch in read_batches(source):
+                    for entry in batch.entries(0):
+                        outline.add(source, entry, entry.at + shift)
+                shift += source.size - FIRST_BATCH
+        return outline.encode()
+
+    def remove_before(self, time: float) -> bool:
+        """Remove what is not needed to know the databases from this time on. Returns whether there was any."""
+        base = self._base_for(time)
+        names = [one.file for one in self._all_segments() if one.last < base]  # the snapshot's own entry is kept
+        names += [name for one in self.files.snapshots() if one.index < base for name in (one.file, one.file + META)]
+        for name in names:
+            os.unlink(self._path_of(name))
+        return bool(names)
+
+    def _base_for(self, time: float) -> int:
+        """The entry of the last snapshot that is older than this time, or 0.
+
+        One wrong time must not remove what is young. So the segments before the snapshot must be as old.
+        """
+        young = LAST
+        for segment in self.files.segments():
+            marks = [one for one in self.files.marks(segment.file) if time + SLACK < one.time <= now() + SLACK]
+            if marks:
+                young = marks[0].entry
+                break
+        older = [one for one in self.files.snapshots() if one.index < young]
+        return max([one.index for one in older if self.files.modified(one.file) <= time], default=0)
 
     def remove_after(self, last: int) -> None:
         """Remove all entries after this one, which were never committed. Raises Error."""
@@ -204,3 +242,9 @@ class Store:
     def _remove_snapshot(self, snapshot: SnapshotName) -> None:
         os.unlink(self._path_of(snapshot.file))
         os.unlink(self._path_of(snapshot.file + META))
+
+
+def note_run(path: str) -> None:
+    """Give an archive's folder the time of a run that has succeeded."""
+    with suppress(OSError):  # a share may not allow it
+        os.utime(path)

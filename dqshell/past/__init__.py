@@ -4,17 +4,21 @@ The log holds whole pages for every transaction. So it tells which rows each one
 values, and any moment can be rebuilt.
 
     log         the entries of a directory: their terms, and between which times they were written
+    outline     what the entries of a segment do, so that an archive need not be unpacked
+    reach       how far back a directory knows the past
     moment      the pages of the databases as of one entry
     history     what happened, entry by entry, and about when
+    clock       estimates the times of entries
     selection   chooses entries and changes, as a user names them
     times       reads times as people type them
 
-    undo        the SQL that takes a transaction back
+    undo        the SQL that takes transactions back
     opened      a database as of one entry, for SQLite and for a session
     amendment   adds a transaction to the log of a stopped node
     comparison  whether all nodes have the same data
 
     changes     the changed rows of a transaction
+    following   the same for one table or row, without reading the other entries
     trees       which table or row a page belongs to
     schema      the tables of a database, and their rows
     btree       decodes pages

@@ -11,6 +11,7 @@ ROWID is stored as an index.
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Callable, Iterator
 from struct import pack, unpack_from
 from typing import NamedTuple
@@ -53,6 +54,19 @@ def children(page: bytes, number: int) -> list[int]:
     if page[at] not in _INNER:
         return []
     return [unpack_from(">I", page, offset)[0] for offset in (*_offsets(page, at), at + 8)]
+
+
+def child_with(page: bytes, number: int, rowid: int) -> int:
+    """The page below this inner page of a table where this rowid belongs."""
+    at = 100 if number == 1 else 0
+    offsets = _offsets(page, at)
+
+    def greatest(offset: int) -> int:
+        value = varint(page, offset + 4)[0]
+        return value - (value >> 63 << 64)
+
+    place = bisect_left(offsets, rowid, key=greatest)
+    return int(unpack_from(">I", page, offsets[place] if place < len(offsets) else at + 8)[0])
 
 
 def cells(page: bytes, number: int) -> list[Cell]:

@@ -15,7 +15,7 @@ from ..interrupts import look
 from ..storage.header import ENCODING, page_count
 from .btree import LEAVES, Cell, Read, cells, chain, free_pages, type_of
 from .moment import Moment, Pages, earlier_places
-from .schema import OBJECTS, ROOT, Definition, Schema, TableDecoder, read_table, version
+from .schema import OBJECTS, ROOT, Definition, Schema, TableDecoder, Unreadable, read_table, version
 from .trees import Holders, Trees
 
 Key = Value | tuple[Value, ...]
@@ -23,6 +23,7 @@ Fields = Mapping[str, Value]
 _Row = tuple[Key, Fields | None, int | None]  # with its key and its rowid
 
 INSERT, UPDATE, DELETE, SCHEMA, UNKNOWN = "insert", "update", "delete", "schema", "unknown"
+UNREADABLE = "unreadable"
 
 
 def rows_at(moment: Moment, database: str) -> RowChanges:
@@ -38,6 +39,8 @@ class Change:
 
     UNKNOWN: the row is there now, but the log does not tell whether it was before, and with which values. Without a
     key: other rows may have been deleted; without a table, too: from unknown tables.
+
+    UNREADABLE: the changes of this table, or without one of the whole entry, cannot be read; `why` has the reason.
     """
 
     table: str
@@ -46,6 +49,7 @@ class Change:
     before: Fields | None
     after: Fields | None
     rowid: int | None = None
+    why: str = ""
 
 
 class RowChanges:
@@ -120,7 +124,7 @@ class RowChanges:
                 found.add_before(root, None, number)  # new in this table, or unknown so far
         if loose:
             self.holders.wrote(loose)
-            self._find_continued(found, loose, after)
+            self._find_continued(found, loose, {*written, *whole}, after)
         changes = list(_changed_definitions(old, new, found.renamed))
         if old is not new and not old.is_whole:  # what seems new may only have been unknown
             changes = [one for one in changes if one.before]
@@ -128,7 +132,7 @@ class RowChanges:
             found.has_strangers = True
             self.trees.add(new.roots - old.roots, after)
         for name in dict.fromkeys([*found.before, *found.after, *found.unknown]):
-            changes += self._compare(name, found, before, after)
+            changes += self._changes_of(name, found, before, after)
         if found.has_strangers:
             changes.append(Change("", UNKNOWN, None, None, None))
         for number, page in written.items():
@@ -136,8 +140,31 @@ class RowChanges:
         self.schema = new
         return changes
 
-    def _find_continued(self, found: _Found, loose: Mapping[int, bytes], after: Read) -> None:
-        """Find the rows of which only overflow pages were written. `loose`: the written pages that are in no tree."""
+    def compare(
+        self, table: Definition, old: Iterable[int], new: Iterable[int], written: Mapping[int, bytes]
+    ) -> list[Change]:
+        """The changed rows of one table, which were on the pages `old`, and are on the pages `new`. Moves nothing."""
+        before = self.pages.read
+
+        def after(number: int) -> bytes | None:
+            return written.get(number) or before(number)
+
+        found = _Found(self.schema, self.schema, written)
+        for number in old:
+            found.add_before(table.root, before(number), number)
+        for number in new:
+            found.add_after(table.root, after(number) or b"", number)
+        for key, cell in found.after[table.name].cells.items() if found.after else ():
+            if cell.overflow and not written.keys().isdisjoint(chain(cell, after)):
+                found.continued.add((table.name, key))
+        return self._changes_of(table.name, found, before, after)
+
+    def _find_continued(self, found: _Found, loose: Mapping[int, bytes], seen: Container[int], after: Read) -> None:
+        """Find the rows of which only overflow pages were written.
+
+        `loose`: the written pages that are in no tree. `seen`: the pages that `found` has already. Only any other has
+        the same content and the same owner as before.
+        """
         rest = set(loose)
         for name, side in found.after.items():
             for key, cell in side.cells.items():
@@ -157,12 +184,19 @@ class RowChanges:
                 found.has_strangers = True
                 continue
             root = self.trees.root_of(leaf)
-            found.add_before(root, page, leaf)
+            if leaf not in seen:
+                found.add_before(root, page, leaf)
             name = found.add_after(root, page, leaf)
             for cell in cells(page, leaf):
                 if cell.overflow and (pages := loose.keys() & set(chain(cell, after))):
                     rest -= pages
                     found.continued.add((name, _identity(cell)))
+
+    def _changes_of(self, name: str, found: _Found, before: Read, after: Read) -> list[Change]:
+        try:
+            return list(self._compare(name, found, before, after))
+        except Unreadable as error:
+            return [Change(name, UNREADABLE, None, None, None, why=f"{error.message}. {error.advice}".strip())]
 
     def _compare(self, name: str, found: _Found, before: Read, after: Read) -> Iterator[Change]:
         """The changed rows of a table."""

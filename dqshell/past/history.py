@@ -1,81 +1,162 @@
-"""What happened in a cluster, entry by entry, and about when: changed rows, elections, and changes of the members.
-
-Entries have no time, but other things do:
-
-a segment    was written up to the time of its file
-metadata     was written at the election that began its term
-many rows    hold the time at which they were written
-"""
+"""What happened in a cluster, entry by entry, and about when: changed rows, elections, and changes of the members."""
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
+from bisect import bisect_left
+from collections.abc import Iterator, Sequence
+from contextlib import closing
 from dataclasses import dataclass
-from datetime import datetime
 from struct import error as struct_error
 
 from ..datadir.packed import PackedFolder
 from ..driver import ROLE_NAMES, Value
-from ..errors import Error
+from ..driver.statement import fold
 from ..interrupts import look
 from ..storage.configuration import StoredMember
-from .changes import Change, RowChanges, rows_at
-from .log import Log, LogEvent, elections
-from .moment import Moment
-
-_Column = tuple[str, str]  # table and column
+from ..storage.damage import entries
+from .changes import UNKNOWN, UNREADABLE, Change, RowChanges, rows_at
+from .clock import Clock
+from .following import Follower
+from .log import Log, LogEvent
+from .moment import DamagedSegment, Moment
+from .schema import Unreadable
 
 ELECTION, MEMBERS = "election", "members"
 
-_SLACK = 2.0  # seconds between reading a clock and writing the entry, or between two clocks
-_ISO = re.compile(r"(\d{4}-\d\d-\d\d)[ T](\d\d:\d\d(?::\d\d)?)(\.\d{1,9})? ?(?:Z|([+-])(\d\d):?(\d\d))?")
-_UNITS = (1e18, 1e9), (1e15, 1e6), (1e12, 1e3), (1e9, 1.0)  # nanoseconds, ..., seconds since 1970
+_PAGES_PER_ENTRY = 20  # to look at this many pages of a table takes as long as to decode an entry
+_NODE_KEEPS = 10_000  # entries, at most
+_VAGUE = 600.0  # seconds between two known times
 
 
 @dataclass(frozen=True)
 class Step:
-    """The changes of one entry, which was written at about this `time`. `database` is "" if it concerns the cluster."""
+    """The changes of one entry, which was written at about this `time`. `database` is "" if it concerns the cluster.
+
+    `is_exact`: the time was read from a row or a file. `tables`: the names of all tables in the database.
+    """
 
     event: LogEvent
     time: float
     database: str
     changes: Sequence[Change]
+    is_exact: bool = False
+    tables: frozenset[str] = frozenset()
 
 
-def history(log: Log, first: int, last: int, database: str | None = None) -> Iterator[Step]:
-    """Yield what the entries from `first` to `last` have changed, in one database or in all."""
-    moment = Moment(log, first - 1, database)
-    clock = Clock(log)
-    rows: dict[str, RowChanges] = {}
-    members = log.members
-    try:
-        for event in log.events:
-            if event.index > last:
-                break
-            look()
-            if event.index >= first:
-                yield from _of_cluster(event, members, clock)
-                if event.frames and database in (None, name := event.frames.database):
-                    if name not in rows:
-                        rows[name] = rows_at(moment, name)
-                    if event.index > moment.known_from and not rows[name].is_complete:  # all pages are known by now
-                        rows[name].close()
-                        rows[name] = RowChanges(moment.of(name))
-                    try:
-                        changes = rows[name].take(moment.new_pages(event))
-                    except (IndexError, ValueError, struct_error):
-                        raise Error(
-                            f"the database {name!r} is damaged before or at entry {event.index}",
-                            advice="Run dqshell inspect on the directory.",
-                        ) from None
-                    yield Step(event, clock.time(event, changes), name, changes)
-            members = event.members if event.members is not None else members
-    finally:
-        for one in rows.values():
-            one.close()
-        moment.close()
+def history(
+    log: Log, first: int, last: int, database: str | None = None, table: str | None = None, key: str | None = None
+) -> Iterator[Step]:
+    """Yield what the entries from `first` to `last` have changed, in one database or in all.
+
+    `table`: only its changes, and those that may be its. `key`: other rows of it may be left out.
+    """
+    reader = _Reader(log, last, database, table, key)
+    while first <= last:
+        try:
+            yield from reader.steps(first)
+            return
+        except DamagedSegment as error:  # the next snapshot has the result of its entries
+            first = reader.index
+            end = min([last, *(one.index for one in log.snapshots if one.index >= max(error.last, first))])
+            change = Change("", UNREADABLE, None, None, None, why=f"{entries(first, end)} need {error.message}")
+            yield Step(LogEvent(first, log.term), log.bounds(first)[1], database or "", [change])
+            first = end + 1
+
+
+class _Reader:
+    """Reads entries up to `last`. `index`: the one that it is at."""
+
+    def __init__(self, log: Log, last: int, database: str | None, table: str | None, key: str | None) -> None:
+        self._log = log
+        self._last = last
+        self._database = database
+        self._table = table
+        self._key = key
+        self._clock = Clock(log)
+        self._rows: dict[str, RowChanges | Follower] = {}
+        self._unreadable: set[str] = set()  # databases
+        self._follow_from = _timed_from(log) if table is not None else last + 1
+        self.index = 0
+
+    def steps(self, first: int) -> Iterator[Step]:
+        """Raises DamagedSegment."""
+        self.index = first
+        events = self._log.events
+        begin = bisect_left(events, first, key=lambda event: event.index)
+        members = next((one.members for one in reversed(events[:begin]) if one.members is not None), self._log.members)
+        with closing(Moment(self._log, first - 1, self._database)) as moment:
+            try:
+                for event in events[begin:]:
+                    if event.index > self._last:
+                        break
+                    look()
+                    self.index = event.index
+                    if event.elected or event.members is not None:
+                        steps = list(_of_cluster(event, members, self._clock))
+                        yield from steps if self._table is None else ()
+                        members = event.members if event.members is not None else members
+                    frames = event.frames
+                    is_wanted = frames and self._database in (None, frames.database)
+                    if frames and is_wanted and (step := self._step(moment, event, frames.database)):
+                        yield step
+            finally:
+                while self._rows:
+                    self._rows.popitem()[1].close()
+
+    def _step(self, moment: Moment, event: LogEvent, name: str) -> Step | None:
+        try:
+            rows = self._rows_of(moment, event.index, name)
+            changes = rows.take(event) if isinstance(rows, Follower) else rows.take(moment.new_pages(event))
+            tables = rows.schema.tables
+        except (IndexError, ValueError, struct_error, Unreadable) as error:
+            why = error.message if isinstance(error, Unreadable) else f"the database {name!r} is damaged"
+            changes, tables = [Change("", UNREADABLE, None, None, None, why=why)], frozenset()
+            for number, page in moment.new_pages(event).items():
+                moment.of(name).write(number, page)
+            self._unreadable.add(name)
+            if name in self._rows:
+                self._rows.pop(name).close()
+        if self._table is not None and not changes:
+            return None
+        time = self._clock.time(event, changes)
+        if self._table is not None:
+            table = fold(self._table)
+            anywhere = UNKNOWN, UNREADABLE
+            changes = [one for one in changes if fold(one.table) == table or (one.change in anywhere and not one.table)]
+        return Step(event, time, name, changes, self._clock.is_exact, tables)
+
+    def _rows_of(self, moment: Moment, index: int, name: str) -> RowChanges | Follower:
+        """What finds the changes of this entry."""
+        rows = self._rows.get(name)
+        if isinstance(rows, Follower):
+            return rows
+        is_known = moment.is_complete or index > moment.known_from
+        if rows is None or (is_known and not rows.is_complete):
+            if rows:
+                rows.close()
+            if is_known or name in self._unreadable:
+                rows = RowChanges(moment.of(name), None if is_known else {})
+            else:
+                rows = rows_at(moment, name)
+            self._rows[name] = rows
+        if self._table is not None and is_known and index >= self._follow_from:
+            is_worth_it = self._key is not None or rows.pages.last < _PAGES_PER_ENTRY * (self._last - index)
+            if is_worth_it:
+                self._rows[name] = Follower(moment, rows, self._table, self._key)
+        return self._rows[name]
+
+
+def _timed_from(log: Log) -> int:
+    """The entry from which on the files tell the times. Before it, the rows of all tables are needed for that.
+
+    The files of a node never do. An archive has the time of each copy, but began with a node's files.
+    """
+    if not isinstance(log.files, PackedFolder):
+        return log.last + 1
+    run = next((run for run in log.files.runs() if run[-1].last >= log.last), None)
+    end = (run[0].first if run else log.first) + _NODE_KEEPS
+    spans = zip(log.ends[1:], log.times, log.times[1:], strict=False)
+    return max([index + 1 for index, begin, time in spans if index < end and time - begin > _VAGUE], default=0)
 
 
 def cluster_history(log: Log) -> Iterator[Step]:
@@ -91,7 +172,7 @@ def _of_cluster(event: LogEvent, members: Sequence[StoredMember] | None, clock: 
     """What an entry has changed in the cluster, which had these members before."""
     if event.elected:
         change = Change("", ELECTION, None, {"term": event.term - 1}, {"term": event.term})
-        yield Step(event, clock.time(event), "", [change])
+        yield Step(event, clock.time(event), "", [change], clock.is_exact)
     if event.members is not None and members is not None:
         yield Step(event, clock.time(event), "", list(_changed_members(members, event.members)))
 
@@ -108,82 +189,3 @@ def _fields(member: StoredMember | None) -> dict[str, Value] | None:
     if member is None:
         return None
     return {"id": str(member.id), "address": member.address, "role": ROLE_NAMES[member.role]}
-
-
-class Clock:
-    """Estimates the time of each entry, in order.
-
-    A column of times counts as a clock as long as its new values lie between the times of the segments, and never run
-    backwards. Of two columns in a row, only the earlier one can: the other one is in the future.
-    """
-
-    def __init__(self, log: Log) -> None:
-        self._log = log
-        self._elections = elections(log.files)
-        self._begin = min([*self._elections.values(), *log.times], default=0.0)  # roughly that of the first segment
-        if len(log.times) > 1 and log.has_times:
-            self._begin = 2 * log.times[0] - log.times[1]
-        self._columns: dict[_Column | None, float] = {}  # the last value of each clock; infinite if it is none
-        self._last = 0.0  # a time before which no further entry was written
-        self._at = log.first - 1  # the entry that `_last` is from
-        self._source: _Column | None = None  # the column that `_last` is from
-
-    def time(self, event: LogEvent, changes: Iterable[Change] = ()) -> float:
-        """The time of an entry that has changed these rows."""
-        begin, end = self._log.bounds(event.index)
-        segment = self._log.segment_of(event.index)
-        found: dict[_Column | None, float] = {}
-        for change in changes:
-            found.update(self._new_times(change, begin or self._begin, end))
-        if event.elected and event.term in self._elections:
-            found = {None: self._elections[event.term]}
-        if self._last < (begin or 0.0):
-            self._last, self._at, self._source = begin or 0.0, self._log.ends[segment - 1], None
-        found = {column: time for column, time in found.items() if time >= self._last - _SLACK}
-        if found:
-            self._source, time = min(found.items(), key=lambda one: one[1])
-            self._last, self._at = min(max(time, self._last), end), event.index
-        elif segment and self._at <= self._log.ends[segment - 1] and isinstance(self._log.files, PackedFolder):
-            return end  # at most one interval late, however long the node was idle before
-        elif self._last:
-            part = (event.index - self._at) / max(self._log.ends[segment] - self._at, 1)
-            return self._last + (end - self._last) * part
-        return self._last or end
-
-    def _new_times(self, change: Change, begin: float, end: float) -> dict[_Column | None, float]:
-        """The times that a change has written into columns that may be clocks."""
-        found: dict[_Column | None, float] = {}
-        before, after = change.before or {}, change.after or {}
-        for name, value in after.items():
-            if before.get(name) != value and (time := _time_of(value)):
-                column = change.table, name
-                if max(self._columns.get(column, 0.0), begin) - _SLACK <= time <= end + _SLACK:
-                    self._columns[column] = found[column] = time
-                else:
-                    self._rule_out(column)
-        first = min(found.values(), default=0.0)
-        for later in [column for column, time in found.items() if time > first + _SLACK]:
-            del found[later]
-            self._rule_out(later)
-        return found
-
-    def _rule_out(self, column: _Column | None) -> None:
-        """The column is not a clock, so what it has told is worth nothing."""
-        self._columns[column] = float("inf")
-        if self._source == column:
-            self._last, self._source = 0.0, None
-
-
-def _time_of(value: object) -> float:
-    """The time that a value may mean, in seconds since 1970, or 0."""
-    if isinstance(value, str) and 16 <= len(value) <= 40 and (found := _ISO.fullmatch(value)):
-        day, clock, fraction, sign, hours, minutes = found.groups()
-        with suppress(ValueError):
-            time = datetime.fromisoformat(f"{day}T{clock}+00:00").timestamp() + float(fraction or 0)
-            offset = int(hours or 0) * 3600 + int(minutes or 0) * 60
-            return time + offset if sign == "-" else time - offset
-    elif isinstance(value, (int, float)):
-        for least, unit in _UNITS:
-            if least <= value < least * 1e3:
-                return value / unit
-    return 0.0

@@ -3,27 +3,29 @@
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Iterator, Sequence
-from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
 from dataclasses import dataclass
 from functools import cached_property
 
 from ..datadir.data_owner import steady
 from ..datadir.data_places import DataPlace
+from ..datadir.file_times import plausible
 from ..datadir.packed import PackedFolder
 from ..draft import explained
 from ..driver import VOTER
 from ..errors import InterfaceError
 from ..interrupts import look
-from ..storage.configuration import MOST, StoredMember, decode_configuration, decode_snapshot_meta
+from ..storage.configuration import MOST, StoredMember, decode_snapshot_meta
 from ..storage.damage import Damaged, Finding
 from ..storage.files import Folder
-from ..storage.log import LogReader
+from ..storage.log import LogReader, Segment
 from ..storage.metadata import decode_metadata
-from ..storage.names import META, chain, complete_snapshots
+from ..storage.names import META, Closed, chain, complete_snapshots
 from ..storage.pages import Sizes, read_snapshot
-from ..storage.segments import COMMAND, CONFIGURATION, Entry, Frames, read_command
+from ..storage.segments import Entry, Frames
 from ..storage.source import ByteSource
+from .outline import Effect, read_effect, read_outline
 
 _COPYING = 5.0  # seconds
 
@@ -35,6 +37,7 @@ class LogEvent:
         frames   the pages that a transaction has written
         members  the members from this entry on
         elected  the first entry of its term
+        version  that of the schema, if the transaction has written page 1
 
     Entries that did none of this are left out.
     """
@@ -44,6 +47,27 @@ class LogEvent:
     frames: Frames | None = None
     members: tuple[StoredMember, ...] | None = None
     elected: bool = False
+    version: int | None = None
+
+
+class _OutlineReader(LogReader):
+    """Passes the outline of an archive's segment to `take_effect`, instead of unpacking it."""
+
+    take_effect: Callable[[int, int, Effect], None]
+
+    def read_closed(self, segment: Closed) -> None:
+        outline = b""
+        if isinstance(self.files, PackedFolder) and not self.ended:
+            with suppress(OSError):  # it is reported below
+                outline = self.files.head(segment.file).outline
+        if not outline:
+            super().read_closed(segment)
+            return
+        look()
+        for index, self.term, effect in read_outline(outline, segment.first):
+            self.take_effect(index, self.term, effect)
+        self.segments.append(Segment(segment.file, True, segment.first, segment.last, 0))
+        self.next = segment.last + 1
 
 
 class Log:
@@ -54,10 +78,12 @@ class Log:
     `members`: those before the first entry, if known. `damage`: why the log ends early, or lacks older entries.
     `loss`: the entries after its end that damage makes unreadable.
 
+    `is_lazy`: unpack a segment of an archive only when its pages are needed. Damage is found only then.
+
     Raises OSError.
     """
 
-    def __init__(self, place: DataPlace, files: Folder) -> None:
+    def __init__(self, place: DataPlace, files: Folder, is_lazy: bool = False) -> None:
         self.place = place
         self.files = files
         names = files.names()
@@ -66,7 +92,9 @@ class Log:
         self.first, self.last, self.term = chosen.first, chosen.first - 1, 0
         self.events: list[LogEvent] = []
         self.damage: list[Finding] = []
-        reader = LogReader(files, chosen, self.damage.append, self._take)
+        reader = (_OutlineReader if is_lazy else LogReader)(files, chosen, self.damage.append, self._take)
+        if isinstance(reader, _OutlineReader):
+            reader.take_effect = self._add
         reader.read()
         if self.last < chosen.covered:  # the last entries are damaged, but the snapshot has their result
             self.first, self.last, self.term = chosen.covered + 1, chosen.covered, self.snapshots[-1].term
@@ -82,6 +110,7 @@ class Log:
                     self.segments.append(segment.file)
                     self.ends.append(end)
                     self.times.append(time)
+        self.times = plausible(self.times)
         self.members = self._earlier_members()
         self.loss = reader.loss(self.last, 0) if reader.ended else None
 
@@ -89,19 +118,18 @@ class Log:
         look()
         if self.damage and self.damage[-1].first <= entry.index <= self.damage[-1].last:
             return
-        if entry.index != self.last + 1:  # older entries are damaged, so their successors do not tell everything
-            self.first, self.term = entry.index, 0
+        self._add(entry.index, entry.term, read_effect(source, entry))
+
+    def _add(self, index: int, term: int, effect: Effect) -> None:
+        if index != self.last + 1:  # older entries are damaged, so their successors do not tell everything
+            self.first, self.term = index, 0
             self.events.clear()
-        frames = members = None
-        if entry.type == COMMAND:
-            frames = read_command(source, entry)
-        elif entry.type == CONFIGURATION:
-            members = decode_configuration(source.read(entry.at, entry.size), entry.index).members
-        elected = 0 < self.term < entry.term
+        frames, version, members = effect
+        elected = 0 < self.term < term
         if (frames and frames.numbers) or members is not None or elected:
-            self.events.append(LogEvent(entry.index, entry.term, frames, members, elected))
-        self.term = entry.term
-        self.last = entry.index
+            self.events.append(LogEvent(index, term, frames, members, elected, version))
+        self.term = term
+        self.last = index
 
     def _earlier_members(self) -> tuple[StoredMember, ...] | None:
         """The members before the first entry, as a snapshot has them."""
@@ -127,6 +155,12 @@ class Log:
         if isinstance(self.files, PackedFolder):
             return ", and ".join(f"{min(run[0].first, run[0].last)} to {run[-1].last}" for run in self.files.runs())
         return f"{self.first} to {self.last}"
+
+    @property
+    def certain_from(self) -> int:
+        """The first entry whose old values are all known."""
+        bases = [one.index for one in self.snapshots if one.index >= self.first - 1]
+        return 1 if self.first == 1 else min(bases, default=self.last) + 1
 
     @property
     def follows_damage(self) -> bool:
@@ -187,19 +221,29 @@ class Log:
 
 
 @contextmanager
-def open_log(place: DataPlace) -> Iterator[Log]:
+def open_log(place: DataPlace, is_lazy: bool = False) -> Iterator[Log]:
     """Read the log of a directory, whether its node runs or not. Its files stay readable inside the block. Raises
     Error."""
     with ExitStack() as stack:
         with explained("read", place.shown, sudo=True):
             files, _ = stack.enter_context(steady(place.files))
-            log = Log(place, files)
+            log = Log(place, files, is_lazy)
         yield log
 
 
-def open_newest(places: Sequence[DataPlace]) -> AbstractContextManager[Log]:
+def open_newest(places: Sequence[DataPlace], is_lazy: bool = False) -> AbstractContextManager[Log]:
     """The same for the directory with the newest log."""
-    return open_log(max(places, key=_last_entry) if len(places) > 1 else places[0])
+    return open_log(max(places, key=_last_entry) if len(places) > 1 else places[0], is_lazy)
+
+
+def open_rest(log: Log, first: int | None = None) -> AbstractContextManager[Log]:
+    """The same log up to its end, of which an archive's may be only a part: from `first` on, or only the end."""
+    files = log.files
+    if not isinstance(files, PackedFolder):
+        return nullcontext(log)
+    end = next(run[-1].last for run in files.runs() if run[-1].last >= log.last)
+    rest = files.during(end if first is None else first - 1, end)
+    return open_log(DataPlace(log.place.path, log.place.shown, rest), is_lazy=first is not None)
 
 
 def _last_entry(place: DataPlace) -> tuple[int, int]:

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+from bisect import bisect_right
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from typing import BinaryIO
 
 from ..datadir.page_file import PageFile
-from ..draft import scratch_file
+from ..draft import cannot, scratch_file
 from ..errors import Error, reason_of
 from ..interrupts import look
 from ..storage.damage import Damaged, finding
@@ -22,6 +23,14 @@ from .schema import ROOT
 _MOST_SEGMENTS = 50  # that are open at the same time
 _TOGETHER = 64  # pages that are copied at once
 
+_Fetch = Callable[[LogEvent, int], bytes]
+
+
+class DamagedSegment(Error):
+    """A segment of an archive, which ends with the entry `last`, turned out to be damaged when it was unpacked."""
+
+    last = 0
+
 
 class Pages(PageFile):
     """The pages of one database, in `file` or a temporary one. Numbers begin at 1.
@@ -34,6 +43,7 @@ class Pages(PageFile):
         self.page_size = 4096
         self._is_ours = file is None
         self._known = bytearray(1024)  # 1 for each known page, by number; with room for more
+        self._deferred: dict[int, tuple[_Fetch, LogEvent, int]] = {}
 
     def close(self) -> None:
         if self._is_ours:
@@ -42,7 +52,7 @@ class Pages(PageFile):
     @property
     def last(self) -> int:
         """The greatest number of a page that may be known."""
-        return max(len(self._known) - 1, 0)
+        return max(len(self._known) - 1, max(self._deferred, default=0))
 
     def clear(self) -> None:
         super().clear()
@@ -53,6 +63,9 @@ class Pages(PageFile):
 
     def read(self, number: int) -> bytes | None:
         """A page; None if its content is unknown."""
+        if number in self._deferred:
+            fetch, event, at = self._deferred[number]
+            self.write(number, fetch(event, at))
         if not self.knows(number):
             return None
         self.flush()
@@ -61,7 +74,14 @@ class Pages(PageFile):
     def write(self, number: int, page: bytes) -> None:
         self.page_size = len(page)
         self._learn(number, 1)
+        self._deferred.pop(number, None)
         super().write(number, page)
+
+    def defer(self, event: LogEvent, fetch: _Fetch) -> None:
+        """Note the pages of a transaction, and `fetch` one only if it is read."""
+        assert event.frames
+        for at, number in enumerate(event.frames.numbers):
+            self._deferred[number] = fetch, event, at
 
     def write_run(self, number: int, pages: bytes) -> None:
         """Write consecutive pages after the first one of the database."""
@@ -172,7 +192,14 @@ class Moment(Collector):
             if len(self._open) == _MOST_SEGMENTS:
                 self._stack.close()
                 self._open.clear()
-            self._open[name] = self._stack.enter_context(self.log.files.source(name))
+            try:
+                self._open[name] = self._stack.enter_context(self.log.files.source(name))
+            except OSError as error:
+                if error.errno:  # it has none if a file of an archive is damaged
+                    raise cannot("read", name, error) from None
+                damaged = DamagedSegment(f"{name}: {error}", advice="Run dqshell archive --verify.")
+                damaged.last = self.log.ends[bisect_right(self.log.segments, name) - 1]
+                raise damaged from None
         return self._open[name]
 
     # Receives the pages of a snapshot (storage.pages.Collector).

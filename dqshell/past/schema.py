@@ -13,7 +13,6 @@ import re
 import sqlite3
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from itertools import groupby
 
 from ..datadir.page_file import scratch_database
 from ..driver import Value
@@ -29,7 +28,6 @@ Row = tuple[Value, ...]
 ROOT = 1
 """The root page of the schema's own tree."""
 
-_ROWIDS = "rowid", "_rowid_", "oid"
 OBJECTS = "CREATE TABLE objects(type TEXT, name TEXT, tbl_name TEXT, rootpage INTEGER, sql TEXT)"
 _UP_TO_NAME = re.compile(r"^.*?(?=\s*\()")
 _TOGETHER = 64  # cells that are tried on one page
@@ -45,10 +43,6 @@ class TableDecoder:
         columns  the names of all columns
         keys     the positions of the columns of the primary key, if it has one
         is_rowid whether the only column of the key represents the rowid
-        stored   the names of the columns that can be written, because they are not generated
-        rowid    another name of the rowid, if the table has a rowid that no column represents, or ""
-        foreign_keys  for each reference: the other table, the columns here, those there (none if they are its key), and
-                 what happens here if the other row is deleted
 
     Raises Unreadable.
     """
@@ -71,7 +65,6 @@ class TableDecoder:
             self._root = int(self._run("SELECT min(rootpage) FROM sqlite_schema WHERE rootpage > 0")[0][0])  # type: ignore[arg-type]
             self._pages = int(self._run("PRAGMA page_count")[0][0])  # type: ignore[arg-type]
             indexes = self._run(f"PRAGMA index_list({quoted(name)})")
-            references = self._run(f"PRAGMA foreign_key_list({quoted(name)})")
         except BaseException:
             self.close()
             raise
@@ -80,14 +73,6 @@ class TableDecoder:
         self.keys = [at for _, at in keys]
         is_integer = len(keys) == 1 and str(found[self.keys[0]][2]).upper() == "INTEGER"
         self.is_rowid = is_integer and all(row[3] != "pk" for row in indexes)
-        self.stored = [str(row[1]) for row in found if row[6] == 0]
-        names = {column.lower() for column in self.columns}
-        has_rowid = not (self.is_rowid or any(row[3] == "pk" and self._is_whole(str(row[1])) for row in indexes))
-        self.rowid = next((one for one in _ROWIDS if one not in names), "") if has_rowid else ""
-        self.foreign_keys = [
-            (str(rows[0][2]), [str(row[3]) for row in rows], [str(row[4]) for row in rows if row[4]], str(rows[0][6]))
-            for rows in (list(same) for _, same in groupby(references, lambda row: row[0]))
-        ]
         self._select = f"SELECT * FROM {quoted(name)} NOT INDEXED"
 
     def _create(self, sql: str) -> None:
@@ -101,10 +86,6 @@ class TableDecoder:
             self._lacks.append(found[1])
             self._connection.create_function(found[1], -1, lambda *_: 1 // 0, deterministic=True)
             self._create(sql)
-
-    def _is_whole(self, index: str) -> bool:
-        """Whether the index contains the whole rows, as that of a table WITHOUT ROWID does."""
-        return all(row[1] != -1 for row in self._run(f"PRAGMA index_xinfo({quoted(index)})"))
 
     def close(self) -> None:
         self._connection.close()
@@ -196,7 +177,7 @@ class Schema:
         self.all = {(one.kind, one.name): one for one in definitions}
         self.by_root = {one.root: one for one in self.all.values() if one.root}
         self.roots = {ROOT, *self.by_root}
-        self.virtual = {one.name for one in self.all.values() if one.kind == "table" and not one.root}
+        self.tables = frozenset(one.name for one in self.all.values() if one.kind == "table")
 
     def renamed(self, new: Schema, written: Container[int]) -> dict[str, str]:
         """The new names of renamed tables. They keep their root.

@@ -4,19 +4,24 @@ from __future__ import annotations
 
 import re
 from collections import deque
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import closing, contextmanager, suppress
+from dataclasses import dataclass, field, replace
+from functools import lru_cache
+from itertools import chain, islice
+from math import inf
 from time import time as now
 
+from .. import products
 from ..datadir.data_places import DataPlace
 from ..datadir.packed import LAST, PackedFolder
 from ..driver.statement import fold
-from ..errors import InterfaceError
+from ..errors import Error, InterfaceError
 from ..render.values import text_literal
-from .changes import UNKNOWN, Change, Key
+from .changes import DELETE, INSERT, UNKNOWN, UNREADABLE, UPDATE, Change, Key, RowChanges, changed_columns
 from .history import Step, history
 from .log import Log, open_newest
+from .moment import Moment
 from .times import SECONDS, read_time
 
 _PART = re.compile(r"(\s*'(?:[^']|'')*'\s*|[^,]*),")  # of a key
@@ -26,10 +31,40 @@ ESTIMATE = "that entry is an estimate: `dqshell history` shows what came before 
 """The notice for an entry that `entry_of` has chosen for a time."""
 
 
+@dataclass
+class LeftOut:
+    """The entries that a list does not show, although they may matter.
+
+    noise     have changes that only say that a member of the `product` is alive
+    unknown   may have changed what was asked for, but the log does not tell
+    near      have an estimated time outside the span, but may have been written within it
+
+    `has_table`: the table that was asked for was seen.
+    """
+
+    noise: list[int] = field(default_factory=list)
+    unknown: list[int] = field(default_factory=list)
+    near: list[int] = field(default_factory=list)
+    product: str = ""
+    has_table: bool = False
+
+    def forget_before(self, first: int) -> None:
+        for entries in self.noise, self.unknown, self.near:
+            entries[:] = [one for one in entries if one >= first]
+
+
 @dataclass(frozen=True)
 class Selection:
-    """What to show. `key` is the text of a key; `since` and `until` are entries or times; `last`: so many
-    transactions."""
+    """What to show.
+
+    key           the text of a key
+    since, until  entries or times
+    last          so many transactions
+    grep          a text in the key or in a value, in any letter case
+    kinds         the kinds of changes; all if there are none
+    without       tables to leave out
+    hides_noise   leave out the heartbeats of a product
+    """
 
     database: str | None = None
     table: str | None = None
@@ -37,19 +72,24 @@ class Selection:
     since: str | None = None
     until: str | None = None
     last: int | None = None
+    grep: str | None = None
+    kinds: Sequence[str] = ()
+    without: Sequence[str] = ()
+    hides_noise: bool = False
 
     @contextmanager
-    def open(self, places: Sequence[DataPlace]) -> Iterator[tuple[Log, Iterator[Step]]]:
+    def open(self, places: Sequence[DataPlace]) -> Iterator[tuple[Log, Iterator[Step], LeftOut]]:
         """Open the newest log, and yield it with the selected changes. Of an archive, only what is needed is read.
 
-        Raises InterfaceError, also if the log does not have the entries.
+        What was left out is known when the last change was read. Raises InterfaceError, also if the log does not have
+        the entries.
         """
         count = self.last if self.since is None else None
         while True:
-            with open_newest(during(places, self.since, self.until, count)) as log:
-                steps = self._steps(log) if log.last >= log.first else iter(())
-                if steps is not None:
-                    yield log, steps
+            with open_newest(during(places, self.since, self.until, count), is_lazy=True) as log:
+                found = self._steps(log) if log.last >= log.first else (iter(()), LeftOut())
+                if found is not None:
+                    yield log, *found
                     return
             assert count
             count *= _MORE
@@ -62,12 +102,15 @@ class Selection:
             return int(self.since or 0) < log.first
         return not log.ends or _read(self.since, now())[0] <= log.times[log.segment_of(log.first)]
 
-    def _steps(self, log: Log) -> Iterator[Step] | None:
+    def _steps(self, log: Log) -> tuple[Iterator[Step], LeftOut] | None:
         """The selected changes; None if an archive has earlier entries that may be among them."""
         first, last = self._range(log)
-        goes_back = self.since is None and isinstance(log.files, PackedFolder) and log.files.has_before(log.first)
+        left_out = LeftOut()
         if self.last is None:
-            return self._between(log, first, last)
+            return self._between(log, first, last, left_out), left_out
+        goes_back = self.since is None and isinstance(log.files, PackedFolder) and log.files.has_before(log.first)
+        if goes_back:  # the part before the snapshot is known only together with the earlier entries
+            first = max(first, log.certain_from)
         transactions = [
             event.index
             for event in log.events
@@ -75,33 +118,81 @@ class Selection:
         ]
         if goes_back and len(transactions) < self.last:
             return None
-        if self.table is None and self.key is None:  # begin at once
-            return self._between(log, transactions[-self.last] if self.last <= len(transactions) else first, last)
         count = self.last
         while True:
             begin = transactions[-count] if count < len(transactions) else first
-            found = deque(self._between(log, begin, last), self.last)
-            if len(found) == self.last or begin == first:
-                break
+            left_out = LeftOut()
+            steps = self._between(log, begin, last, left_out)
+            if self._takes_all and count == self.last:
+                begun = list(islice(steps, 1))
+                steps = chain(begun, steps)
+                if not (left_out.noise or (self.hides_noise and any(product_of(one.tables) for one in begun))):
+                    return steps, left_out  # begin at once
+            found = deque(steps, self.last)
+            if len(found) == self.last:
+                left_out.forget_before(found[0].event.index)
+                return iter(found), left_out
+            if begin == first:
+                return None if goes_back else (iter(found), left_out)
             count *= _MORE
-        return None if goes_back and len(found) < self.last else iter(found)
 
-    def _between(self, log: Log, first: int, last: int) -> Iterator[Step]:
-        for step in history(log, first, last, self.database):
-            changes = self._filtered(step.changes)
-            if changes:
-                yield Step(step.event, step.time, step.database, changes)
+    @property
+    def _takes_all(self) -> bool:
+        """Whether each transaction in the range is shown, unless it is noise."""
+        return not (self.table is not None or self._seeks_rows or self.without or self._span() != (-inf, inf))
 
-    def _filtered(self, changes: Sequence[Change]) -> Sequence[Change]:
-        """The changes of this table and key, and those of which it is unknown whether they belong to them."""
-        if self.table is not None:
-            table = fold(self.table)
-            changes = [one for one in changes if fold(one.table) == table or (one.change == UNKNOWN and not one.table)]
-        if self.key is None:
-            return changes
-        found = [one for one in changes if one.key is not None and _is_typed(one.key, self.key)]
-        there = {one.table for one in found}
-        return found + [one for one in changes if one.change == UNKNOWN and one.key is None and one.table not in there]
+    @property
+    def _seeks_rows(self) -> bool:
+        return self.key is not None or self.grep is not None or bool(self.kinds)
+
+    def _span(self) -> tuple[float, float]:
+        """The times between which to show entries."""
+        since, until = self.since, self.until
+        begin = -inf if since is None or since.isdecimal() else _read(since, now())[0]
+        return begin, inf if until is None or until.isdecimal() or _is_now(until) else _end(since, until)
+
+    def _between(self, log: Log, first: int, last: int, left_out: LeftOut) -> Iterator[Step]:
+        begin, end = self._span()
+        for step in history(log, first, last, self.database, self.table, self.key):
+            if step.is_exact and step.time > end:
+                break
+            if step.is_exact and step.time < begin:
+                left_out.near.clear()
+                continue
+            is_inside = begin <= step.time <= end
+            changes = self._filtered(step, left_out if is_inside else LeftOut())
+            if changes and (is_inside or any(one.change == UNREADABLE for one in changes)):
+                yield step if changes is step.changes else replace(step, changes=changes)
+            elif changes:
+                left_out.near.append(step.event.index)
+
+    def _filtered(self, step: Step, left_out: LeftOut) -> Sequence[Change]:
+        changes, index = step.changes, step.event.index
+        left_out.has_table |= any(one.table for one in changes)
+        if self.without:
+            changes = [one for one in changes if fold(one.table) not in map(fold, self.without)]
+        if self._seeks_rows or self.table is not None:
+            vague = [one for one in changes if one.change == UNKNOWN and one.key is None]
+            vague = [one for one in vague if self._seeks_rows or not one.table]
+            changes = [one for one in changes if one not in vague and self._is_sought(one)]
+            if vague and not (self.key is not None and changes):
+                left_out.unknown.append(index)
+        if self.hides_noise and (product := product_of(step.tables)):
+            shown = [one for one in changes if not _is_noise(product, one)]
+            if len(shown) < len(changes):
+                left_out.noise.append(index)
+                left_out.product = product.title
+            return shown
+        return changes
+
+    def _is_sought(self, change: Change) -> bool:
+        if change.change == UNREADABLE:
+            return True
+        if self.kinds and change.change not in self.kinds:
+            return False
+        if self.key is not None and (change.key is None or not _is_typed(change.key, self.key)):
+            return False
+        return self.grep is None or _contains(change, self.grep.casefold())
 
     def _range(self, log: Log) -> tuple[int, int]:
         """The first and the last entry to show."""
@@ -115,13 +206,54 @@ class Selection:
                 begin = _read(self.since, now())[0]
                 first = next((end for end, at in zip(log.ends, log.times, strict=True) if at >= begin), log.last + 1)
                 first = max([log.first, *(one + 1 for one in log.ends if one < first)])
-        if self.until is not None:
+        if self.until is not None and not _is_now(self.until):
             if self.until.isdecimal():
                 last = log.check(int(self.until))
             else:
                 end = _end(self.since, self.until)
                 last = max([index for index in log.ends if (log.bounds(index)[0] or 0.0) <= end], default=log.first - 1)
         return first, last
+
+
+@lru_cache(maxsize=64)
+def product_of(tables: frozenset[str]) -> products.Product | None:
+    """The product whose database has these tables."""
+    return products.by_tables(tables)
+
+
+def tables_at_end(log: Log, database: str | None) -> list[frozenset[str]]:
+    """The names of the tables in one database or in each, after the last entry, as far as they can be read."""
+    found = []
+    with suppress(Error, IndexError, ValueError), closing(Moment(log, log.last, database)) as moment:
+        for pages in moment.databases.values():
+            with closing(RowChanges(pages)) as rows:
+                found.append(rows.schema.tables)
+    return found
+
+
+def is_noise(step: Step) -> bool:
+    """Whether a transaction only says that a member of a product is alive."""
+    product = product_of(step.tables)
+    return product is not None and bool(step.changes) and all(_is_noise(product, one) for one in step.changes)
+
+
+def _is_noise(product: products.Product, change: Change) -> bool:
+    if change.change not in (INSERT, UPDATE, DELETE):
+        return False
+    before, after = change.before, change.after
+    return product.is_noise(
+        change.table, changed_columns(before, after) if before and after else [*(before or after or ())]
+    )
+
+
+def _contains(change: Change, text: str) -> bool:
+    """Whether the key or a value contains this text, which is in lower case."""
+    values: Iterable[object] = [change.key, *(change.before or {}).values(), *(change.after or {}).values()]
+    return any(
+        text in (one.decode("utf-8", "replace") if isinstance(one, bytes) else str(one)).casefold()
+        for one in values
+        if one is not None and not isinstance(one, tuple)
+    )
 
 
 def during(
@@ -134,9 +266,11 @@ def during(
         files = place.files
         if isinstance(files, PackedFolder):
             first, last = 0, LAST
-            if since is not None:
+            if since is not None and _is_now(since):
+                first = LAST
+            elif since is not None:
                 first = int(since) - 1 if since.isdecimal() else files.entry_before(_read(since, now())[0])
-            if until is not None:
+            if until is not None and not _is_now(until):
                 last = int(until) if until.isdecimal() else files.entry_after(_end(since, until))
             if count is not None:
                 first = max(min(last, files.runs()[-1][-1].last) - count, 0)
@@ -149,7 +283,7 @@ def entry_of(log: Log, text: str) -> int:
     """The entry that was the last one at this moment: its index, or a time as people type it. Raises InterfaceError."""
     if text.isdecimal():
         return log.check(int(text))
-    time = _read(text, now())[0]
+    time = inf if _is_now(text) else _read(text, now())[0]
     known = [end for end, at in zip(log.ends, log.times, strict=True) if at <= time]
     found = max(known, default=log.first - 1)
     steps = history(log, found + 1, min([end for end in log.ends if end > found], default=log.last))
@@ -158,6 +292,11 @@ def entry_of(log: Log, text: str) -> int:
     if found < log.first or may_be_lost:
         raise InterfaceError(f"the log has nothing from {text}", advice=f"It has the entries {log.extent()}.")
     return found
+
+
+def _is_now(text: str) -> bool:
+    """Whether this means the last entry, whatever the clocks say."""
+    return text.strip().lower() == "now"
 
 
 def _read(text: str, now: float) -> tuple[float, float]:

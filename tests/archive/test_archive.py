@@ -72,7 +72,8 @@ def test_a_gap_is_reported_and_both_sides_are_whole(node: RecordedNode, to: Path
     check(node, to, first=50)
     node.fill(3)
     node.save(31)
-    assert copy(node, to).code == 0
+    done = copy(node, to)
+    assert (done.code, done.stderr, done.stdout) == (1, Facts("gap", "23 to 30"), Facts("1 gap", "3 new"))
     assert "--until 22" in within("history", "--directory", str(to)).stderr
     assert "\n22  " in within("history", "--directory", str(to), "--until", "22").stdout
     done = within("archive", "--verify", str(to))
@@ -174,7 +175,7 @@ def test_a_wiped_node_continues_when_it_has_joined_again(node: RecordedNode, to:
     assert rows_at(to, 22) == node.states[22]
     node.fill(10)
     node.save(31)
-    assert copy(node, to).code == 0
+    assert copy(node, to).stdout == Facts("1 gap", "10 new")
     check(node, to, first=31)
     assert rows_at(to, 22) == node.states[22]
 

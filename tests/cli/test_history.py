@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.commands.past.history import lines_of
+from dqshell.commands.past.lines import lines_of
 from dqshell.past.changes import Change
 from dqshell.storage.configuration import Configuration, StoredMember, encode_configuration
 from dqshell.storage.segments import CONFIGURATION
@@ -143,7 +143,7 @@ def test_undoing_selects_nothing_else(tmp_path: Path) -> None:
 
 
 def test_a_selection_without_changes_is_said(home: str) -> None:
-    done = within("history", "library", "--directory", home, "--table", "boks")
+    done = within("history", "library", "--directory", home, "--table", "books", "--key", "9")
     assert (done.code, done.stdout) == (0, "")
     assert "no changes" in done.stderr
 

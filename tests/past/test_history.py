@@ -12,10 +12,11 @@ from dqshell import interrupts
 from dqshell.datadir.data_places import DataPlace
 from dqshell.errors import Cancelled
 from dqshell.past.btree import Cell
-from dqshell.past.changes import SCHEMA, UNKNOWN
+from dqshell.past.changes import SCHEMA, UNKNOWN, UNREADABLE
 from dqshell.past.history import history
 from dqshell.past.log import open_log
-from dqshell.past.schema import TableDecoder, Unreadable
+from dqshell.past.schema import TableDecoder
+from tests.facts import Facts
 from tests.past.recorded import Recorded, record
 from tests.storage.build import Home, compress, snapshot_data
 
@@ -205,9 +206,9 @@ def test_a_value_that_needs_such_a_function_is_not_guessed(tmp_path: Path) -> No
     database = Recorded(tmp_path / "library")
     database.connection.create_function("newer", 1, str, deterministic=True)
     home.write(1, [database.run("CREATE TABLE t(a, b AS (newer(a)))", "INSERT INTO t VALUES (1)") or b""])
-    with pytest.raises(Unreadable, match="newer") as refused:
-        read(home, 1)
-    assert sqlite3.sqlite_version in refused.value.advice
+    [_, change] = read(home, 1)[0].changes
+    assert (change.change, change.table, change.after) == (UNREADABLE, "t", None)
+    assert change.why == Facts("newer", sqlite3.sqlite_version)
 
 
 def test_old_definitions_on_a_page_that_was_unknown_are_not_new(tmp_path: Path) -> None:

@@ -30,7 +30,7 @@ from ..datadir.inspection import installed_version, readable_size
 from ..framework.call import Call
 from ..framework.options import connection_options
 from ..framework.parsing import Command, Kind
-from ..past.history import lines_of
+from ..past.lines import lines_of
 from .metrics import STEP, open_database
 from .metrics import size as measured
 

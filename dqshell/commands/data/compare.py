@@ -16,7 +16,7 @@ from ..cluster.nodes import connect_to_leader
 from ..framework.call import Call
 from ..framework.options import show_options
 from ..framework.parsing import Command, Kind
-from ..past.history import lines_of
+from ..past.lines import lines_of
 
 _MOST_ROWS = 10  # shown for each node
 

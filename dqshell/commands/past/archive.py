@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+import json
 import os
+import re
+from collections.abc import Iterator
 from contextlib import ExitStack
-from time import localtime, monotonic, strftime, time
+from time import monotonic, time
 
 import click
 
 from ...archive.checking import check_archive
 from ...archive.copying import Copied, copy_new
-from ...archive.store import Store
+from ...archive.keeping import remove_old, why_too_seldom
+from ...archive.store import MOVE_IT, Store, note_run
+from ...archive.survey import Survey, survey
 from ...config.schema import number
 from ...datadir.data_places import find_data
 from ...datadir.packed import PackedFolder, is_packed
@@ -18,28 +23,42 @@ from ...draft import explained
 from ...errors import ConfigurationError, Error, ExitCode, InterfaceError
 from ...interrupts import sleep
 from ...output.console import Console
-from ...past.times import SECONDS
+from ...past.reach import shown_time
+from ...render.values import sanitize
 from ..data.copies import only_one
 from ..datadir.inspection import readable_size
 from ..framework.call import Call
-from ..framework.options import data_options
+from ..framework.options import data_options, one_of
 from ..framework.parsing import Command, Kind
 
 _SETTLED = 0.1  # seconds; several writes in less time may leave the same time
+_UNITS = (
+    (1, "s sec second seconds"),
+    (60, "m min minute minutes"),
+    (3600, "h hour hours"),
+    (86400, "d day days"),
+    (7 * 86400, "w week weeks"),
+    (31 * 86400, "mo month months"),  # the longest, so that nothing goes too early
+    (366 * 86400, "y year years"),
+)
 
 
 @click.command(cls=Command)
 @click.argument("dir", type=Kind("DIR"), metavar="[DIR]")
 @click.argument("to", type=Kind("TO"), required=False, metavar="TO")
 @click.option("--every", type=Kind("SECONDS", number(1, of=int).parse), help="go on, and copy what is new so often")
-@click.option("--keep", type=Kind("AGE"), help="remove what is older, such as 30d, 8w or 12h")
+@click.option("--keep", type=Kind("AGE"), help="remove what is older, such as 12h, 30d, 8w or 6mo")
 @click.option("--verify", is_flag=True, help="check that every moment in the archive TO can be rebuilt")
+@click.option("--status", is_flag=True, help="only describe the archive TO; exit with 1 if it has a gap")
+@click.option("-f", "--format", "form", type=one_of("text|json|prometheus"), help="how to describe the archive")
 @data_options
-def archive(call: Call, *words: str, every: int | None, keep: str | None, verify: bool) -> ExitCode:
+def archive(
+    call: Call, *words: str, every: int | None, keep: str | None, verify: bool, status: bool, form: str | None
+) -> ExitCode:
     """Copy what is new in the data directory of a node to the folder TO, and describe TO in one line.
 
     The node may run; it is not asked. Run it regularly, or use --every: nodes remove entries after some time. Exits
-    with 1 if that happened before they were copied.
+    with 1 as long as the archive has a gap.
 
     TO can be read like a node's directory. For a database as it was at any time, use `dqshell backup` with --directory
     and --at.
@@ -48,24 +67,29 @@ def archive(call: Call, *words: str, every: int | None, keep: str | None, verify
       dqshell archive /var/lib/app/data /backup/app --keep 30d
       sudo dqshell -C microk8s archive /backup/microk8s --every 60
       dqshell archive --verify /backup/app
+      dqshell archive --status /backup/app -f prometheus
     """
     console, to = call.console, words[-1]
-    if verify:
-        if len(words) != 1 or every or keep:
-            raise InterfaceError("--verify takes one folder, and no other option")
-        return _verify(console, to)
+    if verify or status:
+        if len(words) != 1 or every or keep or (verify and (status or form)):
+            raise InterfaceError(f"{'--verify' if verify else '--status'} takes one folder, and does not copy")
+        if not is_packed(to):
+            raise Error(f"{to} is not an archive")
+        return _verify(console, to) if verify else _describe(console, to, form, None)
     age = None if keep is None else _seconds(keep)
     directory = words[0] if len(words) == 2 else call.data_directories()[0]
     if every is None:
-        return _archive(console, directory, to, age)
+        return _describe(console, to, form, _archive(console, directory, to, age, None))
     seen: object = None
     while True:  # until the user stops it
         begun = monotonic()
         try:
             state = _state(directory)
             if state is None or state != seen:
-                _archive(console, directory, to, age)
+                _describe(console, to, form, _archive(console, directory, to, age, every))
                 seen = state
+            else:
+                note_run(to)
         except InterfaceError:
             raise
         except Error as error:  # the next attempt follows
@@ -74,11 +98,8 @@ def archive(call: Call, *words: str, every: int | None, keep: str | None, verify
         sleep(max(begun + every - monotonic(), 0.0))
 
 
-def _archive(console: Console, directory: str, to: str, keep: float | None) -> ExitCode:
-    """Copy what is new, remove what is older than `keep` seconds, and describe the archive.
-
-    Returns FAILED if it lacks something. Raises Error.
-    """
+def _archive(console: Console, directory: str, to: str, keep: float | None, every: int | None) -> Copied:
+    """Copy what is new, and remove what is older than `keep` seconds. Raises Error."""
     with ExitStack() as stack:
         place = only_one(stack.enter_context(find_data([directory])), directory)
         if not place.path or is_packed(place.path):
@@ -86,27 +107,74 @@ def _archive(console: Console, directory: str, to: str, keep: float | None) -> E
         if os.path.realpath(to).startswith(os.path.join(os.path.realpath(place.path), "")):
             raise ConfigurationError(f"{to} is inside {directory}, and would be lost with it")
         store = stack.enter_context(Store(to))
-        copied = Copied()
+        copied, before = Copied(), store.last
+        oldest = 0.0 if keep is None else time() - keep
         try:
-            copy_new(place, store, copied)
+            copy_new(place, store, copied, oldest)
         finally:
             for note in copied.notes:
                 console.notice(note)
             for lack in copied.lacks:
-                console.say(f"warning: {lack}")
+                console.tell("warning", lack, shown=True)
+        assert store.last
+        if why := why_too_seldom(place.files, every, store.last.entry, before.entry if before else None):
+            console.tell("warning", why, shown=not copied.lacks)
         with explained("write", to):
             store.tidy()
-            if keep is not None:
-                store.remove_before(time() - keep)
-            size = store.size()
-            oldest = store.files.runs()[0][0]
-            bases = store.files.snapshots() if oldest.first > 1 else []  # earlier moments cannot be rebuilt
-            marks = store.files.marks(bases[0].file if bases else oldest.file)
-    last = store.last
-    assert last
-    first = f"from {_shown(marks[0].time)} " if marks else ""
-    console.line(f"{to}: {first}to {_shown(last.time)}, entry {last.entry}, {readable_size(size)}; {copied.new} new")
-    return ExitCode.FAILED if copied.lacks else ExitCode.OK
+            for note in () if keep is None else remove_old(store, oldest, keep):
+                console.notice(note)
+    note_run(to)
+    return copied
+
+
+def _describe(console: Console, to: str, form: str | None, copied: Copied | None) -> ExitCode:
+    """Describe an archive, after a run or by itself. Returns FAILED if it has a gap. Raises Error."""
+    with explained("read", to):
+        found = survey(PackedFolder(to))
+    for first, last in found.gaps:
+        if copied is None or copied.gap != first:
+            lacks = f"entries {first} to {last}" if last > first else f"entry {first}"
+            console.tell("warning", f"the archive has a gap: it lacks {lacks}", shown=True)
+    if form == "prometheus":
+        for line in _metrics(to, found):
+            console.line(line)
+    elif form == "json":
+        console.line(json.dumps({"archive": to, **{name: value for name, _, value in _figures(found)}}))
+    else:
+        console.line(_line(to, found) + (f"; {copied.new} new" if copied else ""))
+    return ExitCode.FAILED if found.gaps or (copied and copied.lacks) else ExitCode.OK
+
+
+def _line(to: str, found: Survey) -> str:
+    """The span after the last gap. Its entries may begin earlier than its moments."""
+    part = found.parts[-1]
+    span = f"from {shown_time(part.since)} to {shown_time(part.until)}" if part.base else "no moment can be rebuilt"
+    if part.since - part.begun >= 1:
+        span += f" (changes since {shown_time(part.begun)})"
+    gaps = f", after {len(found.gaps)} gap{'s' * (len(found.gaps) > 1)}" if found.gaps else ""
+    return f"{to}: {span}, entry {part.last}{gaps}, {readable_size(found.size)}"
+
+
+def _figures(found: Survey) -> list[tuple[str, str, float]]:
+    part, missing = found.parts[-1], sum(last - first + 1 for first, last in found.gaps)
+    return [
+        ("age_seconds", "Age of the last entry.", round(max(time() - part.until, 0.0), 3)),
+        ("span_seconds", "Time up to the last entry in which every moment can be rebuilt.", round(found.span, 3)),
+        ("gaps", "Gaps between the entries.", len(found.gaps)),
+        ("missing_entries", "Entries in these gaps.", missing),
+        ("last_entry", "Index of the last entry.", part.last),
+        ("last_entry_timestamp_seconds", "When the last entry was written.", round(part.until, 3)),
+        ("last_run_timestamp_seconds", "When the node was last compared with the archive.", round(found.checked, 3)),
+        ("size_bytes", "Size of all files.", found.size),
+    ]
+
+
+def _metrics(to: str, found: Survey) -> Iterator[str]:
+    label = json.dumps(sanitize(os.path.abspath(to)), ensure_ascii=False)
+    for name, help, value in _figures(found):
+        yield f"# HELP dqlite_archive_{name} {help}"
+        yield f"# TYPE dqlite_archive_{name} gauge"
+        yield f"dqlite_archive_{name}{{archive={label}}} {value}"
 
 
 def _state(directory: str) -> object:
@@ -122,25 +190,25 @@ def _state(directory: str) -> object:
 
 def _verify(console: Console, path: str) -> ExitCode:
     """Check everything in an archive. Returns FAILED if anything is damaged or missing. Raises Error."""
-    if not is_packed(path):
-        raise Error(f"{path} is not an archive")
     problems: list[str] = []
     with explained("read", path):
         for first, last, begin, end in check_archive(PackedFolder(path), problems, console.progress):
-            span = f"entries {first} to {last}, {_shown(begin)} to {_shown(end)}"
+            span = f"entries {first} to {last}, {shown_time(begin)} to {shown_time(end)}"
             console.line(f"{path}: every moment can be rebuilt: {span}")
-    for problem in problems:
-        console.say(f"warning: {problem}")
+    for problem in dict.fromkeys(problems):
+        console.tell("warning", problem, shown=True)
+    if any("damaged" in problem for problem in problems):
+        console.tell("hint", MOVE_IT, shown=True)
     return ExitCode.FAILED if problems else ExitCode.OK
-
-
-def _shown(time: float) -> str:
-    return strftime("%Y-%m-%d %H:%M:%S", localtime(time))
 
 
 def _seconds(text: str) -> float:
     """The seconds in a duration like 30d. Raises InterfaceError."""
-    number, unit = text[:-1], text[-1:].lower()
-    if not (number.isascii() and number.isdigit()) or unit not in SECONDS or not int(number):
-        raise InterfaceError(f"--keep: expected a duration like 12h, 30d or 8w, not {text!r}")
-    return float(int(number) * SECONDS[unit])
+    found = re.fullmatch(r"([0-9]{1,9}) ?([a-zA-Z]+)", text.strip())
+    if found and found[2] == "M":
+        advice = f"Write {found[1]}mo for months, or {found[1]}m for minutes."
+        raise InterfaceError(f"--keep {text} is ambiguous", advice=advice)
+    unit = next((size for size, names in _UNITS if found and found[2].lower() in names.split()), 0)
+    if not (found and unit and int(found[1])):
+        raise InterfaceError(f"--keep: expected a duration like 12h, 30d, 8w or 6mo, not {text!r}")
+    return float(int(found[1]) * unit)

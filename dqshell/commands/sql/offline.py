@@ -18,7 +18,7 @@ from ...past.log import Log, open_newest
 from ...past.opened import FileNode, is_sqlite_file, open_file, open_moment
 from ...past.selection import ESTIMATE, during, entry_of
 from ..framework.dot_command import Command, Shell
-from ..past.history import lines_of
+from ..past.lines import lines_of
 from ..prompt.catalog import COMMANDS
 
 _SHOWN = 20  # changed rows

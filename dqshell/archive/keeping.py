@@ -1,0 +1,47 @@
+"""Tell whether a node keeps its entries until the next run, and remove what an archive need not keep."""
+
+from __future__ import annotations
+
+from ..past.reach import duration, reach_of, shown_time
+from ..storage.damage import entries
+from ..storage.files import Folder
+from .store import Store
+from .survey import survey
+
+_MOST_KEPT = 8192  # entries that a node keeps, unless its program sets fewer
+_MEASURABLE = 1024  # entries from which on their rate means something
+
+
+def why_too_seldom(node: Folder, every: int | None, last: int, before: int | None) -> str:
+    """A warning if the node, with twice its load, would remove entries before the next run; otherwise "".
+
+    `every`: the seconds between runs, if known. `last`, `before`: the last entry of this run, and of the one before.
+    """
+    reach = reach_of(node)
+    if reach is None:
+        return ""
+    count, seconds = last - reach.first + 1, reach.until - reach.begun
+    if reach.first == 1:  # it has removed nothing yet, so we know only the most that it will keep
+        if count < _MEASURABLE:
+            return ""
+        seconds, count = seconds * max(_MOST_KEPT / count, 1.0), max(count, _MOST_KEPT)
+    if every is not None and 2 * every > seconds:
+        return f"--every {every} is too seldom: the node keeps its entries for about {duration(seconds)}"
+    if before is not None and 2 * (last - before) > count:
+        return f"run it more often: {last - before} entries were new, and the node keeps about {count}"
+    return ""
+
+
+def remove_old(store: Store, oldest: float, keep: float) -> list[str]:
+    """Remove what is before the time `oldest`, which is `keep` seconds ago. Returns what went and what is left, in
+    words, if anything went. Raises OSError."""
+    before = survey(store.files).parts[0]
+    if not store.remove_before(oldest):
+        return []
+    parts = survey(store.files).parts
+    first, since = parts[0].base or parts[0].first, parts[0].since
+    gone = entries(min(before.base or before.first, first - 1), first - 1)
+    return [
+        f"removed what is older than {duration(keep)}: {gone}, from {shown_time(before.since)} on",
+        f"kept: {entries(first, parts[-1].last)}, {duration(parts[-1].until - since)} from {shown_time(since)} on",
+    ]

@@ -1,0 +1,44 @@
+"""Print the SQL that takes transactions back."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from ...datadir.data_places import find_data
+from ...errors import Refused
+from ...kube.guards import check_undo
+from ...output.console import Console
+from ...past.changes import UPDATE, Change
+from ...past.log import open_newest
+from ...past.selection import during, is_noise, product_of
+from ...past.undo import Span, read_undone, undo
+from .lines import masked
+
+
+def read_span(text: str) -> Span:
+    """The first and the last entry of "5120" or "5120..5123". Raises ValueError."""
+    found = re.fullmatch(r"\s*([0-9]{1,19})(?:\s*\.\.\s*([0-9]{1,19}))?\s*", text)
+    first, last = sorted([int(found[1]), int(found[2] or found[1])]) if found else (0, 0)
+    if not first:
+        raise ValueError("an entry such as 5120, or a range such as 5120..5123")
+    return first, last
+
+
+def print_undo(
+    console: Console, directory: str, database: str | None, spans: Sequence[Span], *, partial: bool, hides_secrets: bool
+) -> None:
+    """Print the whole script, or nothing. Raises Error."""
+    first, last = min(span[0] for span in spans), max(span[1] for span in spans)
+    with find_data([directory]) as places, open_newest(during(places, str(first), str(last)), is_lazy=True) as log:
+        undone = read_undone(log, spans, database, is_noise)
+        changes = [Change(row.table, UPDATE, row.key, row.before, row.after) for row in undone.rows]
+        check_undo(changes)
+        product = product_of(undone.tables) if hides_secrets else None
+        if product and any(masked(one, product) is not one for one in changes):  # masks would get into the data
+            raise Refused("the SQL contains secrets", advice="Send it to a pipe or a file, or use --show-secrets.")
+        lines = undo(log, undone, partial=partial)
+    for line in lines:
+        console.line(line)
+    if undone.left_out:
+        console.notice(f"not taken back: the heartbeats in {undone.left_out} of these entries")

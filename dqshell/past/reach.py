@@ -1,0 +1,63 @@
+"""Tell how far back a directory knows the past. Only the names and times of its files are read."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from time import localtime, strftime, time
+
+from ..datadir.packed import LAST, PackedFolder
+from ..storage.files import Folder
+from ..storage.names import chain, complete_snapshots, open_segments
+
+_OPEN = 3  # open segments, of which some are only allocated
+_UNITS = (86400, "day"), (3600, "hour"), (60, "minute"), (1, "second")
+
+
+@dataclass(frozen=True)
+class Reach:
+    """The log begins with the entry `first`. All old values are known from the entry `certain` on.
+
+    `begun`, `since`, `until`: about when these two and the last entry were written.
+    """
+
+    first: int
+    certain: int
+    begun: float
+    since: float
+    until: float
+
+    def __str__(self) -> str:
+        span = f"~{shown_time(self.since)}, {duration(self.until - self.since)} before the last entry"
+        return f"old values are certain from entry {self.certain} on ({span})"
+
+
+def reach_of(files: Folder) -> Reach | None:
+    """None if no moment can be rebuilt, or the files cannot be read. Of an archive, the part after its last gap."""
+    try:
+        if isinstance(files, PackedFolder):
+            files = files.during(0, LAST)
+        names = files.names()
+        snapshots = complete_snapshots(names)
+        log = chain(names, snapshots[-1].index if snapshots else 0)
+        bases = [one for one in snapshots if one.index >= log.first - 1] if log.first > 1 else []
+        written = [one.file for one in log.used] + open_segments(names) or [one.file for one in bases]
+        if not written or log.cut_off or (log.first > 1 and not bases):
+            return None
+        marks = files.marks(written[0]) if isinstance(files, PackedFolder) else []
+        begun = marks[0].time if marks else files.modified(written[0])
+        since = files.modified(bases[0].file) if bases else begun
+        until = min(max(map(files.modified, [*written[-_OPEN - 1 :], *(one.file for one in bases[-1:])])), time())
+    except OSError:
+        return None
+    return Reach(log.first, bases[0].index + 1 if bases else 1, min(begun, since, until), min(since, until), until)
+
+
+def shown_time(when: float) -> str:
+    return strftime("%Y-%m-%d %H:%M:%S", localtime(when))
+
+
+def duration(seconds: float) -> str:
+    """A duration in words, rounded down."""
+    size, unit = next((one for one in _UNITS if seconds >= 2 * one[0]), _UNITS[-1])
+    count = int(max(seconds, 0) // size)
+    return f"{count} {unit}{'s' * (count != 1)}"

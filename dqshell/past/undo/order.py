@@ -1,0 +1,79 @@
+"""Order the changes so that triggers, foreign keys and unique values are not in the way."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from graphlib import CycleError, TopologicalSorter
+
+from .present import Reference, Table
+from .rows import UndoneRow
+from .terms import loosely, values_of
+
+
+def order_tables(
+    rows: Mapping[str, Sequence[UndoneRow]], by_triggers: Mapping[str, set[str]], references: Sequence[Reference]
+) -> list[str]:
+    """The tables in the order in which to change them. If two rules conflict, the earlier one counts.
+
+    1. A table comes before those that its triggers write to. Then a row that a trigger has taken back is found so.
+    2. If a table loses or changes rows, those that refer to it come first, so that nothing cascades.
+    3. Otherwise it comes before them, because their triggers may look for it.
+    """
+    used = [one for one in references if one.child in rows and one.parent in rows]
+    losing = {name for name in rows if any(row.after for row in rows[name])}
+    pairs = [(name, other) for name in rows for other in sorted(by_triggers[name]) if other in rows]
+    pairs += [(one.child, one.parent) for one in used if one.parent in losing]
+    pairs += [(one.parent, one.child) for one in used]
+    earlier: dict[str, set[str]] = {name: set() for name in rows}  # also indirectly
+    for first, second in pairs:
+        if first != second and second not in earlier[first]:
+            for name in rows:
+                if name == second or second in earlier[name]:
+                    earlier[name] |= {first, *earlier[first]}
+    return sorted(rows, key=lambda name: len(earlier[name]))
+
+
+def order_rows(
+    table: Table, rows: Sequence[UndoneRow], references: Sequence[Reference]
+) -> tuple[list[UndoneRow], list[UndoneRow]]:
+    """The rows of a table in order, and those of them whose unique values must be put aside first.
+
+    A row gives up a unique value before another gets it. A new row goes after those that refer to it.
+    """
+    rows = sorted(rows, key=lambda row: (row.before is not None) + (row.after is None))
+    graph: dict[UndoneRow, list[UndoneRow]] = {row: [] for row in rows}
+    for unique in table.uniques:
+        for row, holder in _pairs(rows, unique, rows, unique, of_before=True):
+            graph[row].append(holder)
+    new = [row for row in rows if row.before is None]
+    for one in references:
+        if one.child == one.parent == table.name:
+            for child, parent in _pairs(rows, one.columns, new, one.to, of_before=False):
+                graph[parent].append(child)
+    aside: list[UndoneRow] = []
+    while any(graph.values()):
+        try:
+            return list(TopologicalSorter(graph).static_order()), aside
+        except CycleError as error:
+            cycle = error.args[1]  # each comes before the next
+            at = next((at for at, row in enumerate(cycle[:-1]) if row.before and row.after), 0)
+            graph[cycle[at + 1]].remove(cycle[at])
+            if cycle[at].before:
+                aside.append(cycle[at])
+    return rows, aside
+
+
+def _pairs(
+    rows: Iterable[UndoneRow],
+    columns: Iterable[str],
+    others: Iterable[UndoneRow],
+    their_columns: Iterable[str],
+    *,
+    of_before: bool,
+) -> Iterator[tuple[UndoneRow, UndoneRow]]:
+    """Yield each row with the other one that has its values now."""
+    holders = {loosely(values): one for one in others if (values := values_of(one.after, their_columns))}
+    for row in rows:
+        values = values_of(row.before if of_before else row.after, columns)
+        if values and (holder := holders.get(loosely(values), row)) is not row:
+            yield row, holder

@@ -1,0 +1,228 @@
+"""Write the statements of an undo: checks, changes, checks of the result, and the verdict.
+
+The script keeps its findings in temporary tables:
+
+    undo_stays    what cannot be taken back, found before anything is changed
+    undo_differs  what is not as before the transactions, found afterwards
+    undo_written  each version of a row that went (-1) or came (+1), in tables that triggers or foreign keys write to
+
+Only the verdict, just before COMMIT, rolls back. So a program that goes on after errors commits nothing either. If a
+trigger rolls back earlier, these tables are gone, and all statements that change rows fail, because they mention one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ...driver.statement import fold
+from ...render.literals import expression, identifier
+from ...render.values import sanitize
+from .checks import Checks
+from .parents import Parents
+from .plan import Plan, TablePlan
+from .present import Present, Table
+from .rows import UndoneRow
+from .terms import exists, has_key, has_values, is_as_left, is_back, joined, key_of, label, label_in_trigger
+
+_SCHEMA = "'the schema'"
+_FAILED = "nothing was taken back: see the list above; --partial takes back what it can"
+_STALE = "nothing was taken back: the tables or triggers are not those in the data directory"
+_EVENTS = {"INSERT": [("new", 1)], "DELETE": [("old", -1)], "UPDATE": [("old", -1), ("new", 1)]}
+
+
+class Script:
+    """Writes the lines for a plan."""
+
+    def __init__(self, plan: Plan, present: Present, parents: Parents, *, partial: bool) -> None:
+        self._plan = plan
+        self._present = present
+        self._checks = Checks(plan, present, parents, partial=partial)
+        self._partial = partial
+        self._watched = {one.name for one in plan.watched}
+        self._tables = {one.table.name: one.table for one in [*plan.changed, *plan.dropped]}
+
+    def lines(self) -> Iterator[str]:
+        plan = self._plan
+        first, last, count = plan.undone.entries[0], plan.undone.entries[-1], len(plan.undone.entries)
+        which = f"entry {first}" if count == 1 else f"{count} entries from {first} to {last}"
+        how = "as far as its rows allow" if self._partial else "whole or not at all"
+        yield f"-- takes {which} of {sanitize(plan.undone.database)} back, {how}"
+        yield "BEGIN IMMEDIATE;"
+        yield "PRAGMA defer_foreign_keys=ON;"
+        yield "CREATE TEMP TABLE undo_stays(what PRIMARY KEY, why);"
+        yield "CREATE TEMP TABLE undo_differs(what PRIMARY KEY, why);"
+        yield "-- 1. Check that the rows are as they were left."
+        yield from self._check_schema()
+        yield from self._check_rows()
+        yield from map(_ended, plan.first)
+        yield from self._watch()
+        yield "-- 2. Change them."
+        for one in plan.changed:
+            yield from self._changes(one)
+        yield from map(_ended, plan.last)
+        yield "-- 3. Check that they are as before, and that no others have changed."
+        yield from self._check_result()
+        yield "-- 4. List what is wrong, and decide."
+        yield from self._verdict()
+        yield "COMMIT;"
+
+    def _stays(self, what: str, why: str, condition: str = "1") -> str:
+        text = expression(f" stays as it is: {why}" if self._partial else f": {why}")
+        return f"INSERT OR IGNORE INTO undo_stays SELECT {what}, {text} WHERE {condition};"
+
+    def _differs(self, what: str, why: str, condition: str) -> str:
+        return f"INSERT OR IGNORE INTO undo_differs SELECT {what}, {expression(f': {why}')} WHERE {condition};"
+
+    def _check_schema(self) -> Iterator[str]:
+        """The plan holds only for the tables, triggers and foreign keys that it was made for."""
+        plan = self._plan
+        names = {fold(one) for one in [*self._tables, *self._watched]}
+        losing = {one.table.name for one in plan.changed if any(row.after for row in one.rows)} | self._watched
+        referring = {one.child for one in self._present.references if one.parent in losing}
+        if not names:
+            return
+        known = [
+            f"{name} {length}"
+            for name, table, length in plan.definitions
+            if fold(table) in names or (name == table and name in referring)
+        ]
+        where = f"tbl_name COLLATE NOCASE IN ({', '.join(map(expression, sorted(names)))})"
+        if losing:
+            parents = f'"table" COLLATE NOCASE IN ({", ".join(map(expression, sorted(losing)))})'
+            where += f" OR type = 'table' AND EXISTS (SELECT 1 FROM pragma_foreign_key_list(name) WHERE {parents})"
+        found = f"SELECT name, sql FROM sqlite_master WHERE type IN ('table', 'trigger') AND ({where})"
+        now = f"SELECT group_concat(name || ' ' || length(sql)) FROM ({found} ORDER BY name, type)"
+        differs = f"({now}) IS NOT {expression(','.join(known) or None)}"
+        yield f"INSERT INTO undo_stays SELECT {_SCHEMA}, ' differs from that in the data directory' WHERE {differs};"
+
+    def _check_rows(self) -> Iterator[str]:
+        plan = self._plan
+        for name, why in plan.conflicts:
+            yield self._stays(expression(name), why)
+        for one in [*plan.dropped, *plan.changed]:
+            for row in one.rows:
+                for why, condition in self._checks.of(one.table, row):
+                    yield self._stays(label(one.table, row), why, condition)
+        for one in plan.dropped:
+            has_more = f"(SELECT count(*) FROM {identifier(one.table.name)}) > {len(one.rows)}"
+            yield self._stays(expression(one.table.name), "the new table has later rows", has_more)
+        if self._partial and self._checks.needs:
+            labels = [[label(self._tables[row.table], row) for row in pair] for pair in self._checks.needs]
+            pairs = ", ".join(f"({row}, {other})" for row, other in labels)
+            yield (
+                f"INSERT OR IGNORE INTO undo_stays WITH RECURSIVE needs(what, other) AS (VALUES {pairs}), "
+                "held(what, other) AS (SELECT what, NULL FROM undo_stays "
+                "UNION SELECT needs.what, needs.other FROM needs JOIN held ON needs.other = held.what) "
+                "SELECT what, ' stays as it is: it depends on ' || other FROM held WHERE other NOT NULL;"
+            )
+
+    def _watch(self) -> Iterator[str]:
+        if not self._watched:
+            return
+        yield "CREATE TEMP TABLE undo_written(what, version, count);"
+        for number, table in enumerate(self._plan.watched):
+            for event, sides in _EVENTS.items():
+                rows = [f"({label_in_trigger(table, side)}, {_version(table, side)}, {count})" for side, count in sides]
+                trigger = f"undo_{event.lower()}_{number} AFTER {event} ON main.{identifier(table.name)}"
+                yield f"CREATE TEMP TRIGGER {trigger} BEGIN INSERT INTO undo_written VALUES {', '.join(rows)}; END;"
+            if table.uniques:  # REPLACE deletes rows without running triggers
+                count = f"-count(*) FROM {identifier(table.name)}"
+                yield f"INSERT INTO undo_written SELECT {expression(table.name)}, NULL, {count};"
+
+    def _changes(self, plan: TablePlan) -> Iterator[str]:
+        table = plan.table
+        name = identifier(table.name)
+        # IGNORE leaves the naming of a refused row to the check of the result. But it overrides the policies in
+        # triggers, which matters if the result may differ.
+        policy = " OR IGNORE" if not self._partial else " OR ABORT" if "conflict" in fold(table.sql) else ""
+        unique = {column for one in table.uniques for column in one}
+        for row in () if self._partial else plan.aside:
+            aside = [f"{identifier(one)} = abs(random())" for one in row.changed if one in unique & set(table.columns)]
+            if aside:
+                where = f"{has_key(table, row)} AND {self._may(table, row)}"
+                yield f"UPDATE{policy} {name} SET {', '.join(aside)} WHERE {where};"
+        for row in plan.rows:
+            may = self._may(table, row)
+            where = is_as_left(table, row) if self._partial else has_key(table, row)
+            values = {one: expression((row.before or {})[one]) for one in row.changed if one in table.columns}
+            if row.before is None:
+                yield f"DELETE FROM {name} WHERE {where} AND {may};"
+            elif row.after is None:
+                if not (self._partial and table.rowid in key_of(table, row)) or table.name in self._watched:
+                    may += f" AND NOT {exists(table.name, has_key(table, row))}"
+                if table.rowid:  # if it is taken, NULL chooses another one
+                    free = f"NOT {exists(table.name, f'{table.rowid} = {row.rowid}')}"
+                    values = {table.rowid: f"(SELECT {row.rowid} WHERE {free})", **values}
+                columns = ", ".join(map(identifier, values))
+                yield f"INSERT{policy} INTO {name}({columns}) SELECT {', '.join(values.values())} WHERE {may};"
+            elif values:
+                if table.name in self._watched and not self._partial:  # a trigger may have done it
+                    may += f" AND NOT {is_back(table, row)}"
+                changed = ", ".join(f"{identifier(one)} = {value}" for one, value in values.items())
+                yield f"UPDATE{policy} {name} SET {changed} WHERE {where} AND {may};"
+
+    def _may(self, table: Table, row: UndoneRow) -> str:
+        """The condition that the checks allow a row to be changed."""
+        return f"NOT EXISTS (SELECT 1 FROM undo_stays{f' WHERE what = {label(table, row)}' * self._partial})"
+
+    def _check_result(self) -> Iterator[str]:
+        plan = self._plan
+        for one in plan.changed:
+            table = one.table
+            why = "a trigger or a constraint keeps it from being as it was"
+            for row in one.rows:
+                back = is_back(table, row)
+                if self._partial and row.after is None and table.rowid in key_of(table, row):
+                    back = exists(table.name, has_values(table, row.before or {}))
+                yield self._differs(label(table, row), why, f"NOT ({back})")
+        for one in plan.shadows:
+            for row in one.rows:
+                why = "the triggers of the virtual table do not take it back"
+                yield self._differs(label(one.table, row), why, f"NOT ({is_back(one.table, row)})")
+        for sql in plan.last:
+            missing = f"NOT EXISTS (SELECT 1 FROM sqlite_master WHERE sql = {expression(sql)})"
+            yield self._differs(expression(" ".join(sql.split())), "it failed", missing)
+        if self._watched:
+            yield from self._check_others()
+
+    def _check_others(self) -> Iterator[str]:
+        """Find the rows that have changed, and were not to."""
+        plan = self._plan
+        ours = [label(one.table, row) for one in plan.changed if one.table.name in self._watched for row in one.rows]
+        for table in plan.watched:
+            if table.uniques:
+                prefix, name = expression(f"{identifier(table.name)} "), expression(table.name)
+                own = f"version NOT NULL AND substr(what, 1, length({prefix})) = {prefix}"
+                expected = (
+                    f"SELECT total(iif(version IS NULL, -count, count)) FROM undo_written WHERE what = {name} OR {own}"
+                )
+                differs = f"(SELECT count(*) FROM {identifier(table.name)}) != ({expected})"
+                yield self._differs(name, "a trigger replaces one of its rows", differs)
+        yield (
+            "INSERT OR IGNORE INTO undo_differs SELECT what, ': a trigger or a foreign key changes it, too' "
+            f"FROM undo_written WHERE version NOT NULL AND what NOT IN ({', '.join(ours)}) "
+            "GROUP BY what, version HAVING sum(count) != 0;"
+        )
+
+    def _verdict(self) -> Iterator[str]:
+        only_then = "" if self._partial else " WHERE NOT EXISTS (SELECT 1 FROM undo_stays)"
+        yield f"INSERT OR IGNORE INTO undo_stays SELECT * FROM undo_differs{only_then};"
+        yield "SELECT what || why FROM undo_stays ORDER BY rowid;"
+        stale = f"SELECT RAISE(ROLLBACK, '{_STALE}') WHERE old.what = {_SCHEMA};"
+        failed = "" if self._partial else f" SELECT RAISE(ROLLBACK, '{_FAILED}');"
+        yield f"CREATE TEMP TRIGGER undo_verdict BEFORE DELETE ON undo_stays BEGIN {stale}{failed} END;"
+        yield "DELETE FROM undo_stays WHERE why NOT NULL;"
+        for number in range(len(self._plan.watched)):
+            yield from [f"DROP TRIGGER temp.undo_{event.lower()}_{number};" for event in _EVENTS]
+        for name in ("stays", "differs", "written")[: 3 if self._watched else 2]:
+            yield f"DROP TABLE temp.undo_{name};"
+
+
+def _version(table: Table, side: str) -> str:
+    """All values of a row in a trigger, as one text."""
+    return joined(" || ',' || ", [f"quote({side}.{identifier(one)})" for one in table.columns])
+
+
+def _ended(sql: str) -> str:
+    """A statement with a semicolon that no comment hides."""
+    return f"{sql}\n;" if "--" in sql.rpartition("\n")[2] else f"{sql};"
