@@ -95,6 +95,8 @@ class Error(Exception):
         statement  the SQL
         stays      part of the statement was done, and is not undone
 
+    `may_have_crashed`: the node went away during the request, which may be the cause (see driver.crashes).
+
     If a class has a `meaning`, its errors show that instead of the server's text, which may be as misleading as "disk
     I/O error".
     """
@@ -103,6 +105,7 @@ class Error(Exception):
     exit_code = ExitCode.FAILED
     survives = True
     stays = False
+    may_have_crashed = False
     advice = ""
     meaning = ""
 
@@ -416,6 +419,8 @@ class StoppedByServer(LeadershipLost):
 class ConnectionLost(OutcomeUnknown):
     """The connection ended (end of file, reset, broken pipe) after sending had begun, before the answer was in."""
 
+    may_have_crashed = True
+
 
 class NoAnswer(OutcomeUnknown):
     """The node stopped answering while it ran the statement. Closing the connection does not stop it."""
@@ -425,6 +430,8 @@ class NoAnswer(OutcomeUnknown):
 
 class ConnectionDropped(NoAnswer, ConnectionLost):
     """The network has lost the request or its answer. The node may be sound."""
+
+    may_have_crashed = False
 
 
 class Abandoned(OutcomeUnknown):

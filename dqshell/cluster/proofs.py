@@ -2,12 +2,23 @@
 
 from __future__ import annotations
 
+import secrets
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from time import monotonic
 
 from ..driver import Listener, Network, Session
-from ..driver.servers import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, KINDS, MIXES_DATABASES, check_database, identify
+from ..driver.crashes import may_ask_another, suspected
+from ..driver.databases import found_by
+from ..driver.servers import (
+    CRASHES_ON_DUMP,
+    HANGS_ON_CUT_RESULTS,
+    KEEPS_TRANSACTIONS,
+    KINDS,
+    MIXES_DATABASES,
+    check_database,
+    identify,
+)
 from ..errors import (
     Abandoned,
     Busy,
@@ -30,6 +41,7 @@ from .target import Target
 TABLE = "dqshell_undrain_"  # followed by 128 random bits
 
 _PASSING = (Busy, NotApplied, OutcomeUnknown)  # errors after which another attempt may succeed
+_LOOK = 2.0  # seconds for a node to tell its kind
 _DROPS = 5  # attempts to remove a mark
 _REST = 5  # times the duration of a copy to wait before the next one, because the node makes copies in memory
 
@@ -82,7 +94,13 @@ def prove_write(database: str, view: View, target: Target, listener: Listener, r
 def has_database(database: str, addresses: Iterable[str], network: Network) -> bool:
     """Whether one of these nodes has the database. Raises the last node's error if none can tell."""
     check_database(database)
-    return any(_has(address, database, b"", network) for address in addresses)
+    return any(_knows(address, database, network) for address in addresses)
+
+
+def _knows(address: str, database: str, network: Network) -> bool:
+    with network.connect(address) as connection:
+        leads = connection.leader().address == address
+    return found_by(database, address, network, leads) == database
 
 
 def wait_until_caught_up(address: str, database: str, target: Target, listener: Listener, readonly: bool) -> None:
@@ -93,20 +111,30 @@ def wait_until_caught_up(address: str, database: str, target: Target, listener: 
     do not create our own database for it: servers from 1.17.0 to 1.18.1 crash and mix up data when more than one is
     open (see servers.MIXES_DATABASES). For the same reason, we do not open a database to find out whether it exists.
 
-    Raises TimedOut, NoLeader, Refused (`readonly`).
+    On servers where DUMP may crash, nothing tells whether it is safe on a node that lags. But these can delete a
+    database. So there, the mark does get its own, which never shrinks.
+
+    Raises TimedOut, NoLeader, Refused (`readonly`), ReadCutOff if the node dies.
     """
     clock = Poller(target, listener)
+    is_ours = needs_own_database(address, target)
+    if is_ours:
+        database = TABLE + secrets.token_hex(16)
     with (
         target.session(database, listener, readonly=readonly, create=True) as session,
-        marked(session, clock, listener) as mark,
+        marked(session, clock, listener, is_ours) as mark,
     ):
         while True:
             begun = monotonic()
             said = f"its copy of {database!r} does not show yet what was written last"
             try:
+                if not is_ours and _crashes_on_dump(address, target.network):
+                    raise Refused(f"{address} has come back with a newer dqlite", advice="Run it again.")
                 if _has(address, database, mark.encode(), target.network, max(min(clock.left, PREPARING), 0.1)):
                     return
             except DatabaseError as error:
+                if not may_ask_another(error):
+                    raise suspected("the request for a copy", error) from None
                 said = error.message
             took = monotonic() - begun
             if not clock.keep_waiting(f"{address} catches up"):
@@ -117,14 +145,25 @@ def wait_until_caught_up(address: str, database: str, target: Target, listener: 
             sleep(max(min(_REST * took, clock.left), 0.0))
 
 
+def needs_own_database(address: str, target: Target) -> bool:
+    """Whether the mark for this node gets a database of its own. If the node does not answer, another one tells."""
+    for node in (address, *target.addresses):
+        with suppress(DatabaseError):
+            return _crashes_on_dump(node, target.network)
+    return False
+
+
+def _crashes_on_dump(address: str, network: Network) -> bool:
+    with network.connect(address, min(_LOOK, network.timeout)) as connection:
+        return identify(connection).may(CRASHES_ON_DUMP)
+
+
 @contextmanager
-def marked(session: Session, clock: Poller, listener: Listener) -> Iterator[str]:
-    """Create a table, and drop it at the end. Returns its name. Raises TimedOut.
+def marked(session: Session, clock: Poller, listener: Listener, is_ours: bool = False) -> Iterator[str]:
+    """Create a table, and drop it at the end, or the whole database if it `is_ours`. Returns its name. Raises TimedOut.
 
     Both may be repeated after an unknown outcome: wherever the table is found, it was created after we began.
     """
-    import secrets
-
     name = TABLE + secrets.token_hex(16)
     is_there = may_be_there = False
     try:
@@ -143,7 +182,7 @@ def marked(session: Session, clock: Poller, listener: Listener) -> Iterator[str]
         listener.waiting("")
         for left in reversed(range(_DROPS)) if may_be_there else ():
             try:
-                session.run(f"DROP TABLE IF EXISTS main.{name}")
+                session.delete_database() if is_ours else session.run(f"DROP TABLE IF EXISTS main.{name}")
                 break
             except Error as error:
                 if isinstance(error, Abandoned) or not isinstance(error, _PASSING) or not left:

@@ -87,7 +87,7 @@ def back_up(
         try:
             wal = _private(wal_path)
             try:
-                fetch(connection, database, main.file, wal, progress, leader_of)
+                fetch(connection, database, main.file, wal, progress, leader_of, rows_to=main.partial)
             finally:
                 close(wal)
             _merge(main.partial, progress)

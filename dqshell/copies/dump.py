@@ -1,27 +1,49 @@
-"""Copy a node's database to this machine: its main file and its WAL."""
+"""Copy a node's database to this machine: its main file and its WAL.
+
+This is the only place that asks for a user's database on servers where DUMP may crash (see servers.shrinking):
+
+    node      database                        how
+    leader    large, and never vacuumed       DUMP
+    leader    any other                       its pages by SQL, if the server can; otherwise as for a follower
+    follower  safe, as its leader tells       DUMP
+    follower  not known to be safe            refused; but a backup takes a leader's rows by SQL
+"""
 
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
-from contextlib import closing
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
 from time import monotonic
 from typing import BinaryIO
 
 from ..cluster.progress import PREPARING, Progress
 from ..cluster.target import Target
 from ..draft import Draft, cannot, explained
-from ..driver import Connection
+from ..driver import SPARE, Connection, Network
+from ..driver.crashes import may_ask_another, suspected
 from ..driver.current import Voters
-from ..driver.databases import apply_log
-from ..driver.servers import check_database
-from ..errors import ConnectionDropped, DatabaseError, Error, NotLeader, OutcomeUnknown, ProgrammingError, ReadCutOff
+from ..driver.databases import apply_log, found_by
+from ..driver.servers import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, check_database, identify
+from ..driver.servers.shrinking import Shape
+from ..errors import (
+    DatabaseClosed,
+    DatabaseError,
+    EndangersServer,
+    Error,
+    LeadershipLost,
+    NotLeader,
+    OutcomeUnknown,
+    ProgrammingError,
+    ReadCutOff,
+)
 from ..interrupts import sleep
 from ..storage.header import MAGIC
 from ..wire.messages import Failure, QuerySql
+from .by_sql import copy_pages, copy_rows, sends_pages
 
 _TELL = 0.1  # seconds between two progress messages
-_NEEDS_MEMORY = "Run it again. The node needs as much free memory as the database has."
+_LINGER = 15.0  # seconds to read the rest of a result after an interrupt (see servers.HANGS_ON_CUT_RESULTS)
 _PAUSE = 0.1  # seconds before the voters are asked again
 
 
@@ -32,20 +54,22 @@ def dump(
     progress: Progress,
     leader_of: Target | None = None,
     replace: bool = False,
+    unsafe: bool = False,
 ) -> list[tuple[str, int]]:
     """Copy the database's files into `directory`, as DATABASE and DATABASE-wal. Returns their paths and sizes in bytes.
 
     Creates the directory if necessary, and leaves no file unless both are complete. `leader_of`: the cluster that the
     node must lead when the copy begins, so that it contains everything committed before. `replace`: overwrite existing
-    files; otherwise they raise Refused. Also raises ReadCutOff, NotLeader, ProgrammingError if the database does not
-    exist, and Error if a file cannot be written.
+    files; otherwise they raise Refused. `unsafe`: ask also if that may crash the node; otherwise that raises
+    EndangersServer. Also raises ReadCutOff, NotLeader, ProgrammingError if the database does not exist, and Error if a
+    file cannot be written.
     """
     check_database(database)
     path = os.path.join(directory, database.replace("/", "%2F"))
     with explained("make", directory):
         os.makedirs(directory or ".", exist_ok=True)
     with Draft(path, replace) as main, Draft(path + "-wal", replace) as wal:
-        sizes = fetch(connection, database, main.file, wal.file, progress, leader_of)
+        sizes = fetch(connection, database, main.file, wal.file, progress, leader_of, unsafe=unsafe)
         main.sync()
         wal.publish()  # first, because the main file alone looks complete, but lacks the latest changes
         main.publish()
@@ -60,22 +84,28 @@ def fetch(
     progress: Progress,
     leader_of: Target | None = None,
     begun: Callable[[], object] = bool,
+    *,
+    unsafe: bool = False,
+    rows_to: str = "",
 ) -> tuple[int, int]:
     """Write the node's copy of the database into two files. Returns their sizes. Memory use does not depend on them.
 
-    `begun`: called when the node has made its copy, and before it arrives. Raises as `dump` does.
+    `begun`: called when the node has made its copy, and before it arrives. `rows_to`: the path of `main`, if a new file
+    with the same rows will do where nothing else is safe. Raises as `dump` does.
     """
     check_database(database)
     if leader_of is not None:
         _confirm_leader(connection, leader_of, progress)
     try:
-        sizes = _copy(connection, database, (main, wal), progress, leader_of is not None, begun)
+        copy = _Copy(connection, database, (main, wal), progress, begun)
+        sizes = copy.run(leader_of is not None, unsafe, rows_to)
     except OutcomeUnknown as error:
-        raise ReadCutOff(
-            f"{error.message}; the copy was incomplete, and was deleted",
-            node=connection.address,
-            advice="Run it again." if isinstance(error, ConnectionDropped) else _NEEDS_MEMORY,
-        ) from None
+        error.message += "; the copy was incomplete, and was deleted"
+        if not may_ask_another(error):
+            verdict = suspected("the request for it", error)
+            verdict.advice += " A node needs as much free memory as the database has."
+            raise verdict from None
+        raise ReadCutOff(error.message, node=connection.address, advice="Run it again.") from error
     except ProgrammingError as error:
         if error.code != 1002:
             raise
@@ -122,51 +152,163 @@ def _not_leading(connection: Connection, doubt: str) -> NotLeader:
     )
 
 
-def _copy(
-    connection: Connection,
-    database: str,
-    files: tuple[BinaryIO, BinaryIO],
-    progress: Progress,
-    is_leader: bool,
-    begun: Callable[[], object],
-) -> tuple[int, int]:
-    """`is_leader`: the node's log has everything; make sure that its database has it, too."""
-    sizes: list[int] = []
-    usual = connection.timeout
-    connection.timeout = max(usual, PREPARING)
-    progress(f"{connection.address} prepares the files of {database!r}")
-    told = done = 0.0
-    file = files[0]
-    try:
-        if not apply_log(database, connection):
-            raise no_database(connection, database)
-        if is_leader and isinstance(answer := connection.ask(QuerySql(0, "SELECT 1")), Failure):
-            raise _not_leading(connection, answer.message)
-        for event in connection.dump(database):
-            connection.timeout = 3 * usual + 6  # long enough to find out whether the network is the cause
+class NotSafe(EndangersServer):
+    """DUMP may crash the node. `is_passing`: that is so only because no leader vouches for the node."""
+
+    is_passing = False
+
+
+class _Copy:
+    """One run of `fetch`."""
+
+    def __init__(
+        self,
+        connection: Connection,
+        database: str,
+        files: tuple[BinaryIO, BinaryIO],
+        progress: Progress,
+        begun: Callable[[], object],
+    ) -> None:
+        self._connection = connection
+        self._network = Network(connection.timeout, connection.dial)
+        self._database = database
+        self._files = files
+        self._progress = progress
+        self._begun = begun
+        self._told = 0.0
+        self._silence = 3 * connection.timeout + 6  # seconds during a copy; enough to tell whether it is the network
+
+    def run(self, must_lead: bool, unsafe: bool, rows_to: str) -> tuple[int, int]:
+        """`must_lead`: the node's log has everything; make sure that its database has it, too."""
+        connection, database = self._connection, self._database
+        kind = identify(connection)
+        connection.timeout = max(connection.timeout, PREPARING)
+        self._progress(f"{connection.address} prepares the files of {database!r}")
+        try:
+            if not apply_log(database, connection, kind):
+                raise no_database(connection, database)
+            answer = connection.ask(QuerySql(0, "SELECT 1"))
+            leads = not isinstance(answer, Failure)
+            if must_lead and isinstance(answer, Failure):
+                raise _not_leading(connection, answer.message)
+            if kind.may(CRASHES_ON_DUMP) and not unsafe:
+                if not leads:
+                    self._check(self._ask_its_leader())
+                elif sizes := self._by_sql(rows_to):
+                    return sizes
+            may_confuse = kind.may(COMPARES_BEGINNINGS) and not leads
+            if may_confuse and found_by(database, connection.address, self._network) != database:
+                raise no_database(connection, database)
+            return self._by_dump()
+        except OSError as error:
+            raise cannot("write", str(self._files[0].name), error) from None
+        finally:
+            connection.timeout = self._network.timeout
+
+    def _check(self, shape: Shape) -> None:
+        """Refuse a DUMP that is not known to be safe."""
+        if shape.danger:
+            raise self._refusal(shape.danger, f"A backup from the leader is safe. {shape.cure(self._database)}")
+
+    def _refusal(self, reason: str, advice: str) -> NotSafe:
+        return NotSafe(
+            f"{self._connection.address} was not asked for a copy of {self._database!r}: dqlite 1.18.3 and later crash "
+            f"when they copy a database that has just shrunk, and {reason}",
+            advice=advice,
+        )
+
+    def _ask_its_leader(self) -> Shape:
+        """Only a leader runs SQL. Its answer holds for the nodes that follow it."""
+        follower = self._connection
+        try:
+            if address := follower.leader().address:
+                with self._network.connect(address) as leader:
+                    if not any(one.address == follower.address and one.role == SPARE for one in leader.cluster()):
+                        leader.open(self._database)
+                        if (shape := Shape.of(leader)).is_blank:
+                            raise no_database(follower, self._database)
+                        return shape
+        except ProgrammingError:
+            raise
+        except DatabaseError as error:
+            if not may_ask_another(error):
+                raise
+        refusal = self._refusal(
+            "only a leader that this node follows can tell whether it has",
+            "On its machine, backup --directory DIR copies it without asking the node. dump --unsafe takes the risk.",
+        )
+        refusal.is_passing = True
+        raise refusal
+
+    def _by_sql(self, rows_to: str) -> tuple[int, int] | None:
+        """Copy the leader's database with queries. Returns None if DUMP is to be used instead."""
+        leader, main = self._connection, self._files[0]
+        with _reading(leader):
+            shape = Shape.of(leader)
+            if shape.is_large and shape.was_never_vacuumed:
+                return None
+            if sends_pages(leader):
+                self._begun()
+                leader.timeout = self._silence
+                copy_pages(leader, shape, main, lambda done: self._tell(done, shape.pages * shape.page_size))
+            elif shape.danger and rows_to:
+                copy_rows(leader, rows_to, self._progress)
+            else:
+                self._check(shape)
+                return None
+        main.flush()
+        return os.fstat(main.fileno()).st_size, 0
+
+    def _by_dump(self) -> tuple[int, int]:
+        connection, files = self._connection, self._files
+        sizes: list[int] = []
+        done = 0
+        file = files[0]
+        for event in connection.dump(self._database):
+            connection.timeout = self._silence
             if isinstance(event, bytes):
-                file.write(event)
-                done += len(event)
-                if monotonic() - told > _TELL:
-                    told = monotonic()
-                    progress(f"copying from {connection.address}: {done / 1e6:.1f} of {sizes[-1] / 1e6:.1f} MB")
+                try:
+                    done += file.write(event)
+                except OSError as error:
+                    raise cannot("write", str(file.name), error) from None
+                self._tell(done, sizes[-1])
             elif hasattr(event, "size"):
                 if len(sizes) == len(files):
                     raise Error(f"{connection.address} sent more files than a database has")
                 if not sizes:
-                    begun()
+                    self._begun()
                 file = files[len(sizes)]
                 sizes.append(event.size)
-                done = 0.0
+                done = 0
         for file in files:
-            file.flush()
-    except OSError as error:
-        raise cannot("write", str(file.name), error) from None
+            with explained("write", str(file.name)):
+                file.flush()
+        if len(sizes) != len(files):
+            raise Error(f"{connection.address} sent {len(sizes)} files, where a database has {len(files)}")
+        return sizes[0], sizes[1]
+
+    def _tell(self, done: int, size: int) -> None:
+        if monotonic() - self._told > _TELL:
+            self._told = monotonic()
+            self._progress(f"copying from {self._connection.address}: {done / 1e6:.1f} of {size / 1e6:.1f} MB")
+
+
+@contextmanager
+def _reading(leader: Connection) -> Iterator[None]:
+    """A read transaction. It holds checkpoints up, so it must not outlive a failure. Raises NotLeader."""
+    leader.linger = _LINGER
+    try:
+        leader.exec("BEGIN")
+        yield
+        leader.exec("ROLLBACK")
+    except (NotLeader, DatabaseClosed, LeadershipLost) as error:
+        leader.close()
+        raise _not_leading(leader, error.message) from None
+    except BaseException:
+        leader.close()
+        raise
     finally:
-        connection.timeout = usual
-    if len(sizes) != len(files):
-        raise Error(f"{connection.address} sent {len(sizes)} files, where a database has {len(files)}")
-    return sizes[0], sizes[1]
+        leader.linger = 0.0
 
 
 def no_database(connection: Connection, database: str) -> ProgrammingError:

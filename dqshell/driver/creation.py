@@ -74,7 +74,7 @@ class Creation:
             return True
         self._other = ""
         if not self._known.has(self._database, members):
-            found = find(self._database, leader, members, self._link.network)
+            found = find(self._database, leader, members, self._link.network, self._link.kind)
             if found:
                 self._known.add(found, members)
             if found != self._database:

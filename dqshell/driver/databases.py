@@ -1,21 +1,28 @@
-"""Find out which databases a cluster has, without creating any.
+"""Find out which databases a cluster has, without harm.
 
 Servers have no list of databases, and OPEN creates the name that it is given: an empty database that stays forever
 (measured on 1.11, 1.18 and 1.18.6). DUMP creates nothing. It is cheap for a name that does not exist, but copies the
 whole database into the server's memory if it does. So we ask a follower, and remember the names that were found.
+
+Servers on which DUMP may crash get none. There, we open the name on the leader, and a database to which nothing was
+ever written counts as missing. It costs that node one page.
 """
 
 from __future__ import annotations
 
 from binascii import crc32
 from collections.abc import Sequence
+from contextlib import closing
 
 from ..errors import ConnectionLost, DatabaseError, NotSent, ProgrammingError
 from ..wire.messages import SPARE, STANDBY, Failure, Open, QuerySql, ServerInfo
 from .connection import Connection
+from .crashes import may_ask_another, suspected
 from .network import Network
+from .servers import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, Releases, identify
+from .servers.shrinking import Shape
 
-_LARGE = 1 << 24  # bytes; larger databases are not compared
+_LARGE = 1 << 24  # bytes; larger databases are compared only by their size
 _IN_NAMES = list(map(chr, range(0x21, 0x7F)))
 _ROUNDS = 9
 _PATIENCE = 1.0  # seconds; a node that answers LEADER but then stays silent for this long is copying a database
@@ -27,36 +34,45 @@ def exists(database: str, leader: str, members: Sequence[ServerInfo], network: N
     return find(database, leader, members, network) == database
 
 
-def find(database: str, leader: str, members: Sequence[ServerInfo], network: Network) -> str:
+def find(
+    database: str, leader: str, members: Sequence[ServerInfo], network: Network, kind: Releases | None = None
+) -> str:
     """The name of the database that the cluster would open for this name; "" if it would create one.
 
-    Raises an error if the leader cannot be asked. A follower may not know a new database yet, so the leader confirms
-    that there is none.
+    `kind`: that of the leader, if it is known. Raises an error if the leader cannot be asked, or if a node dies. A
+    follower may not know a new database yet, so the leader confirms that there is none.
     """
     followers = [member for member in members if member.address != leader and member.role != SPARE]
+    if kind is not None and kind.may(CRASHES_ON_DUMP):
+        followers = []
     for member in sorted(followers, key=lambda member: member.role != STANDBY):
         try:
-            if found := _found_by(database, member.address, network):
+            if found := found_by(database, member.address, network):
                 return found
             break
-        except DatabaseError:
-            continue
-    return _found_by(database, leader, network)
+        except DatabaseError as error:
+            if not may_ask_another(error):
+                raise
+    return found_by(database, leader, network, leads=True)
 
 
-def _found_by(database: str, address: str, network: Network) -> str:
-    copies = _Copies(address, network)
-    try:
-        copies.connect().leader()
+def found_by(database: str, address: str, network: Network, leads: bool = False) -> str:
+    """The same, as far as one node knows. A follower on which DUMP may crash is not asked. Raises DatabaseError."""
+    with closing(_Copies(address, network)) as copies:
+        connection = copies.connect()
+        kind = identify(connection)
         try:
-            content = copies.content(database)
-            return database if content < 0 else copies.true_name(database, content) if content else ""
-        except (ConnectionLost, NotSent):
-            raise
-        except DatabaseError as error:  # no answer, or an error from servers that cannot copy the database
-            return "" if error.code == 1002 else database
-    finally:
-        copies.close()
+            if not kind.may(CRASHES_ON_DUMP):
+                return copies.name_of(database, kind)
+            if not leads:
+                return ""
+            connection.timeout = network.timeout
+            connection.open(database)
+            return "" if Shape.of(connection).is_blank else database
+        except ConnectionLost as error:
+            if may_ask_another(error):
+                raise
+            raise suspected(f"looking for the database {database!r}", error) from None
 
 
 class _Copies:
@@ -77,8 +93,20 @@ class _Copies:
         if self._connection is not None:
             self._connection.close()
 
+    def name_of(self, database: str, kind: Releases) -> str:
+        """The name of the database that the node opens for this name; "" if there is none."""
+        try:
+            content = self.content(database)
+            if content and kind.may(COMPARES_BEGINNINGS):
+                return self.true_name(database, content)
+            return database if content else ""
+        except (ConnectionLost, NotSent):
+            raise
+        except DatabaseError:  # no answer, or an error from servers that cannot copy the database
+            return database
+
     def content(self, database: str) -> int:
-        """A checksum of the database's content; 0 if there is no database, -1 if it is too large.
+        """A checksum of the database's content; 0 if there is no database. For a large one, its negative size.
 
         Servers up to 1.18.2 answer with empty files if there is none.
         """
@@ -88,9 +116,9 @@ class _Copies:
                 if isinstance(event, bytes):
                     content = crc32(event, content)
                 elif hasattr(event, "size"):
+                    if size + event.size > _LARGE:
+                        return -(size or event.size)  # of the main file, which seldom changes
                     size += event.size
-                    if size > _LARGE:
-                        return -1
         except ProgrammingError as error:
             if error.code != 1002:
                 raise
@@ -102,6 +130,8 @@ class _Copies:
         Servers before 1.15.0 compare only the beginning of a name: `lib` opens `library`, if that one is older (dqlite
         src/vfs.c, vfsDatabaseLookup).
         """
+        if content < 0 and not self._longer(database, content):
+            return database  # no more copies of a large database than needed
         if not self.content(database[:-1]):
             return database  # this server compares whole names
         for _ in range(_ROUNDS):
@@ -118,7 +148,7 @@ class _Copies:
         return next((name for name in names if self.content(name) == content), "")
 
 
-def apply_log(database: str, connection: Connection) -> bool:
+def apply_log(database: str, connection: Connection, kind: Releases | None = None) -> bool:
     """Make the leader apply everything that was committed. Returns False if the database does not exist. Raises
     DatabaseError.
 
@@ -130,7 +160,7 @@ def apply_log(database: str, connection: Connection) -> bool:
     if not (isinstance(answer, Failure) and answer.code == _NOT_OPEN):
         return True
     network = Network(connection.timeout, connection.dial)
-    if not exists(database, connection.address, connection.cluster(), network):
+    if find(database, connection.address, connection.cluster(), network, kind) != database:
         return False
     connection.ask(Open(database))
     connection.ask(query)

@@ -24,6 +24,7 @@ from ..interrupts import sleep
 from ..shell_command import shell_command
 from ..wire.messages import ExecSql, Open, QuerySql, ServerInfo
 from .connection import Connection
+from .crashes import may_ask_another, suspected
 from .current import Vote, Voters
 from .event import ask_all
 from .leader import Search, another_cluster, search_with_others, shared
@@ -223,9 +224,11 @@ class Link:
             except OperationalError as error:  # the node has just failed or lost the leadership
                 connection.close()
                 self._forget_voters()
+                if isinstance(error, ConnectionLost) and not may_ask_another(error):
+                    raise suspected("a PRAGMA that each connection gets", error) from None
                 silent = isinstance(error.__cause__, NoAnswer)
                 # The error came from `_open`.
-                if isinstance(error, NodeUnreachable) and is_known and not silent:
+                if (isinstance(error, NodeUnreachable) and is_known and not silent) or not may_ask_another(error):
                     raise
                 if monotonic() - begun >= self.limits.wait:
                     message = f"{connection.address} leads, but cannot be used: {error.message}"

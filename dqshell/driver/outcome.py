@@ -22,6 +22,7 @@ from ..errors import (
     TimedOut,
     TransactionLost,
 )
+from .crashes import may_ask_another
 from .state import RUN_AGAIN, Transaction
 from .statement import Statement
 
@@ -55,22 +56,19 @@ def judge(error: DatabaseError, statement: Statement, transaction: Transaction, 
 
 
 def may_run_again(error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> bool:
-    """Whether the statement can be run on the next leader without repeating an effect or crashing another node.
-
-    A read whose node died is not retried, because it may have killed the node.
-    """
-    if transaction.is_open:
+    """Whether the statement can be run on the next leader without repeating an effect or crashing another node."""
+    if transaction.is_open or not (statement.control or may_ask_another(error)):
         return False
     if isinstance(error, NotApplied):
         return True
     if not isinstance(error, OutcomeUnknown) or commits:
         return False
-    if isinstance(error, ConnectionLost) and not isinstance(error, ConnectionDropped):
-        return bool(statement.control)
-    return isinstance(error, (LeadershipLost, NoAnswer))
+    return isinstance(error, (ConnectionLost, LeadershipLost, NoAnswer))
 
 
 def _converted(
     kind: type[DatabaseError], error: DatabaseError, more: str = "", advice: str | None = None
 ) -> DatabaseError:
-    return kind(error.message + more, code=error.code, node=error.node, advice=advice)
+    converted = kind(error.message + more, code=error.code, node=error.node, advice=advice)
+    converted.may_have_crashed = error.may_have_crashed
+    return converted

@@ -19,7 +19,7 @@ from .network import Limits, Listener, Network
 from .remembered import Databases
 from .reply import Result
 from .run import BulkWork, Run
-from .servers import KEEPS_TRANSACTIONS, check_database
+from .servers import KEEPS_TRANSACTIONS, Releases, check_database
 from .state import State, TemporaryObjects
 from .statement import Statement
 
@@ -105,6 +105,11 @@ class Session:
     def node(self) -> str | None:
         """The address of the connected leader, or None."""
         return self._state.link.address
+
+    @property
+    def kind(self) -> Releases:
+        """The kind of the server that answered last."""
+        return self._state.link.kind
 
     @property
     def was_cut_off(self) -> bool:

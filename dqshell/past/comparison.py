@@ -22,10 +22,11 @@ from time import monotonic
 
 from ..cluster.progress import Progress
 from ..cluster.target import Target
-from ..copies.dump import fetch
+from ..copies.dump import NotSafe, fetch
 from ..datadir.data_places import DataPlace
 from ..draft import scratch_file
 from ..driver import SPARE, Connection
+from ..driver.crashes import may_ask_another
 from ..errors import DatabaseError, Error, Interrupted, NoLeader, ProgrammingError
 from ..interrupts import sleep
 from ..storage.damage import Damaged
@@ -152,8 +153,8 @@ class Comparison:
                 return result
             except (Interrupted, NoLeader, ProgrammingError):
                 raise
-            except DatabaseError:  # of the leader, which may have lost the leadership
-                if monotonic() >= end:
+            except DatabaseError as error:  # of the leader, which may have lost the leadership
+                if monotonic() >= end or not may_ask_another(error):
                     raise
             sleep(_PAUSE)
 
@@ -206,7 +207,11 @@ class Comparison:
 
             def take() -> None:
                 with _errors_of_node(), suppress(ProgrammingError):  # there is none
-                    node.take(connection, self._database, self._progress)
+                    try:
+                        node.take(connection, self._database, self._progress)
+                    except NotSafe as error:
+                        if follows or not error.is_passing:
+                            raise
 
             if leader is None:
                 take()
@@ -227,6 +232,8 @@ def _errors_of_node() -> Iterator[None]:
     except (Interrupted, ProgrammingError):
         raise
     except Error as error:
+        if not may_ask_another(error) or (isinstance(error, NotSafe) and not error.is_passing):
+            raise  # it holds for all nodes
         raise _NotCopied(error.message) from None
 
 

@@ -226,6 +226,7 @@ def test_a_transaction_that_begins_before_its_database_is_rolled_back(servers: s
 def test_a_table_that_is_missing_in_an_empty_database_is_explained(cluster: Sandbox, servers: str, new: str) -> None:
     with Session(cluster.addresses, new) as session:
         session.run("SELECT 1")  # without a look, this opens the database
+        session.run("PRAGMA user_version = 1")  # recent servers cannot tell a database without any write from none
     assert is_there(cluster, new)
     done = within("-s", servers, new, "SELECT * FROM books")
     assert done.code == ExitCode.FAILED

@@ -17,7 +17,7 @@ from dqshell.copies.dump import dump
 from dqshell.driver import Connection, Session
 from dqshell.errors import Error
 from tests.cli.program import Running, within
-from tests.conftest import UNHURRIED_MS
+from tests.conftest import UNHURRIED_MS, server_version
 from tests.driver.nodes import leader_of, rows_by_number
 from tests.driver.workload import DATABASE, Report, SessionWriter
 from tests.facts import Facts
@@ -226,7 +226,8 @@ def test_a_database_to_look_into_has_to_exist_and_is_agreed_to(cluster: Sandbox,
     assert (wrong.code, wrong.first) == (1, Facts("error", f"no database {database!r}"))
     assert run(cluster, database, "CREATE TABLE t (n)").code == 0
     shown = run(cluster, "plan", "undrain", node, database)
-    assert f"dqshell_undrain_... is created in {database!r}" in shown.stdout
+    where = "a database of its own" if server_version() >= (1, 18, 3) else repr(database)
+    assert f"dqshell_undrain_... is created in {where}" in shown.stdout
     asked = run(cluster, "undrain", node, database)
     assert (asked.code, "--yes" in asked.stderr) == (7, True), asked
     assert len(list(state.rglob("*.json"))) == 1, "it is drained still"

@@ -54,6 +54,7 @@ def test_a_follower_is_asked_and_no_node_opens_the_database(is_there: bool, clus
         assert find(database, leader, known, cluster.network) == (database if is_there else "")
 
 
+@pytest.mark.servers(before="1.18.3")  # of later ones, only the leader is asked
 def test_nodes_that_do_not_answer_and_spares_are_not_relied_on(fresh_cluster: ClusterFactory, database: str) -> None:
     cluster = fresh_cluster(3, spares=1)
     with Session(cluster.addresses, database) as session:

@@ -12,7 +12,7 @@ from ...cluster import plan as plans
 from ...cluster.change import wait_until_followed
 from ...cluster.drains import DrainRecord
 from ...cluster.plan import NOTHING_CHANGED, AssignStep, Plan
-from ...cluster.proofs import TABLE, has_database, wait_until_caught_up
+from ...cluster.proofs import TABLE, has_database, needs_own_database, wait_until_caught_up
 from ...cluster.quorum import DRAINED_WEIGHT, Member, Standing
 from ...driver import ROLE_NAMES, SPARE, VOTER
 from ...errors import Cancelled, Error, NoLeader, Refused
@@ -113,7 +113,7 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> None:
 
     If NODE kept its vote, only a database shows whether it has caught up: an empty table dqshell_undrain_... is created
     in DATABASE (by default the configured one), looked for in copies that NODE makes, and dropped. Without a database,
-    this check is skipped, with a notice.
+    this check is skipped, with a notice. From dqlite 1.18.3 on, the table gets a database of its own for that time.
 
     Examples:
       dqshell undrain --yes --wait 600 10.0.0.1:9001
@@ -201,8 +201,9 @@ def _way_to_see(operator: Operator, back: Return, database: str | None) -> str:
     asked = [one.address for one in (node, *back.members) if one.online and (one is node or one.leads)]
     if not has_database(database, asked, operator.target.network):
         raise Error(f"the cluster has no database {database!r}, or nothing in it")
+    where = "a database of its own" if needs_own_database(node.address, operator.target) else repr(database)
     return (
-        f"to see that {node.address} has caught up, an empty table {TABLE}... is created in {database!r}, looked for "
+        f"to see that {node.address} has caught up, an empty table {TABLE}... is created in {where}, looked for "
         "in copies that the node makes, and dropped"
     )
 

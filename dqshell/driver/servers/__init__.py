@@ -114,6 +114,10 @@ READS_ONE_COMPRESSION = Releases("1.18.3", "")
 """A node does not start from a compressed snapshot if its program turns compression off, nor from another one if it
 does not."""
 
+CRASHES_ON_DUMP = Releases("1.18.3", "")
+"""DUMP overruns the heap while the transaction that made the database smaller is only in the WAL (vfs.c,
+VfsAcquireSnapshot). The node dies at once or later. shrinking.py tells when DUMP is safe."""
+
 REFUSES_LARGE_MESSAGES = Releases("1.18.7", "")
 """A node refuses messages above 500 MiB, so a larger database reaches no new node (uv_recv.c)."""
 

@@ -24,13 +24,11 @@ def check_number(columns: int) -> None:
 
 
 def ask(session: Session, sql: str) -> list[tuple[Value, ...]]:
-    """The rows of one of our own queries. It is harmless, so if a node dies, the next one is asked."""
-    for _ in range(3):
-        try:
-            return session.run(sql).fetchall()
-        except ReadCutOff:
-            pass
-    return session.run(sql).fetchall()
+    """The rows of one of our own queries. An import outlasts a leader, so it gets one more try, as its batches do."""
+    try:
+        return session.run(sql).fetchall()
+    except ReadCutOff:
+        return session.run(sql).fetchall()
 
 
 def drop_if_empty(session: Session, table: str) -> bool:

@@ -1,0 +1,73 @@
+"""Tell whether DUMP is safe on servers that crash when they copy a database that has shrunk (CRASHES_ON_DUMP).
+
+The danger begins when a node applies the transaction that makes a database smaller, and ends with that node's next
+checkpoint, which it makes when its WAL has 1,000 pages. No request shows either. But the leader's answers rule the
+danger out in two cases, unless auto_vacuum is on, with which any transaction can shrink the database:
+
+    never vacuumed  Each CREATE and each VACUUM counts in the schema's version, and that equals the number of objects.
+    1,000 pages     VACUUM writes every page that remains, and a database grows by writing pages. So there was a
+                    checkpoint, unless a reader held it up. Only a leader has readers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from ...shell_command import shell_command
+from ..connection import Connection
+
+CHECKPOINT = 1000  # pages
+
+GROW = "CREATE TABLE dqshell_pad AS SELECT zeroblob(4200000); DROP TABLE dqshell_pad"
+"""Brings a checkpoint about on every node, and leaves more than CHECKPOINT pages, so that we can tell later."""
+
+_FIXED_SIZE = "PRAGMA auto_vacuum=NONE; VACUUM"
+
+# One CREATE VIRTUAL TABLE makes several objects, so with one of those the count proves nothing.
+SHAPE = """SELECT page_count, page_size, auto_vacuum, schema_version, user_version OR application_id,
+    (SELECT count(*) FROM sqlite_master WHERE sql NOT NULL AND name NOT GLOB 'sqlite_*'),
+    (SELECT count(*) FROM sqlite_master WHERE type = 'table' AND NOT rootpage)
+    FROM pragma_page_count, pragma_page_size, pragma_auto_vacuum, pragma_schema_version, pragma_user_version,
+    pragma_application_id"""
+
+
+@dataclass(frozen=True)
+class Shape:
+    """What the leader tells about a database. `is_blank`: nothing was ever written to it."""
+
+    pages: int
+    page_size: int
+    auto_vacuum: bool
+    is_blank: bool
+    was_never_vacuumed: bool
+
+    @classmethod
+    def of(cls, leader: Connection) -> Shape:
+        """Ask about the open database. Raises DatabaseError."""
+        return cls.from_row(leader.query(SHAPE).fetchall()[0])
+
+    @classmethod
+    def from_row(cls, row: Sequence[object]) -> Shape:
+        """Read the answer to SHAPE."""
+        pages, page_size, auto_vacuum, version, is_marked, objects, virtual = (int(str(value)) for value in row)
+        is_blank = not (version or is_marked)
+        return cls(pages, page_size, bool(auto_vacuum), is_blank, version == objects and not virtual)
+
+    @property
+    def is_large(self) -> bool:
+        """Whether it cannot have shrunk to this size without a checkpoint becoming due."""
+        return self.pages >= CHECKPOINT and not self.auto_vacuum
+
+    @property
+    def danger(self) -> str:
+        """Why DUMP may crash a node; "" if it is safe."""
+        if self.auto_vacuum:
+            return "it has auto_vacuum, so any transaction may have made it smaller"
+        return "" if self.is_large or self.was_never_vacuumed else "a VACUUM may have made it smaller"
+
+    def cure(self, database: str) -> str:
+        """The advice that makes DUMP safe."""
+        ends = "ends auto_vacuum, and " if self.auto_vacuum else ""
+        command = shell_command("dqshell", "sql", "--yes", "--", database, f"{_FIXED_SIZE}; {GROW}" if ends else GROW)
+        return f"This {ends}makes copies safe until the next VACUUM. It leaves 4 MB of free pages:\n{command}"
