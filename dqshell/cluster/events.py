@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any
 
 from .node import View
@@ -22,6 +23,7 @@ _TEXTS = {
 }
 
 
+@dataclass(eq=False)
 class ClusterEvent:
     """A change from `before` to `after`.
 
@@ -33,15 +35,12 @@ class ClusterEvent:
     `unreached`: the sentence for a leader that is gone only for this machine.
     """
 
-    def __init__(
-        self, kind: str, node: str | None, before: str | None, after: str | None, seconds: float | None = None
-    ) -> None:
-        self.kind = kind
-        self.node = node
-        self.before = before
-        self.after = after
-        self.seconds = seconds
-        self.unreached = ""
+    kind: str
+    node: str | None
+    before: str | None
+    after: str | None
+    seconds: float | None = None
+    unreached: str = ""
 
     def __str__(self) -> str:
         if self.kind == LOST and str(self.after).startswith(_CUT_OFF):

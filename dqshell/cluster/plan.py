@@ -7,6 +7,7 @@ state. So the plan can be checked at each step in advance, and again before each
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass
 from itertools import chain, combinations
 from typing import TYPE_CHECKING
 
@@ -22,13 +23,13 @@ NOTHING_CHANGED = (ExitCode.USAGE, ExitCode.NOT_APPLIED, ExitCode.REFUSED)
 _NEAR = 5.0  # milliseconds that make no difference
 
 
+@dataclass(eq=False)
 class AssignStep:
     """Give the member `id` another role, or remove it (None)."""
 
-    def __init__(self, id: int, address: str, role: int | None) -> None:
-        self.id = id
-        self.address = address
-        self.role = role
+    id: int
+    address: str
+    role: int | None
 
     def __str__(self) -> str:
         if self.role is None:
@@ -69,13 +70,13 @@ class AssignStep:
         return found
 
 
+@dataclass(eq=False)
 class AddStep:
     """Add a node as a spare, which takes part in nothing."""
 
-    def __init__(self, id: int, address: str, online: bool = True) -> None:
-        self.id = id
-        self.address = address
-        self.online = online
+    id: int
+    address: str
+    online: bool = True
 
     def __str__(self) -> str:
         return f"add {self.address} as a spare, with the id {self.id}"
@@ -90,13 +91,13 @@ class AddStep:
         return [] if self.online else [f"{self.address} does not answer"]
 
 
+@dataclass(eq=False)
 class TransferStep:
     """Move the leadership from the member `source` to another voter."""
 
-    def __init__(self, id: int, address: str, source: int) -> None:
-        self.id = id
-        self.address = address
-        self.source = source
+    id: int
+    address: str
+    source: int
 
     def __str__(self) -> str:
         return f"move the leadership to {self.address}"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from time import monotonic
 
 from ..driver import Listener, Network, ServerInfo
@@ -37,14 +38,14 @@ CHECK_THE_NETWORK = "Check that the voters can reach each other, in both directi
 _BY_ANOTHER = (NotLeader, MembershipChanging, Unavailable)  # errors if something else was faster
 
 
+@dataclass(eq=False)
 class TransferPlan:
     """A possible transfer from `leader` to `heir`. `is_guarded`: only from this leader."""
 
-    def __init__(self, view: View, leader: Node, heir: Node, is_guarded: bool = False) -> None:
-        self.view = view
-        self.leader = leader
-        self.heir = heir
-        self.is_guarded = is_guarded
+    view: View
+    leader: Node
+    heir: Node
+    is_guarded: bool = False
 
     @property
     def is_done(self) -> bool:

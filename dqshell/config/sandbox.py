@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from .. import directories, small_files
@@ -21,14 +22,14 @@ if TYPE_CHECKING:
 STATE_FILE = "sandbox.json"
 
 
+@dataclass(eq=False)
 class SandboxNode:
     """One node. `number` counts from 1; `home` is the directory of its data and log."""
 
-    def __init__(self, number: int, id: int, address: str, home: str) -> None:
-        self.number = number
-        self.id = id
-        self.address = address
-        self.home = home
+    number: int
+    id: int
+    address: str
+    home: str
 
     @property
     def log(self) -> Path:

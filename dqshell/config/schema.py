@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass
 
 Setting = str | float | bool
 
@@ -16,6 +17,7 @@ _LONGEST = 1e6  # seconds that timers can take
 _ANY = 1 << 63
 
 
+@dataclass(eq=False)
 class SettingType:
     """The type of a value. `words` describes it, as in "expected a path".
 
@@ -25,20 +27,12 @@ class SettingType:
     is_path  a file, whose path is relative to config.toml there
     """
 
-    def __init__(
-        self,
-        words: str,
-        of: type = str,
-        *,
-        choices: Sequence[str] = (),
-        limits: tuple[float, float] = (0, _LONGEST),
-        is_path: bool = False,
-    ) -> None:
-        self.words = words
-        self.of = of
-        self.choices = choices
-        self.limits = limits
-        self.is_path = is_path
+    words: str
+    of: type = str
+    _: KW_ONLY
+    choices: Sequence[str] = ()
+    limits: tuple[float, float] = (0, _LONGEST)
+    is_path: bool = False
 
     def check(self, value: object) -> Setting:
         """Check a value from a TOML file. Raises ValueError with what was expected."""
@@ -123,30 +117,24 @@ def is_fingerprint(text: str) -> bool:
     return len(digits) == 64 and all(digit in "0123456789abcdef" for digit in digits)
 
 
+@dataclass(eq=False)
 class Key:
     """One setting. `default` applies if nothing else sets it.
 
     `option`: the name of its option, if different. `off`: the option that sets a flag to false.
     """
 
-    def __init__(
-        self,
-        name: str,
-        kind: SettingType,
-        help: str,
-        default: Setting | None = None,
-        *,
-        variable: str = "",
-        option: str = "",
-        off: str = "",
-    ) -> None:
-        self.name = name
-        self.kind = kind
-        self.help = help
-        self.default = default
-        self.variable = variable
-        self.option = option or name
-        self.off = off
+    name: str
+    kind: SettingType
+    help: str
+    default: Setting | None = None
+    _: KW_ONLY
+    variable: str = ""
+    option: str = ""
+    off: str = ""
+
+    def __post_init__(self) -> None:
+        self.option = self.option or self.name
 
 
 def _table(*keys: Key) -> Mapping[str, Key]:

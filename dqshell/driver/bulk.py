@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
 from itertools import chain, groupby
 from typing import Any, Protocol
 
@@ -67,13 +68,13 @@ def most_rows(width: int) -> int:
     return max(MAX_PARAMS // width, 1)
 
 
+@dataclass(eq=False)
 class Rejected:
     """A row that could not be inserted: its origin as given to `Bulk.add`, its values, and the reason."""
 
-    def __init__(self, origin: Any, row: Row, error: Error) -> None:
-        self.origin = origin
-        self.row = row
-        self.error = error
+    origin: Any
+    row: Row
+    error: Error
 
     @property
     def line(self) -> int:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from ..errors import Refused
@@ -49,6 +50,7 @@ class Network:
         return find_loss(self.dial, self.timeout, address, awaited)
 
 
+@dataclass(eq=False, slots=True)
 class Limits:
     """Time limits in seconds.
 
@@ -59,21 +61,11 @@ class Limits:
     silence    the longest silence of a statement, if there is no hard limit
     """
 
-    __slots__ = ("busy", "silence", "statement", "step", "wait")
-
-    def __init__(
-        self,
-        step: float = 5.0,
-        wait: float = 15.0,
-        busy: float = 5.0,
-        statement: float | None = None,
-        silence: float | None = SILENCE,
-    ) -> None:
-        self.step = step
-        self.wait = wait
-        self.busy = busy
-        self.statement = statement
-        self.silence = silence
+    step: float = 5.0
+    wait: float = 15.0
+    busy: float = 5.0
+    statement: float | None = None
+    silence: float | None = SILENCE
 
 
 class Listener:

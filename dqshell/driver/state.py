@@ -4,6 +4,7 @@ chance to confirm what was read."""
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from enum import Enum
 from functools import partial
 from time import monotonic
@@ -240,13 +241,13 @@ def _words(statement: Statement) -> str:
     return " ".join(statement.sql.split())
 
 
+@dataclass(eq=False)
 class Reads:
     """The reads of a session that are not confirmed. `unconfirmed`: there are some on the present connection. `lost`:
     why earlier ones can never be confirmed, or ""."""
 
-    def __init__(self) -> None:
-        self.unconfirmed = False
-        self.lost = ""
+    unconfirmed: bool = False
+    lost: str = ""
 
     @property
     def is_open(self) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, TypeAlias
 
 from ..driver.statement import Statement
@@ -25,12 +26,12 @@ _MARKS = (".", "\\", "#")
 _MARKED = re.compile(r"\n[ \t]*[.\\#][^\n]*")
 
 
+@dataclass(eq=False)
 class DotCommand:
     """A line that begins with a dot, or psql's backslash, outside of a statement. `line` counts from 1."""
 
-    def __init__(self, text: str, line: int) -> None:
-        self.text = text
-        self.line = line
+    text: str
+    line: int
 
 
 class Script:

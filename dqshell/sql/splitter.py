@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from ..errors import InterfaceError, ProgrammingError
 from ..sql_text import NO_CODE, QUOTED_RUN
@@ -74,15 +75,13 @@ class UnreadableScript(InterfaceError):
         self.line = line
 
 
+@dataclass(eq=False, slots=True)
 class SplitStatement:
     """A statement as it was written, from its first token up to its semicolon, which is not included. `line`: where it
     begins, counted from 1."""
 
-    __slots__ = ("line", "text")
-
-    def __init__(self, text: str, line: int) -> None:
-        self.text = text
-        self.line = line
+    text: str
+    line: int
 
 
 def _one_a_line(text: str) -> Sequence[str]:

@@ -7,6 +7,7 @@ handle_dump). The files are the database and its WAL. Older servers send both em
 from __future__ import annotations
 
 from collections.abc import Generator, Iterator
+from dataclasses import dataclass
 from functools import partial
 
 from ..errors import RemoteProtocolError
@@ -15,12 +16,12 @@ MAX_NAME = 4096
 """The longest file name, in bytes. Database names have at most about 500."""
 
 
+@dataclass(eq=False)
 class FileStart:
     """A file begins; `size` bytes of it follow."""
 
-    def __init__(self, name: str, size: int) -> None:
-        self.name = name
-        self.size = size
+    name: str
+    size: int
 
 
 class FileEnd:

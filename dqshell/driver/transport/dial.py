@@ -10,6 +10,7 @@ import errno
 import os
 import socket
 from collections.abc import Callable
+from dataclasses import dataclass
 from select import POLLOUT
 from time import monotonic
 from typing import Any
@@ -23,6 +24,7 @@ from .stream import Stream
 Dial = Callable[[str, float], Stream]
 
 
+@dataclass(eq=False, slots=True, repr=False)  # a key may be PEM text
 class Tls:
     """The client's certificate (`cert` and `key`), and which servers to trust (`ca` or `pin`). All are optional.
 
@@ -39,23 +41,12 @@ class Tls:
     This is plain data, so that filling it in does not import `ssl`.
     """
 
-    __slots__ = ("ca", "cert", "insecure", "key", "pin", "server_name")
-
-    def __init__(
-        self,
-        cert: str | None = None,
-        key: str | None = None,
-        ca: str | None = None,
-        pin: str | None = None,
-        server_name: str | None = None,
-        insecure: bool = False,
-    ) -> None:
-        self.cert = cert
-        self.key = key
-        self.ca = ca
-        self.pin = pin
-        self.server_name = server_name
-        self.insecure = insecure
+    cert: str | None = None
+    key: str | None = None
+    ca: str | None = None
+    pin: str | None = None
+    server_name: str | None = None
+    insecure: bool = False
 
     def __bool__(self) -> bool:
         """Whether any setting needs TLS."""

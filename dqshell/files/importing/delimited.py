@@ -9,6 +9,7 @@ import csv
 import re
 import sys
 from collections.abc import Iterator
+from dataclasses import dataclass
 from itertools import chain, islice, repeat
 from operator import add
 from typing import Any
@@ -22,15 +23,15 @@ Field = str | None
 Record = tuple[int, list[Field]]  # the line in which it begins, and its fields
 
 
+@dataclass(eq=False)
 class Separators:
     """The separators of columns and rows, and the `quote` around fields; "" for none. `has_blanks`: blanks before a
     field do not belong to it."""
 
-    def __init__(self, column: str, row: str = "\n", quote: str = '"', has_blanks: bool = False) -> None:
-        self.column = column
-        self.row = row
-        self.quote = quote
-        self.has_blanks = has_blanks
+    column: str
+    row: str = "\n"
+    quote: str = '"'
+    has_blanks: bool = False
 
     @property
     def options(self) -> dict[str, Any]:
