@@ -13,7 +13,6 @@ from alembic.ddl.impl import DefaultImpl
 from sqlalchemy import Connection, event
 from sqlalchemy.dialects.sqlite.base import SQLiteDialect
 
-from .driver import DatabaseConnection
 from .driver.foreign_keys import turns_on
 from .driver.statement import Statement
 from .errors import Refused
@@ -37,11 +36,10 @@ class Migrations(_ForSQLite):  # type: ignore[misc]
 
 
 def _stop_enforcing(connection: object) -> None:
-    ours = connection.connection.dbapi_connection if isinstance(connection, Connection) else None
-    if not isinstance(connection, Connection) or not isinstance(ours, DatabaseConnection):
-        return  # another database, or a script is being written
+    if not isinstance(connection, Connection) or connection.dialect.driver != "dqlite":
+        return  # a script is being written, or it is another database
     try:
-        ours.execute("PRAGMA foreign_keys=OFF")
+        connection.connection.cursor().execute("PRAGMA foreign_keys=OFF")
     except Refused:
         return  # the transaction has written
     if not event.contains(connection, "before_cursor_execute", _keep_off):

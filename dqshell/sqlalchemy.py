@@ -176,7 +176,7 @@ class Dialect(SQLiteDialect):
         self, connection: Any, schema: str | None = None, sqlite_include_internal: bool = False, **options: Any
     ) -> list[str]:
         """The names of the tables. Like SQLite's own ones, that of `exactly_once` is no part of a program's schema."""
-        names = super().get_table_names(connection, schema, sqlite_include_internal, **options)
+        names = super().get_table_names(connection, schema, sqlite_include_internal, **options)  # type: ignore[no-untyped-call]
         return [name for name in names if name != TABLE or sqlite_include_internal]
 
     def do_execute(self, cursor: Any, statement: str, parameters: Any, context: Any = None) -> None:

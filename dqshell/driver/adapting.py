@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterable, Mapping
 from datetime import date, datetime, time
+from itertools import islice
 from operator import index
 from typing import Any
 
@@ -21,7 +22,9 @@ def sql_parameters(sql: str, given: Any) -> list[Value]:
     if type(given) not in (tuple, list):
         if isinstance(given, Mapping):
             given = bound(sql, given)
-        elif not is_sequence(type(given)):
+        elif is_sequence(type(given)):
+            given = islice(given, len(given))
+        else:
             raise ProgrammingError(f"parameters must be a sequence or a mapping, not {type(given).__name__}")
     return sql_values(given)
 

@@ -30,11 +30,12 @@ def choose(servers: str, options: Mapping[str, object]) -> ChosenSettings:
         if key is None:
             raise ConfigurationError(f"there is no setting {name!r}", advice=f"There are: {', '.join(CLUSTER)}.")
         try:
-            given[key.option] = key.kind.parse(value) if isinstance(value, str) else key.kind.check(value)
+            value = key.kind.parse(value) if isinstance(value, str) else key.kind.check(value)
         except ValueError as error:
             raise ConfigurationError(f"{name}: expected {error}") from None
-        if value is False and key.off:
-            given[key.off] = True
+        if key.kind.is_path:
+            value = os.path.expanduser(str(value))
+        given[key.option] = 0 if value is False else value  # False would count as an option that was not given
     if servers:
         given["servers" if ":" in servers else "cluster"] = servers
     file = settings.load(os.environ) if settings.named(given, os.environ) is not None else None

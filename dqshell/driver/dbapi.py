@@ -18,6 +18,7 @@ from os import getpid
 from threading import RLock
 from time import localtime
 from typing import Any
+from warnings import warn
 
 from .. import errors
 from ..config.schema import FLAG
@@ -28,6 +29,7 @@ from .fetching import Unfetched, row_maker
 from .foreign_keys import turns_on
 from .many_rows import ManyRows, after_changes
 from .network import Limits
+from .pragmas import without_effect
 from .reply import Result
 from .servers import LOSES_RETURNING
 from .session import Session
@@ -47,6 +49,10 @@ class InternalError(errors.DatabaseError):
 
 class OperationalProgrammingError(ProgrammingError, errors.OperationalError):
     """The server rejects the SQL. PEP 249 calls that a ProgrammingError, and sqlite3 an OperationalError."""
+
+
+class Closed(InterfaceError, ProgrammingError):
+    """The connection or the cursor is closed. sqlite3 calls that a ProgrammingError."""
 
 
 # In SQLite, a value has a type, and a column has none. So these are equal to nothing in a cursor's `description`.
@@ -125,6 +131,7 @@ class Connection:
         self.has_only_read = False
         self._autocommit = autocommit
         self._begin = begin
+        self._level = ""
         self._arriving: Unfetched | None = None
         self._many: ManyRows | None = None  # of a running executemany, whose iterator may run statements
         self._is_closed = False
@@ -157,14 +164,14 @@ class Connection:
     @property
     def isolation_level(self) -> str | None:
         """As in sqlite3: None means `autocommit`. Setting a text chooses sqlite3's manner of beginning transactions."""
-        return None if self._autocommit else ""
+        return None if self._autocommit else self._level
 
     @isolation_level.setter
     def isolation_level(self, level: str | None) -> None:
         if level is not None:
             if str.upper(level) not in ("", "DEFERRED", "IMMEDIATE", "EXCLUSIVE"):
                 raise ValueError("isolation_level must be None, '', 'DEFERRED', 'IMMEDIATE' or 'EXCLUSIVE'")
-            self._begin = "sqlite3"
+            self._begin, self._level = "sqlite3", level.upper()
         self.autocommit = level is None
 
     @property
@@ -213,7 +220,7 @@ class Connection:
 
     def _check(self) -> None:
         if self._is_closed:
-            raise InterfaceError("the connection is closed")
+            raise Closed("the connection is closed")
         if self._process != getpid():
             self._process, self._lock = getpid(), RLock()
             self.session.check()
@@ -292,6 +299,8 @@ class Connection:
             result.columns, result.pages = ["timeout"], iter([[(round(session.limits.busy * 1000),)]])
             return result
         result = session.run(statement)
+        if not result.columns and (reason := without_effect(session, statement)):
+            warn(reason, RuntimeWarning, stacklevel=5)
         is_late = name == "foreign_keys" and turns_on(argument or "") and session.transaction.is_open
         if is_late and session.run("PRAGMA foreign_keys").fetchall() == [(0,)]:
             raise Refused(
@@ -323,11 +332,18 @@ class Connection:
                     session.run("RELEASE dqshell_rows")
 
 
+def _statement(sql: object) -> Statement:
+    if not isinstance(sql, str):
+        raise TypeError(f"SQL must be a str, not {type(sql).__name__}")
+    return Statement(sql)
+
+
 class Cursor:
     """A cursor. Its rows arrive as they are fetched."""
 
+    _rows: Unfetched | None = None
+
     def __init__(self, connection: Connection) -> None:
-        self._rows: Unfetched | None = None
         self.connection = connection
         self.row_factory = connection.row_factory
         self.arraysize = 1
@@ -337,7 +353,7 @@ class Cursor:
 
     def _begin(self) -> None:
         if self._is_closed:
-            raise InterfaceError("the cursor is closed")
+            raise Closed("the cursor is closed")
         self._drop_rows()
         self.description: tuple[tuple[Any, ...], ...] | None = None
         self.rowcount = -1
@@ -352,7 +368,7 @@ class Cursor:
     def execute(self, sql: str, parameters: Parameters = ()) -> Cursor:
         """Run a statement. Raises an Error whose `outcome` says what became of it."""
         self._begin()
-        statement = Statement(sql)
+        statement = _statement(sql)
         result, self._rows = self.connection.run(statement, sql_parameters(statement.sql, parameters))
         if self._rows is not None:
             self.description = tuple([(name, *[None] * 6) for name in result.columns or ()])
@@ -371,7 +387,7 @@ class Cursor:
         """
         self._begin()
         connection = self.connection
-        work = ManyRows(connection.session, Statement(sql), connection._receive)
+        work = ManyRows(connection.session, _statement(sql), connection._receive)
         is_alone = connection.autocommit and not connection.in_transaction
         try:
             connection.run_many(work, rows)
@@ -405,6 +421,8 @@ class Cursor:
         return self
 
     def _left(self) -> Iterator[Any]:
+        if self._is_closed:
+            raise Closed("the cursor is closed")
         if self._rows is None:
             raise ProgrammingError("there are no rows to fetch: the last statement returned none")
         make = row_maker(self)

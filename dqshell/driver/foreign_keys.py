@@ -88,8 +88,8 @@ class ForeignKeys:
         others = ", ".join(self._referring(connection, table)) if self.are_enforced(connection) else ""
         if others and table in self._copied:
             raise Refused(
-                f"DROP TABLE {table} would delete or change the rows of {others} that refer to it: unlike SQLite, "
-                "dqlite enforces foreign keys by default",
+                f"{table} was copied, and dropping it would delete or change rows of {others}: unlike SQLite, dqlite "
+                "enforces foreign keys by default",
                 advice=f"{_OUTSIDE}, to keep those rows. If they should go, run DELETE FROM {table} first.",
             )
         return others and f"foreign keys are enforced, so DROP TABLE {table} also deleted or changed rows of {others}"

@@ -199,10 +199,10 @@ class Run:
                     return self._query(connection, (), ReplyTimeout(state.link), is_confirmed=False)
                 if params and not isinstance(params, (BulkWork, Encoded)) and len(params) > MAX_PARAMS:
                     params = self._with_many(connection, params)
-                result = self._prepare(connection) or self._attempt(connection, params)
+                done = self._prepare(connection) or self._attempt(connection, params)
                 if self._notice:
                     state.link.listener.notice(self._notice)
-                return result
+                return done
             except DatabaseError as error:
                 was_sent = False
                 if self._once is not None and self._once.in_doubt is not None:
@@ -240,10 +240,14 @@ class Run:
         """Encode more parameters than a byte counts, or write them into the statement for a server that needs it."""
         if not self._state.link.kind.may(COUNTS_IN_A_BYTE):
             return ManyParams(params)
-        if not self._state.link.is_bare:
-            with Unsent(connection):
-                connection.finalize(connection.prepare(self._statement.sql, ReplyTimeout(self._state.link)))
-        self._statement = Statement(with_values(self._statement.sql, params))
+        sql, limit = self._statement.sql, ReplyTimeout(self._state.link)
+        with Unsent(connection):
+            if self._state.link.is_bare:
+                sql = with_values(sql, params, None)
+            else:
+                connection.finalize(connection.prepare(sql, limit))
+                sql = with_values(sql, params, lambda query: connection.query(query, reply_timeout=limit).fetchall())
+        self._statement = Statement(sql)
         self._is_repeated = False
         return ()
 

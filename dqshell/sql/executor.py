@@ -8,6 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from ..driver import Result, Session, Value
+from ..driver.pragmas import without_effect
 from ..driver.statement import Statement, names
 from ..errors import Cancelled, Error, InterfaceError, Interrupted, Outcome, Outdated, interrupted
 from ..interrupts import note
@@ -147,6 +148,8 @@ class Executor:
                     done.rows = self._show(statement, result, was_sent)
                 except (Cancelled, Error) as error:
                     raise self._not_shown(statement, error) from None
+            if statement.pragma and not result.columns and (reason := without_effect(self.session, statement)):
+                self.console.notice(reason)
         except Error as error:
             done.failed(error)
             raise

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from ..driver import Result, Session, Value
+from ..driver.foreign_keys import turns_on
 from ..driver.pack import OneRequest
 from ..driver.statement import BEGIN, COMMIT, ROLLBACK, WRITING_PRAGMAS, Statement
 from ..errors import Error, InterfaceError, TransactionLost
@@ -63,15 +64,12 @@ class OneTransaction:
             self._told = True
             return True
         name, value = statement.pragma or ("", None)
-        if self._begun and name == "foreign_keys":
-            # This has no effect inside a transaction: rows would be deleted by a cascade that should be off.
-            now = self._session().run("PRAGMA foreign_keys").fetchall()
-            self._session().run(statement)
-            if now == [(1,)] and value in ("0", "off", "no", "false"):
-                raise InterfaceError(
-                    "PRAGMA foreign_keys=OFF has no effect inside the one transaction that --transaction makes",
-                    advice="Put it at the beginning, before the transaction starts.",
-                )
+        turns_off = name == "foreign_keys" and not turns_on(value or "on")
+        if self._begun and turns_off and self._session().run("PRAGMA foreign_keys").fetchall() == [(1,)]:
+            raise InterfaceError(  # rows would be deleted by a cascade that should be off
+                "PRAGMA foreign_keys=OFF has no effect inside the one transaction that --transaction makes",
+                advice="Put it at the beginning, before the transaction starts.",
+            )
         if statement.verb and (not name or (name in WRITING_PRAGMAS and not statement.reads)):
             self._begin()
         return False

@@ -12,7 +12,7 @@ from enum import IntEnum
 import pytest
 
 from dqshell import driver
-from dqshell.errors import BusySnapshot, NotApplied, Outcome, TransactionLost
+from dqshell.errors import BusySnapshot, ConfigurationError, NotApplied, Outcome, TransactionLost
 
 
 @pytest.fixture
@@ -77,6 +77,9 @@ def failures(c, module):
         if sys.version_info >= (3, 11):
             yield raised.value.sqlite_errorcode, raised.value.sqlite_errorname
     yield isinstance(c, module.Connection), isinstance(c.cursor(), module.Cursor)
+    c.close()
+    with pytest.raises(module.ProgrammingError):
+        c.commit()
 
 
 def names(c, _):
@@ -212,3 +215,22 @@ def test_a_write_after_an_outdated_read_names_the_setting_that_avoids_it(ours, c
             ours.execute("INSERT INTO t VALUES (1)")
         with pytest.raises(BusySnapshot, match="`begin`"):
             reader.execute("INSERT INTO t VALUES (2)")
+
+
+def test_false_overrides_the_configuration_also_as_text(cluster, database, tmp_path, monkeypatch):
+    config = tmp_path / "config.toml"
+    config.write_text(f'[clusters.prod]\nservers = "{cluster.addresses[0]}"\nread_only = true\nexactly_once = true\n')
+    monkeypatch.setenv("DQSHELL_CONFIG", str(config))
+    with closing(driver.connect("prod", database, read_only="no", exactly_once="false", autocommit="off")) as c:
+        assert (c.session.readonly, c.session.exactly_once, c.autocommit) == (False, False, False)
+    for wrong in {"autocommit": "perhaps"}, {"begin": "later"}:
+        with pytest.raises(ConfigurationError):
+            driver.connect("prod", database, **wrong)
+
+
+@pytest.mark.parametrize("pragma", ["foreign_key=OFF", "foreign_key", "auto_vacuum=FULL", "encoding='UTF-16'"])
+def test_a_pragma_without_effect_is_not_passed_over(ours, pragma):
+    ours.execute("CREATE TABLE t (a)")
+    with pytest.warns(RuntimeWarning, match="no effect"):
+        ours.execute(f"PRAGMA {pragma}")
+    ours.executescript("PRAGMA user_version=3; PRAGMA auto_vacuum=NONE; PRAGMA encoding='UTF-8'")

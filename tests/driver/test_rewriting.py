@@ -10,6 +10,7 @@ from contextlib import closing
 import pytest
 
 from dqshell import driver
+from dqshell.driver.servers.many_parameters import with_values
 
 ROUNDS = 150
 
@@ -80,6 +81,15 @@ def test_many_floats_arrive_bit_for_bit(both):
         each.execute("CREATE TABLE t (a)")
         each.execute(f"INSERT INTO t VALUES {','.join(['(?)'] * len(values))}", values)
     assert result(both[0], "SELECT * FROM t", ()) == result(both[1], "SELECT * FROM t", ())
+
+
+def test_a_float_that_the_server_would_round_is_computed_exactly():
+    dice = random.Random(2)
+    values = [value(dice) for _ in range(1500)]
+    query = f"VALUES {','.join(['(?)'] * len(values))}"
+    written = with_values(query, values, lambda _: [(1.0,)] * 1500)
+    with closing(sqlite3.connect(":memory:")) as theirs:
+        assert result(theirs, written, ()) == result(theirs, query, values)
 
 
 def test_rows_may_be_wider_than_a_byte_counts(both):
