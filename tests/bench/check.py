@@ -33,6 +33,7 @@ GOALS = {
     "archive": [("500 small writes a second", "CPU time each,", "<=", 10)],  # percent of a core
     "growth": [("ten times the size", "at most", "<=", 15)],
     "failover": [("in the median", "", "<=", 100)],  # milliseconds
+    "drain": [("in the worst median", "", "<=", 100)],  # milliseconds
 }
 
 
