@@ -44,7 +44,10 @@ class Health:
         self.standing = Standing(one.changed(online=one.online and one.address not in failed) for one in view.members())
         self._members = str(self.standing) if view.authority else view.no_members
         is_undecided = view.leader is None and (unreached is not None or view.majority_answers)
-        if unreached is not None:
+        lacks_tunnels = _lacks_tunnels(view)
+        if lacks_tunnels and unreached is None:
+            self._members = f"{self.standing.counts}: the others have no tunnel"
+        elif unreached is not None:
             self._members = f"{self.standing.counts}: this machine cannot reach the leader"
         elif is_undecided:
             self._members = f"{self.standing.counts}: a majority answers, but there is no leader"
@@ -53,7 +56,7 @@ class Health:
         self.problems = _problems(view, max_latency, leaderless) + ([write_problem] if write_problem else [])
         self.problems += proof.problems if proof else []
         self.warnings = [text for text in _warnings(view, listed) if text not in self.problems]
-        if not self.standing.works and not is_undecided:
+        if not (self.standing.works or is_undecided or lacks_tunnels):
             self.state = NO_QUORUM
         else:
             self.state = DEGRADED if self.problems else GREEN
@@ -70,12 +73,19 @@ class Health:
         return f"{self.summary}{first}"
 
 
+def _lacks_tunnels(view: View) -> bool:
+    """Whether too few voters answer because only some members have a --via."""
+    return bool(view.via.routes and not view.majority_answers and view.tunnels_needed)
+
+
 def _problems(view: View, max_latency: float | None, leaderless: float) -> list[str]:
     found = []
     if view.authority is None:
         pass  # no node knows of a cluster
     elif error := view.out_of_reach():
         found.append(f"{error.message}. {error.advice}")
+    elif _lacks_tunnels(view):
+        found.append(f"this machine does not reach a majority of the voters. {view.tunnels_needed}")
     elif view.leader is None:
         found.append(nobody_leads(view, leaderless))
     elif not view.leader_is_confirmed:

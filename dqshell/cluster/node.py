@@ -10,7 +10,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from ..driver import ROLE_NAMES, SPARE, VOTER, ServerInfo
-from ..driver.leader import how_to_reach, out_of_reach
+from ..driver.leader import how_to_reach, only_unlisted, out_of_reach
+from ..driver.transport.via import Via
 from ..errors import Error, InterfaceError, NoLeader
 from .quorum import DRAINED_WEIGHT, Member, majority
 
@@ -84,7 +85,8 @@ class View:
     """The cluster as its nodes describe it at one moment. Members come first, in the order of the leader's list.
 
     `authority`: the node whose list is used: the leader, or else the node that most lists have as a voter. `product`:
-    what runs the nodes. `names`: returns its names for them, by address, and may ask the leader for that.
+    what runs the nodes. `names`: returns its names for them, by address, and may ask the leader for that. `via`: the
+    tunnels through which they were asked.
     """
 
     def __init__(self, nodes: Sequence[Node], authority: Node | None = None) -> None:
@@ -92,6 +94,7 @@ class View:
         self.authority = authority
         self.product: Product | None = None
         self.names: Callable[[], Mapping[str, str]] = dict
+        self.via = Via()
 
     @property
     def leader(self) -> Node | None:
@@ -114,9 +117,24 @@ class View:
 
     @property
     def unreached_leader(self) -> Node | None:
-        """The node that voters name as their leader, if it does not answer us and no other node claims to lead."""
-        named = [node for node in self.nodes if not node.is_online and not node.is_replaced and self.followers(node)]
+        """The node that voters name as their leader, if it does not answer us and no other node claims to lead.
+
+        If no member answers, the word of another address counts: it may be a tunnel to one of them.
+        """
+        silent = [node for node in self.nodes if not node.is_online and not node.is_replaced]
+        named = [node for node in silent if self.followers(node) or self._unlisted_follower(node)]
         return None if self.leader is not None else max(named, key=self.followers, default=None)
+
+    def _unlisted_follower(self, leader: Node) -> Node | None:
+        if any(node.is_online and node.role is not None for node in self.nodes):
+            return None
+        return next((node for node in self.nodes if node.is_online and node.named_leader == leader.address), None)
+
+    @property
+    def tunnels_needed(self) -> str:
+        """Advice if only tunnels answer, and some members have none; otherwise ""."""
+        members = [node.address for node in self.nodes if node.role is not None]
+        return self.via.advice(members, [node.address for node in self.nodes if node.is_online])
 
     @property
     def majority_answers(self) -> bool:
@@ -139,8 +157,11 @@ class View:
         leader = self.unreached_leader
         if leader is None:
             return None
-        message = out_of_reach(leader.address, self.followers(leader), len(self.voters))
-        return NoLeader(message, self.report(), how_to_reach(leader.address))
+        if unlisted := self._unlisted_follower(leader):
+            message = only_unlisted(unlisted.address, leader.address)
+        else:
+            message = out_of_reach(leader.address, self.followers(leader), len(self.voters))
+        return NoLeader(message, self.report(), self.tunnels_needed or how_to_reach(leader.address))
 
     @property
     def no_members(self) -> str:

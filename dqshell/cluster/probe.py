@@ -87,7 +87,7 @@ def look(
         wider = _merged(_answers([one.address for one in others], network, timeout, silence, wait_rule))
         if wider.authority is not None and is_same(servers, others, wider.authority.members):
             view = wider
-    view.product = network.product
+    view.product, view.via = network.product, network.via
     if network.product is not None:
         view.names = cache(partial(_names, view, network))
     if listener is not None:

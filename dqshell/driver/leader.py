@@ -112,11 +112,16 @@ def out_of_reach(leader: str, naming: int, voters: int) -> str:
     return f"{leader} leads according to {naming} of {voters} voters, but this machine cannot reach it"
 
 
+def only_unlisted(address: str, leader: str) -> str:
+    """Say that no member answers us, but an address that is none of theirs does, as the end of a tunnel would."""
+    return f"{address} says that {leader} leads, but this machine reaches no member at its own address"
+
+
 def how_to_reach(leader: str) -> str:
     """Advice for a leader that is out of reach."""
     return (
-        f"Check the route and the firewall from here to {leader}, or run dqshell on one of the nodes. If it has only "
-        "just failed, the others notice that within seconds."
+        f"Check the route and the firewall from here to {leader}, use a tunnel (--via), or run dqshell on one of the "
+        "nodes. If it has only just failed, the others notice that within seconds."
     )
 
 
@@ -273,11 +278,8 @@ class Search:
 
     def _no_leader(self, what: str, seconds: float = 0.0) -> NoLeader:
         report = [str(c.verdict or f"{c.address}: has not answered so far") for c in self._candidates.values()]
-        voters = self._voters()
-        named = [v.leader.address for v in self.verdicts if v.address in voters and v.leader and v.answered]
-        if unreached := [address for address in named if address and not self._answers_now(address)]:
-            leader = max(unreached, key=unreached.count)
-            return NoLeader(out_of_reach(leader, named.count(leader), len(voters)), report, how_to_reach(leader))
+        if error := self._out_of_reach(report):
+            return error
         arithmetic, next_step = self._arithmetic(seconds)
         advice = [v.error.advice for v in self.verdicts if isinstance(v.error, Unavailable) and v.error.advice]
         # Some node answered, so addresses and credentials are right.
@@ -285,10 +287,27 @@ class Search:
             advice = [next_step] if next_step else []
         return NoLeader(f"{what}: {arithmetic}", report, advice=advice[0] if advice else None)
 
-    def _voters(self) -> list[str]:
+    def _out_of_reach(self, report: Sequence[str]) -> NoLeader | None:
+        """The error for a leader that others name, but that does not answer us; None if there is none."""
+        voters, members = self._voters(), [member.address for member in self._believed()]
+        said = {v.address: v.leader.address for v in self.verdicts if v.leader and v.answered}
+        unreached = {address: leader for address, leader in said.items() if leader and not self._answers_now(leader)}
+        if named := [leader for address, leader in unreached.items() if address in voters]:
+            leader = max(named, key=named.count)
+            message = out_of_reach(leader, named.count(leader), len(voters))
+        elif unreached and not any(member in said for member in members):
+            address, leader = next(iter(unreached.items()))
+            message = only_unlisted(address, leader)
+        else:
+            return None
+        return NoLeader(message, report, self._network.via.advice(members, said) or how_to_reach(leader))
+
+    def _believed(self) -> Sequence[ServerInfo]:
         source = believed(self._lists)
-        members = self._members if source is None else self._lists[source]
-        return [member.address for member in members if member.role == VOTER]
+        return self._members if source is None else self._lists[source]
+
+    def _voters(self) -> list[str]:
+        return [member.address for member in self._believed() if member.role == VOTER]
 
     def _arithmetic(self, seconds: float) -> tuple[str, str]:
         """How many voters answered, and what would help; "" if that is unknown. `seconds`: how long nobody has led."""

@@ -63,6 +63,7 @@ class Console(Listener):
         self.cluster = ""  # the name with which it was chosen
         self.prompt_color = "none"
         self.must_be_fresh = False  # whether reads must be current: see check_reads
+        self.has_statement_timeout = False  # whether the command has that option
         self.listed: Mapping[int, str] = {}  # addresses by id from a cluster.yaml, until they were compared
         self._status = ""  # what the line shows that the next message replaces: "waiting", "progress" or nothing
         self._last_detail = ""
@@ -265,7 +266,8 @@ class Console(Listener):
 
     def stuck(self, message: str) -> None:
         if not self.shows_progress:  # otherwise `waiting` shows it
-            self.notice(f"{message}. Ctrl-C or SIGTERM ends the wait, and --statement-timeout SECONDS limits it")
+            limit = ", and --statement-timeout SECONDS limits it" if self.has_statement_timeout else ""
+            self.notice(f"{message}. Ctrl-C or SIGTERM ends the wait{limit}")
 
     def progress(self, message: str) -> None:
         """Show the progress of long work; "" at the end."""

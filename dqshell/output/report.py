@@ -11,6 +11,7 @@ from ..errors import Error, Outcome, TransactionLost, Unavailable
 Row = tuple[str | int | float, ...]
 
 _BLOB = r"(?i)\bx'[0-9a-f]{17,}'"
+_COMMANDS = ("  ssh ", "  --via ")
 _KEY_MARKS = ("PRIVATE", "MI", "MHcC", "MC4C")  # the last ones begin a base64 key
 _PRIVATE_KEY = (
     r"-----BEGIN[^-]*PRIVATE[^-]*-----[\w+/=%\s\\]*(?:-----END[^-]*-----)?|"
@@ -116,10 +117,10 @@ def without_keys(text: str) -> str:
 
 
 def between_words(text: str, width: int) -> str:
-    """Break the long lines of a message between words. A message with columns stays as it is."""
+    """Break the long lines of a message between words. Columns, and commands to copy, stay as they are."""
     lines: list[str] = []
     for line in text.split("\n"):
-        if len(line) < width or "  " in line.strip():
+        if len(line) < width or "  " in line.strip() or line.startswith(_COMMANDS):
             lines.append(line)
             continue
         from textwrap import wrap

@@ -1,10 +1,11 @@
 """Writers, readers and administrators on a cluster that is being broken: does dqshell tell each of them the truth?
 
-    ./dev soak [MINUTES] [SEED]
+    ./dev soak [--partitions] [MINUTES] [SEED]
 
 All run dqshell, which is interrupted now and then. In the end, what it claimed is held against the tables and the
 members. It prints what was tried and how often each outcome came, and exits with 1 if one claim was a lie. The same
-seed makes the same decisions, though not at the same moments.
+seed makes the same decisions, though not at the same moments. With --partitions, the network is broken
+instead (partitions.py).
 """
 
 from __future__ import annotations
@@ -19,14 +20,16 @@ from random import Random
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
-from dqshell.driver import Session
 from tests.conftest import UNHURRIED_MS, running_sandbox, server_version
-from tests.driver.workload import DATABASE, SessionWriter, ShellWriter, Writer
+from tests.driver.workload import SessionWriter, ShellWriter, Writer
+from tests.partitions.switch import obstacle
 
-from .actors import FIXED, Copier, Operator, Reader
+from . import partitions
+from .actors import Copier, Operator, Reader
 from .actors import Writer as ProgramWriter
 from .bare import ClusterLost, rows
 from .claims import Claims, Write
+from .tables import create_tables
 from .trouble import Trouble
 
 if TYPE_CHECKING:
@@ -37,13 +40,7 @@ if TYPE_CHECKING:
 
 def run(cluster: Sandbox, seconds: float, seed: int) -> Claims:
     """Have everybody at work for so long; what was claimed, compared."""
-    with Session(cluster.addresses, DATABASE, create=True) as session:
-        session.run("CREATE TABLE t (n INTEGER)")
-        session.run("CREATE TABLE marker (at)")
-        session.run("INSERT INTO marker VALUES (0)")
-        session.run("CREATE TABLE fixed (i INTEGER PRIMARY KEY, data TEXT)")
-        many = f"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT {FIXED})"
-        session.run(f"{many} INSERT INTO fixed SELECT i, hex(randomblob(20)) FROM n")
+    create_tables(cluster, padding=20)
     claims, stop, is_lost = Claims(), threading.Event(), threading.Event()
 
     def chance(name: str) -> Random:
@@ -111,13 +108,19 @@ def run(cluster: Sandbox, seconds: float, seed: int) -> Claims:
     return claims
 
 
-def main(minutes: str = "10", seed: str = "") -> int:
+def main(minutes: str = "10", seed: str = "", *, has_partitions: bool = False) -> int:
+    if has_partitions and (reason := obstacle()):
+        print(f"cannot run with --partitions: {reason}", file=sys.stderr)
+        return 2
     number = int(seed) if seed else random.randrange(1_000_000)
     version = ".".join(map(str, server_version()))
     print(f"seed {number}, {minutes} minutes, on a libdqlite that calls itself {version}", flush=True)
     begun = time.monotonic()
-    with running_sandbox(3, UNHURRIED_MS, spares=2) as cluster:
-        claims = run(cluster, float(minutes) * 60, number)
+    if has_partitions:
+        claims = partitions.episodes(float(minutes) * 60, number)
+    else:
+        with running_sandbox(3, UNHURRIED_MS, spares=2) as cluster:
+            claims = run(cluster, float(minutes) * 60, number)
     for (what, outcome), times in sorted(claims.counts.items()):
         print(f"{what:20} {outcome:40} {times:6}")
     print(f"{len(claims.lies)} lies in {time.monotonic() - begun:.0f} s (seed {number})")
@@ -127,4 +130,5 @@ def main(minutes: str = "10", seed: str = "") -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]))
+    words = [word for word in sys.argv[1:] if word != "--partitions"]
+    sys.exit(main(*words, has_partitions="--partitions" in sys.argv))

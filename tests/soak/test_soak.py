@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import os
 from typing import TYPE_CHECKING
 
 import pytest
 
 from tests.conftest import UNHURRIED_MS
+from tests.partitions.switch import obstacle
 
+from . import soak
+from .partitions import episodes
 from .soak import run
 
 if TYPE_CHECKING:
@@ -20,3 +24,21 @@ def test_nobody_is_lied_to(fresh_cluster: ClusterFactory) -> None:
     assert claims.lies == []
     tried = {what for what, _ in claims.counts}
     assert tried >= {"SessionWriter", "ShellWriter", "backup", "read", "trouble"}
+
+
+def test_without_root_the_soak_with_partitions_says_so(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(os, "geteuid", lambda: 1000)
+    monkeypatch.setattr(soak, "obstacle", obstacle.__wrapped__)
+    assert soak.main(has_partitions=True) == 2
+    assert "need root" in capsys.readouterr().err
+
+
+@pytest.mark.slow
+def test_a_round_with_partitions() -> None:
+    if reason := obstacle():
+        pytest.skip(reason)
+    claims = episodes(seconds=1.0, seed=220)  # a deaf follower, and a drain
+    assert claims.lies == []
+    assert {what for what, _ in claims.counts} >= {"fault", "drain", "library"}

@@ -232,6 +232,7 @@ class Call:
         """A session for these options. `asks`: ask before creating a table for commit tokens."""
         cluster, console, values = self.target, self.console, self.values
         console.listed = cluster.listed
+        console.has_statement_timeout = "statement_timeout" in values
         console.must_be_fresh = self.must_be_fresh
         session = Session(
             cluster.addresses,

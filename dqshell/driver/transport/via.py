@@ -93,8 +93,7 @@ class Via:
             forwards += ["-L", f"{port}:{member}"]
         options = [word for member, address in routes.items() for word in ("--via", f"{member}={address}")]
         return (
-            f"{answering[0]} answers, but {', '.join(missing)} cannot be reached from here. Open a tunnel to each, "
-            "and add these options:\n"
+            "Each member needs a tunnel of its own. Open them, and add these options:\n"
             f"  {shell_command('ssh', *forwards, '-N', '-o', 'ServerAliveInterval=5', 'JUMP_HOST')}\n"
             f"  {shell_command(*options)}"
         )
