@@ -117,7 +117,10 @@ def sync_directory(path: str) -> None:
 
 def cannot(do: str, path: str, error: OSError, sudo: bool = False) -> Error:
     """Turn a system error about a file into one of ours. `sudo`: advise it if permission was denied."""
-    advice = "Try sudo." if sudo and isinstance(error, PermissionError) else None
+    is_denied = isinstance(error, PermissionError)
+    if is_denied and str(error.filename).startswith(os.path.join(path, "")):  # one file of a directory
+        path, sudo = error.filename, True
+    advice = "Try sudo." if sudo and is_denied else None
     return Error(f"cannot {do} {path}: {reason_of(error)}", advice=advice)
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from contextlib import closing
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import pairwise
 from time import time as now
 
@@ -14,12 +14,13 @@ from ..datadir.packed_file import Mark
 from ..draft import explained
 from ..errors import Error
 from ..past.log import elections, open_log
+from ..storage.chain import Chain, chain
 from ..storage.configuration import decode_snapshot_meta
 from ..storage.damage import Damaged, Finding, entries
 from ..storage.directory import read_directory
 from ..storage.files import Folder, HeldFolder
 from ..storage.log import LogReader
-from ..storage.names import LOCK, META, Chain, SnapshotName, chain, complete_snapshots
+from ..storage.names import LOCK, META, SnapshotName, complete_snapshots
 from ..storage.pages import Collector, read_snapshot
 from ..storage.segments import Entry
 from ..storage.source import ByteSource
@@ -72,7 +73,7 @@ class _Copier:
         self.copied = copied
         names = files.names()
         self.snapshots = complete_snapshots(names)
-        self.chain = chain(names, self.snapshots[-1].index if self.snapshots else 0)
+        self.chain = chain(files, self.snapshots[-1].index if self.snapshots else 0)
         self.before = store.last
         self.checked = False
         self.sum = self.term = 0
@@ -83,7 +84,7 @@ class _Copier:
     def run(self) -> None:
         since = self.before.since if self.before else 0
         used = [one for one in self.chain.used if one.last >= since] or self.chain.used[-1:]
-        needed = Chain(0 if used else self.chain.covered, used, cut_off=self.chain.cut_off, opened=self.chain.opened)
+        needed = replace(self.chain, covered=0 if used else self.chain.covered, used=used, older=())
         self.reader = LogReader(self.files, needed, self.damage.append, self.take)
         self.reader.read()
         self.flush()

@@ -52,7 +52,7 @@ def owner_of(files: Folder) -> Owner:
     except OSError:
         members = []
     names = {member.address: member.name for member in members if member.name}
-    if _exists(files, INFO):
+    if _exists(files, INFO) or _exists(files, CLUSTER):
         return Owner(APP, *_recorded(files, _read_info), family, names)
     if address := family.own_address(files):
         return Owner(BARE, next((one.id or 0 for one in members if one.address == address), 0), address, family, names)
@@ -75,8 +75,8 @@ def product_of(owner: Owner, found: DataDirectory, shown: str, named: str | None
 def _exists(files: Folder, name: str) -> bool:
     try:
         files.open(name).close()
-    except OSError:
-        return False
+    except OSError as error:
+        return isinstance(error, PermissionError)
     return True
 
 
@@ -96,7 +96,7 @@ def _recorded(files: Folder, *readers: Callable[[Folder], tuple[int, str]]) -> t
     for reader in readers:
         try:
             return reader(files)
-        except (OSError, ValueError, KeyError, TypeError, yaml.YAMLError):
+        except (OSError, ValueError, KeyError, TypeError, OverflowError, RecursionError, yaml.YAMLError):
             continue
     return 0, ""
 

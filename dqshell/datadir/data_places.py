@@ -17,6 +17,7 @@ from ..draft import cannot, explained, free_space, scratch_file
 from ..errors import Error, reason_of
 from ..interrupts import look
 from ..storage.files import Folder, open_part
+from ..storage.names import is_read_by_nodes
 from ..storage.source import PIECE
 from .packed import PackedFolder, is_packed
 from .recover_directory import is_put_aside
@@ -104,6 +105,11 @@ def _inside(archive: _Archive, shown: str, wanted: str) -> list[DataPlace]:
     return [DataPlace("", path, _ArchivedFolder(archive, paths[path])) for path in present or found]
 
 
+def _may_be_data(name: str) -> bool:
+    """Whether a node reads a file, or did so before it was renamed."""
+    return bool(_DATA.search(name)) or is_read_by_nodes(name)
+
+
 def _no_data(shown: str) -> Error:
     return Error(f"{shown} contains no dqlite data", advice="Name the directory with the files metadata1 and open-1.")
 
@@ -119,6 +125,7 @@ class _Archive:
         import tarfile
 
         self.parts: dict[str, tuple[int, int]] = {}
+        self.others: set[str] = set()  # the paths of files that are not wanted
         self.times: dict[str, float] = {}  # of all members
         with explained("read", path, sudo=True):
             self.file: BinaryIO = stack.enter_context(open(path, "rb"))  # noqa: SIM115
@@ -144,13 +151,15 @@ class _Archive:
             look()
             path = normpath("/" + member.name)
             name = path.rpartition("/")[2]
-            is_wanted = (_DATA.match(name) or name in _BESIDE) and ".." not in member.name.split("/")
+            is_wanted = (_may_be_data(name) or name in _BESIDE) and ".." not in member.name.split("/")
             self.times[path] = member.mtime
             if member.islnk():  # the same file under a second name, as `recover` makes them
                 if found := self.parts.get(normpath("/" + member.linkname)):
                     self.parts[path] = found
-            elif not member.isfile() or not is_wanted:
+            elif not member.isfile():
                 continue
+            elif not is_wanted:
+                self.others.add(path)
             elif is_plain and not member.issparse():
                 self.parts[path] = member.offset_data, member.size
             else:
@@ -184,7 +193,8 @@ class _ArchivedFolder(Folder):
         return self._folder.rpartition("/")[2]
 
     def names(self) -> list[str]:
-        return sorted(path.rpartition("/")[2] for path in self._archive.parts if dirname(path) == self._folder)
+        paths = self._archive.parts.keys() | self._archive.others
+        return sorted(path.rpartition("/")[2] for path in paths if dirname(path) == self._folder)
 
     def open(self, name: str) -> BinaryIO:
         found = self._archive.parts.get(normpath(f"{self._folder}/{name}"))

@@ -1,11 +1,15 @@
 """Explain what damage to a data directory means for its node, and what to do.
 
-The reactions of nodes to each kind of damage were tested on libdqlite 1.11.1, 1.18.1 and the development branch.
+Both come from the prediction of the node's start (storage/start.py). A remedy is advised only if the node is predicted
+to start with the whole log after it.
 """
 
 from __future__ import annotations
 
+from bisect import bisect_right
+from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import cached_property
 
 from ..cluster.quorum import majority
 from ..driver import VOTER
@@ -13,8 +17,8 @@ from ..shell_command import shell_command
 from ..storage.configuration import StoredMember
 from ..storage.damage import Finding, entries
 from ..storage.directory import DataDirectory
-from ..storage.names import META, closed_segments
-from .data_owner import CLUSTER, INFO
+from ..storage.names import META, METADATA, closed_name, closed_segments, segment_in, snapshot_in
+from ..storage.start import Start, predict_start
 
 WRONG_PAGES = "wrong-pages"
 """The kind of finding for a database that SQLite reports as damaged although all checksums are correct."""
@@ -22,40 +26,43 @@ WRONG_PAGES = "wrong-pages"
 ODD_ENTRY = "odd-entry"
 """The kind of finding for the first entry that differs from the one in most other directories."""
 
-_NO_START = "The node does not start."
 _CHECK = "Check the disk: it may be failing."
-_WITH_A_LEADER = "start this node when the other members have a leader."
 
 
 @dataclass(frozen=True)
 class Diagnosis:
-    """A finding, its meaning for the node (`means`), and `advice`, whose last line may be a command.
+    """A finding, its meaning for the node (`means`), and `advice`. Lines after its first are to be typed as they are.
 
-    `is_loss`: the node cannot continue with all of its data.
+    `is_loss`: the node cannot continue with all of its data. `moves`: the files that the advice says to move away.
+    `extends`: it says to add zeros to the file.
     """
 
     finding: Finding
     means: str
     advice: str
     is_loss: bool = False
+    moves: Sequence[str] = ()
+    extends: bool = False
 
 
 class Diagnostician:
-    """Explains the damage to one directory.
+    """Explains the damage to one directory, whose files it reads again. Its methods raise OSError.
 
     `member`: the node that it belongs to, if known. `shown`: the directory as the user wrote it.
     """
 
     def __init__(self, found: DataDirectory, member: StoredMember | None, shown: str) -> None:
         self._found = found
-        self._closed = {segment.file: segment for segment in found.segments if segment.closed}
-        self._last_closed = next(reversed(self._closed), "")
-        self._end = found.segments[-1].last if found.segments else 0
+        self._id = member.id if member else 0
+        self._in_log = {segment.file for segment in found.segments}
+        self._dropped = {one.file: one for one in found.dropped}
+        self._closed = closed_segments(found.files.names())
+        self._end = found.lost.last if found.lost else found.last.index
         self._covered = found.snapshot.index if found.snapshot and found.snapshot.sound else 0
         voters = [one for one in found.members if one.role == VOTER]
         others = len(voters) - (member is None or member in voters)
         self._is_needed = others < majority(len(voters)) if voters else True
-        if not found.has_all_pages:
+        if not found.has_all_pages or not found.members:
             way = "save what can be read"
             command = shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", shown)
         else:
@@ -70,115 +77,147 @@ class Diagnostician:
             )
         self._last_resort = f"{first} {way}:\n{command}"
 
-    def diagnose(self, finding: Finding) -> Diagnosis:
-        """Explain one damage."""
-        means, advice = self._explain(finding)
-        return Diagnosis(finding, means, advice, advice == self._last_resort)
+    @cached_property
+    def start(self) -> Start:
+        """What happens if the node is started as it is."""
+        return predict_start(self._found, self._id) if self._found.damage else Start(last=self._found.last.index)
 
-    def _explain(self, finding: Finding) -> tuple[str, str]:
+    def diagnose_all(self) -> list[Diagnosis]:
+        """Explain all damage. The remedies count only together."""
+        found = [self._diagnose(finding) for finding in self._found.damage]
+        if not found or (not any(one.is_loss for one in found) and self._mend(found)):
+            return found
+        return [
+            one if one.advice == _CHECK or one.finding.kind == "renamed" else self._give_up(one.finding, one.means)
+            for one in found
+        ]
+
+    def _mend(self, diagnoses: Sequence[Diagnosis]) -> bool:
+        """Whether the node starts with the whole log after these remedies."""
+        moved = {name for one in diagnoses for name in one.moves}
+        extended = {one.finding.file for one in diagnoses if one.extends}
+        start = predict_start(self._found, self._id, moved, extended) if moved or extended else self.start
+        return start.loads(self._found.last.index)
+
+    def _give_up(self, finding: Finding, means: str = "") -> Diagnosis:
+        return Diagnosis(finding, means or self._verdict, self._last_resort, is_loss=True)
+
+    @cached_property
+    def _verdict(self) -> str:
+        start = self.start
+        if start.fails_at:
+            return "The node does not start, or hangs." if snapshot_in(start.fails_at) else "The node does not start."
+        if start.wrong:
+            return f"The node starts, but with wrong data from entry {start.wrong} on."
+        if start.last < self._end:
+            return f"The node starts, but loses {entries(start.last + 1, self._end)}."
+        return f"The node starts, with all entries up to {start.last}."
+
+    def _diagnose(self, finding: Finding) -> Diagnosis:
         if finding.kind == WRONG_PAGES:
-            return (
-                "The node starts with it or not, depending on the release, and has wrong or missing rows.",
-                self._last_resort
-                if self._is_needed
-                else "Compare the other members' directories, and continue with an undamaged one.",
-            )
-        if finding.kind == ODD_ENTRY:
-            return (
-                "A node lacks a transaction without knowing it. A leader with a full disk can cause this.",
-                "Continue with the data of most members. Remove the others, delete their data, and add them as new "
-                "nodes.",
-            )
-        if finding.kind == "unreadable":
-            return "Its content is unknown.", "Try sudo. If that does not help, the disk fails: copy what can be read."
-        if finding.file == INFO:
-            means = "The program does not know which node it is, and does not start."
-            return means, f"Write the node's own Address, ID (decimal) and Role into {INFO}."
-        if finding.file == CLUSTER:
-            return "The program does not start, or finds no other node.", f"Copy {CLUSTER} from another member."
-        if finding.file.startswith("metadata"):
+            means = "The node starts with it or not, depending on the release, and has wrong or missing rows."
+            return self._give_up(finding, self._verdict if self.start.fails_at else means)
+        if finding.kind == "renamed":
+            return self._renamed(finding)
+        if finding.kind in ("overlap", "misplaced"):
+            return self._stray(finding)
+        if finding.file in METADATA:
             return self._metadata(finding)
-        if finding.file.startswith("snapshot-"):
-            return self._snapshot(finding.file.removesuffix(META))
-        if finding.kind == "behind":
-            means = "Older segments are missing. The node starts from the snapshot, and drops these entries."
-            return means, self._last_resort
+        if snapshot_in(finding.file):
+            return self._snapshot(finding)
+        if finding.kind in ("gap", "behind", "unreadable"):
+            return self._give_up(finding)
         return self._open(finding) if finding.file.startswith("open-") else self._in_closed(finding)
 
-    def _metadata(self, finding: Finding) -> tuple[str, str]:
-        if finding.kind == "behind":
-            return "The node forgot its term, and may vote twice in one.", self._start("")
-        found = self._found
-        if found.metadata and found.metadata.term >= found.last.term:
-            return _NO_START, f"Move {finding.file} away: the other one has what the node needs."
-        return _NO_START, self._start(f"Move {finding.file} away, and ")
-
-    def _start(self, before: str) -> str:
+    def _then_start(self) -> str:
         """Advice to start the node: immediately if it is needed for a majority."""
-        text = before + ("start this node." if self._is_needed else _WITH_A_LEADER)
-        return text[0].upper() + text[1:]
+        return "Start this node." if self._is_needed else "Start this node when the other members have a leader."
 
-    def _snapshot(self, file: str) -> tuple[str, str]:
-        newest = self._found.snapshots[-1]
-        if file != newest.file:
-            return "The node does not need it: a newer snapshot is sound.", _CHECK
-        if self._found.is_whole or (self._covered and self._found.last.index >= newest.index):
-            others = "the log has" if self._found.is_whole else "an older snapshot and the log have"
-            return (
-                f"The node does not start, or hangs. But {others} the same data.",
-                f"Move {file} and {file}{META} away.",
-            )
-        return "The node does not start, or hangs.", self._last_resort
+    def _renamed(self, finding: Finding) -> Diagnosis:
+        segment = segment_in(finding.file)
+        assert segment
+        command = shell_command("mv", "-i", "--", finding.file, closed_name(segment.first, segment.last))
+        advice = f"Unless it was renamed on purpose, do this first, and inspect the directory again:\n{command}"
+        return Diagnosis(finding, self._verdict, advice)
 
-    def _in_closed(self, finding: Finding) -> tuple[str, str]:
-        if finding.kind == "overlap":
-            return _NO_START, "Move it away: the longer segment that begins alike has all of its entries."
-        if finding.kind == "gap":
-            return _NO_START, self._last_resort
-        segment = self._closed.get(finding.file)
-        if segment is None:
-            return "The node does not need it: a snapshot has its entries.", _CHECK
+    def _stray(self, finding: Finding) -> Diagnosis:
+        advice = "Move it away before the node starts."
+        if dropped := self._dropped.get(finding.file):
+            advice += f" Keep it: it has {dropped.described()} that the log lacks."
+        return Diagnosis(finding, self._verdict, advice, moves=[finding.file])
+
+    def _metadata(self, finding: Finding) -> Diagnosis:
+        found = self._found
+        if finding.kind != "behind" and found.metadata and found.metadata.term >= found.last.term:
+            advice = f"Move {finding.file} away: the other one has what the node needs."
+            return Diagnosis(finding, self._verdict, advice, moves=[finding.file])
+        means = f"{self._verdict} It forgot its term, and may vote twice in one."
+        if self._is_needed:
+            return self._give_up(finding, means)
+        if finding.kind == "behind":
+            return Diagnosis(finding, means, self._then_start())
+        return Diagnosis(finding, means, f"Move {finding.file} away. {self._then_start()}", moves=[finding.file])
+
+    def _snapshot(self, finding: Finding) -> Diagnosis:
+        found, file = self._found, finding.file.removesuffix(META)
+        if not found.has_all_pages:
+            return self._give_up(finding)
+        if finding.kind == "missing":
+            if self._is_needed:
+                return self._give_up(finding)
+            return Diagnosis(finding, f"{self._verdict} Perhaps it was receiving the snapshot.", self._then_start())
+        newest = found.snapshots[-1]
+        if found.snapshot and file in [one.file for one in found.snapshots[: found.snapshots.index(found.snapshot)]]:
+            return Diagnosis(finding, "The node does not need it: a newer snapshot is sound.", _CHECK)
+        if found.last.index < newest.index:
+            return self._give_up(finding)
+        others = "the log has" if found.is_whole else "an older snapshot and the log have"
+        means = f"{self._verdict} But {others} the same data."
+        return Diagnosis(finding, means, f"Move {file} and {file}{META} away.", moves=[file, file + META])
+
+    def _in_closed(self, finding: Finding) -> Diagnosis:
         [name] = closed_segments([finding.file])
-        is_last = finding.file == self._last_closed
-        # If there are no closed segments, nodes treat the first entry of an open one as the next after the snapshot.
-        is_spare = name.last <= self._covered and (not is_last or name.last in (self._covered, self._end))
-        advice = "Move it and all older segments away: a snapshot has their data." if is_spare else self._last_resort
-        if not is_last or finding.kind == "cut-off":
-            return _NO_START, advice
-        first, last = max(name.first, self._covered + 1), max(self._end, name.last)
-        if finding.kind == "empty" and name.last >= self._end:
-            lost = f" If it ever had {entries(first, last)}, they are lost." if first <= last else ""
-            return f"The node starts without this file, and loses nothing else.{lost}", self._start("")
-        lost = f" It loses {entries(first, last)}." if first <= last else ""
-        return f"When it starts, the node puts this segment and all later ones aside.{lost}", advice
+        if finding.file not in self._in_log and not self.start.fails_at:
+            return Diagnosis(finding, "The node does not need it: a snapshot has its entries.", _CHECK)
+        if name.last <= self._covered:
+            older = [one.file for one in self._closed[: bisect_right(self._closed, name)]]
+            advice = "Move it and all older segments away: a snapshot has their data."
+            return Diagnosis(finding, self._verdict, advice, moves=older)
+        if finding.kind == "empty" and name.last >= self._end and self.start.loads(name.first - 1):
+            lost = f"If it ever had {entries(name.first, name.last)}, they are lost."
+            means = f"The node starts without this file, and loses nothing else. {lost}"
+            return Diagnosis(finding, means, self._then_start())
+        return self._give_up(finding)
 
-    def _open(self, finding: Finding) -> tuple[str, str]:
-        lost = entries(finding.first, finding.last)
-        if finding.kind == "overlap":
-            return (
-                "It was copied while the node ran. The node would apply these entries twice, which damages databases.",
-                "Move it away before the node starts.",
-            )
+    def _open(self, finding: Finding) -> Diagnosis:
+        if finding.last < self._end:
+            return self._give_up(finding)
         if finding.kind == "cut-off":
             extend = shell_command("truncate", "-s", "+8M", finding.file)
-            return (
-                f"The node does not start, or crashes. {lost.capitalize()} and all that follows are missing.",
-                f"Copy it again from the stopped node; or give these entries up:\n{extend}",
-            )
+            missing = f"{entries(finding.first, finding.last).capitalize()} and all that follows are missing."
+            advice = f"Copy it again from the stopped node; or give these entries up:\n{extend}"
+            return Diagnosis(finding, f"{self._verdict} {missing}", advice, extends=True)
         if finding.first < finding.last or finding.at == 0:
-            return f"When it starts, the node drops {lost}.", self._last_resort
-        return (
-            f"When it starts, the node drops {lost}. That is normal after a power cut: it was being written.",
-            "After a power cut, just start the node.",
-        )
+            return self._give_up(finding)
+        means = f"{self._verdict} A power cut does that to the entry that is being written."
+        return Diagnosis(finding, means, "After a power cut, just start the node.")
 
 
-def remark(finding: Finding) -> Diagnosis:
+def odd_entry(finding: Finding) -> Diagnosis:
+    """Explain a finding of the kind ODD_ENTRY."""
+    return Diagnosis(
+        finding,
+        "A node lacks a transaction without knowing it. A leader with a full disk can cause this.",
+        "Continue with the data of most members. Remove the others, delete their data, and add them as new nodes.",
+    )
+
+
+def remark(finding: Finding, found: DataDirectory) -> Diagnosis:
     """Explain one of the directory's notes."""
+    left_out = next((one for one in found.left_out if one.file == finding.file), None)
+    has = f" It has {left_out.described()} that the log lacks." if left_out else ""
     if finding.kind == "put-aside":
-        return Diagnosis(
-            finding, "The node started without it, and lost what is in it.", "Keep it until the cause is clear."
-        )
+        return Diagnosis(finding, f"The node started without it.{has}", "Keep it until the cause is clear.")
     if finding.kind == "empty":
         return Diagnosis(finding, "The node ignores it. A full disk leaves such files.", "Check the space on the disk.")
-    return Diagnosis(finding, "The node ignores it.", "")
+    return Diagnosis(finding, f"The node ignores it.{has}", "")

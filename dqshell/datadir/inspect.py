@@ -10,16 +10,17 @@ from dataclasses import dataclass
 from ..cluster.progress import Progress
 from ..driver import VOTER
 from ..driver.servers import ABORTS_ON_WAL, READS_ONE_COMPRESSION, Releases
-from ..errors import reason_of
 from ..storage.configuration import StoredMember
 from ..storage.damage import Finding
 from ..storage.directory import DataDirectory, Position, read_directory
 from ..storage.files import Folder
 from ..storage.names import LOCK
 from ..storage.pages import Sizes
-from .data_owner import CLUSTER, INFO, Owner, owner_of, product_of, read, steady, why_running
+from ..storage.start import Start
+from .app_files import check_app_files, check_both_missing, unknown_files
+from .data_owner import Owner, owner_of, product_of, steady, why_running
 from .data_places import DataPlace
-from .diagnosis import ODD_ENTRY, WRONG_PAGES, Diagnosis, Diagnostician, remark
+from .diagnosis import ODD_ENTRY, WRONG_PAGES, Diagnosis, Diagnostician, odd_entry, remark
 from .page_file import Copies
 
 _SEGMENT = 8 << 20
@@ -36,6 +37,7 @@ class Inspection:
     newest     no other directory has a newer log
     alone      the first and last entry that the newest directory does not have
     notes      facts that are not damage
+    start      what libdqlite makes of the files
     strange    it has no member in common with the newest directory
     """
 
@@ -47,6 +49,7 @@ class Inspection:
     databases: dict[str, int]
     damage: list[Diagnosis]
     notes: list[Diagnosis]
+    start: Start
     newest: bool = False
     alone: tuple[int, int] | None = None
     strange: bool = False
@@ -60,16 +63,18 @@ def inspect(
 
     Raises OSError if the directory cannot be read.
     """
+    owner = owner_of(place.files)
     with steady(place.files) as (files, reason), closing(Copies()) as copies:
         # The databases of a running node are not copied for SQLite, because that could slow it.
         sizes = Sizes() if reason else copies
         found = read_directory(files, sizes) if reason else read_and_check(files, copies, progress)
+        member = own_member(found, owner)
+        explain = Diagnostician(found, member, place.shown)
+        damage, start = explain.diagnose_all(), explain.start
     found.files = place.files
-    owner = owner_of(place.files)
-    member = own_member(found, owner)
-    explain = Diagnostician(found, member, place.shown)
-    damage = [explain.diagnose(finding) for finding in [*found.damage, *_check_app_files(found.files)]]
-    notes = [remark(finding) for finding in found.notes]
+    damage += check_app_files(found, member, place.shown)
+    notes = [remark(finding, found) for finding in [*found.notes, *unknown_files(found)]]
+    notes += check_both_missing(found, owner, member)
     if not copies.complete:
         finding = Finding("", "unchecked", "SQLite did not check the databases")
         notes.append(Diagnosis(finding, "There is too little free space to copy them.", "Set TMPDIR to a larger disk."))
@@ -94,7 +99,7 @@ def inspect(
         if not reason and member and not os.path.exists(os.path.join(place.path, LOCK)):
             reason = why_running(place.path, [member.address])  # older nodes have no lock
             running = None if reason else False
-    return Inspection(place, found, member, running, reason, sizes.bytes, damage, notes)
+    return Inspection(place, found, member, running, reason, sizes.bytes, damage, notes, start)
 
 
 def read_and_check(files: Folder, copies: Copies, progress: Progress) -> DataDirectory:
@@ -104,6 +109,8 @@ def read_and_check(files: Folder, copies: Copies, progress: Progress) -> DataDir
     databases: pages of one end up in the snapshot of another. Raises OSError.
     """
     found = read_directory(files, copies)
+    if found.segments and found.last.index and not found.members and not found.damage and not found.segments[0].closed:
+        found.damage.append(Finding(found.segments[0].file, "gap", "all closed segments and snapshots are missing"))
     flaws = copies.find_flaws(progress) if found.has_all_pages and found.last.index else {}
     found.damage += [Finding(f"database {name}", WRONG_PAGES, f"SQLite says: {flaw}") for name, flaw in flaws.items()]
     return found
@@ -113,7 +120,8 @@ def own_member(found: DataDirectory, owner: Owner) -> StoredMember | None:
     """The node that a directory belongs to, if known."""
     if len(found.members) == 1:
         return found.members[0]
-    return next((one for one in found.members if one.id == owner.id or one.address == owner.address), None)
+    by_address = (one for one in found.members if one.address == owner.address)
+    return next((one for one in found.members if one.id == owner.id), next(by_address, None))
 
 
 def has_several_voters(found: DataDirectory) -> bool:
@@ -131,35 +139,6 @@ def _check_free_space(found: DataDirectory) -> Iterator[Diagnosis]:
         yield Diagnosis(finding, f"The node needs {needed / 1e6:.0f} MB to continue.", "Make room before it starts.")
 
 
-def _check_app_files(files: Folder) -> Iterator[Finding]:
-    """Check the files of go-dqlite's `app`: info.yaml identifies the node, and cluster.yaml lists the others. Both
-    exist, or neither. Without them, its program does not start."""
-    there = [name for name in (INFO, CLUSTER) if name in files.names()]
-    if len(there) == 1:
-        yield Finding(CLUSTER if there == [INFO] else INFO, "missing", f"there is only {there[0]}")
-    for name in there:
-        if what := _flaw(files, name):
-            yield Finding(name, "corrupt", what)
-
-
-def _flaw(files: Folder, name: str) -> str:
-    """The problem with one of these files, or ""."""
-    import yaml
-
-    try:
-        data = read(files, name)
-        if not data.strip(b"\0 \r\n"):
-            return "it is empty"
-        content = yaml.safe_load(data)
-    except OSError as error:
-        return f"it cannot be read: {reason_of(error)}"
-    except yaml.YAMLError:
-        return "it is not YAML"
-    nodes = [content] if name == INFO else content
-    has_addresses = isinstance(nodes, list) and all(isinstance(one, dict) and one.get("Address") for one in nodes)
-    return "" if nodes and has_addresses else "it has no address"
-
-
 def compare(inspections: Sequence[Inspection]) -> Inspection:
     """Mark the newest directory, and note what the others have that it lacks. Returns the newest."""
     newest = newest_of(inspections)
@@ -172,7 +151,7 @@ def compare(inspections: Sequence[Inspection]) -> Inspection:
     kin = [one for one in inspections if not one.strange]
     for one, odd in zip(kin, find_odd_entries([one.found for one in kin]), strict=True):
         if odd:
-            one.damage.append(Diagnostician(one.found, one.member, one.place.shown).diagnose(odd))
+            one.damage.append(odd_entry(odd))
     return newest
 
 

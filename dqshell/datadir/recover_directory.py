@@ -28,9 +28,8 @@ from ..errors import Cancelled, Error, Interrupted, Outcome, Refused, reason_of
 from ..interrupts import look
 from ..storage.directory import read_directory
 from ..storage.files import Folder
-from ..storage.names import LOCK, META, closed_segments, open_segments, snapshot_names
-from ..storage.recovery import RecoveredLog
-from ..storage.segments import FIRST_BATCH
+from ..storage.names import INCOMPLETE, LOCK, PUT_ASIDE, segment_in, snapshot_in
+from ..storage.recovery import RecoveredLog, find_flaw
 from ..storage.source import PIECE
 from .packed import SUFFIX
 
@@ -43,11 +42,11 @@ _HERE = -100  # AT_FDCWD
 _NOT_SUPPORTED = (errno.EINVAL, errno.ENOSYS, errno.ENOTSUP)
 
 
-def replace(directory: str, source: Folder, log: RecoveredLog, texts: Mapping[str, str]) -> str:
+def replace(directory: str, source: Folder, log: RecoveredLog, texts: Mapping[str, str | None]) -> str:
     """Put `log`, made from the files in `source`, into a node's directory. Returns the path of the old directory.
 
-    Everything else in the directory is kept, except the files in `texts`, which get new content. Raises Error: then the
-    directory is unchanged, unless the error's outcome says that it was applied.
+    Everything else in the directory is kept, except the files in `texts`, which get new content, or go if that is None.
+    Raises Error: then the directory is unchanged, unless the error's outcome says that it was applied.
     """
     directory = os.path.realpath(directory)
     before = _unused_name(directory, BEFORE)
@@ -97,7 +96,9 @@ def _explained(error: BaseException, directory: str, before: str, done: bool) ->
     if isinstance(error, Cancelled):
         error = Interrupted(f"interrupted; {state}")
     elif isinstance(error, OSError):
-        error = Error(f"cannot write {error.filename or before}: {reason_of(error)}; {state}")
+        do = "read" if str(error.filename).startswith(f"{directory}/") else "write"
+        advice = "Try sudo." if isinstance(error, PermissionError) else None
+        error = Error(f"cannot {do} {error.filename or before}: {reason_of(error)}; {state}", advice=advice)
     if done and isinstance(error, Error):
         error.outcome = Outcome.APPLIED
     return error
@@ -194,7 +195,7 @@ def _exchange_in_steps(one: str, other: str) -> None:
     os.rename(aside, other)
 
 
-def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Mapping[str, str]) -> None:
+def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Mapping[str, str | None]) -> None:
     os.mkdir(new, 0o700)
     _write(os.path.join(new, UNFINISHED), b"", None)
     names = os.listdir(directory)
@@ -206,13 +207,14 @@ def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Ma
             _copy(os.path.join(directory, name), os.path.join(new, name))
     for name, text in texts.items():
         there = os.path.join(directory, name)
-        _write(os.path.join(new, name), text.encode(), there if os.path.exists(there) else model)
+        if text is not None:
+            _write(os.path.join(new, name), text.encode(), there if os.path.exists(there) else model)
     ours = type(source) is Folder and os.path.realpath(source.path) == directory  # no archive of either kind
     for kept in log.kept:
         old, path = os.path.join(directory, kept.source), os.path.join(new, kept.name)
-        if kept.part or not (ours and _link(old, path)):
+        if kept.size or not (ours and _link(old, path)):
             with source.open(kept.source) as file:
-                _copy_content(file, path, old if ours else model, kept.part)
+                _copy_content(file, path, old if ours else model, kept.size)
     for name, content in log.written.items():
         _write(os.path.join(new, name), content, model)
     _take_access(new, directory)
@@ -220,21 +222,22 @@ def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Ma
 
 
 def _verify(new: str, log: RecoveredLog) -> None:
-    """Read everything that was written again. Raises Error."""
-    found = read_directory(new)
-    if found.damage or found.last != log.last or found.members != log.members:
-        what = "; ".join(f"{one.file}: {one.what}" for one in found.damage) or f"it ends with entry {found.last.index}"
-        raise Error(f"the written files are wrong: {what}", advice="The disk may be failing.")
+    """Read everything that was written again, and compare it with the old files. Raises Error, OSError."""
+    if flaw := find_flaw(log, read_directory(new)):
+        raise Error(
+            f"nothing was replaced, because the new directory is not as planned: {flaw}",
+            advice="If the files were changed in the meantime, run it again. If not, the disk may be failing.",
+        )
 
 
 def _data_files(names: Iterable[str]) -> set[str]:
-    """The files of dqlite's log and snapshots, including leftovers, and those of an archive."""
-    packed = {name for name in names if name.endswith(SUFFIX)}
-    names = set(names)
-    found = {one.file for one in closed_segments(names)} | set(open_segments(names))
-    found |= {end for one in snapshot_names(names) for end in (one.file, one.file + META)}
-    found |= {name for name in names if name.startswith(("tmp-", "corrupt-", "metadata"))}
-    return (found & names) | packed
+    """The files of dqlite's log and snapshots, including leftovers and renamed ones, and those of an archive."""
+    prefixes = (INCOMPLETE, PUT_ASIDE, "metadata", "open-")
+    return {
+        name
+        for name in names
+        if name.startswith(prefixes) or name.endswith(SUFFIX) or segment_in(name) or snapshot_in(name)
+    }
 
 
 def _link(old: str, new: str) -> bool:
@@ -264,15 +267,11 @@ def _copy(old: str, new: str) -> None:
             _copy_content(source, new, old)
 
 
-def _copy_content(source: BinaryIO, new: str, model: str | None, part: tuple[int, int] | None = None) -> None:
-    """Copy a file, or part of a segment. Owner, mode and times are taken from `model`."""
+def _copy_content(source: BinaryIO, new: str, model: str | None, size: int | None = None) -> None:
+    """Copy a file, or its first `size` bytes. Owner, mode and times are taken from `model`."""
     with open(new, "xb") as target:
-        end = source.seek(0, os.SEEK_END)
+        end = size or source.seek(0, os.SEEK_END)
         source.seek(0)
-        if part:
-            target.write(source.read(FIRST_BATCH))
-            source.seek(part[0])
-            end = part[1]
         while (left := end - source.tell()) > 0:
             look()
             piece = source.read(min(left, PIECE))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
@@ -12,7 +11,6 @@ from .. import products
 from ..cluster.node import find_member
 from ..cluster.product_members import tables_of, tables_sql
 from ..cluster.progress import Progress
-from ..cluster.quorum import majority
 from ..draft import explained
 from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER
 from ..errors import Error, InterfaceError
@@ -23,14 +21,14 @@ from ..storage.configuration import StoredMember
 from ..storage.directory import DataDirectory
 from ..storage.recovery import recover_log
 from . import recover_directory
+from .app_files import JOIN, address_line, belongs_to_app, new_app_files
 from .data_owner import APP, BARE, CLUSTER, INFO, Owner, owner_of, product_of, why_running
 from .data_places import DataPlace
 from .diagnosis import ODD_ENTRY, WRONG_PAGES
-from .inspect import age, find_odd_entries, only_in, own_member, read_and_check
+from .inspect import age, find_odd_entries, own_member, read_and_check
+from .losses import describe_losses
 from .page_file import Copies
 from .recover_directory import mark_of
-
-_SHOWN = 5  # damaged places
 
 
 @dataclass
@@ -110,38 +108,23 @@ class Recovery:
             lines.append(f"left out: {', '.join(member.address for member in self.lost)}{spares}")
         data = f" with the data of {self.source.shown}" if self.source is not self.target else ""
         lines.append(f"to be written: {self.target.shown}{data}; the old directory is kept beside it")
+        if INFO in (texts := self.texts()):
+            lines.append(f"{INFO} gets: ID {self.after[0].id}, address {self.after[0].address}")
+        if JOIN in texts:
+            lines.append(f"the file {JOIN} is removed, because the node is a member")
         return lines + self.losses
 
-    def texts(self) -> dict[str, str]:
-        """The changed files of go-dqlite's app: the list of members, and the node's own address."""
-        if self.target.owner.kind != APP:
-            return {}
-        lines = [f"- Address: {_quoted(one.address)}\n  ID: {one.id}\n  Role: {one.role}\n" for one in self.after]
-        texts = {CLUSTER: "".join(lines)}
-        for _, new in self.moved:
-            if new.id == self.target.id:
-                texts[INFO] = self._info(new.address)
-        return texts
-
-    def _info(self, address: str) -> str:
-        path = f"{self.target.path}/{INFO}"
-        try:
-            with explained("read", path), open(path, encoding="utf-8") as file:
-                text = file.read()
-        except UnicodeDecodeError:
-            raise Error(f"{path} is not UTF-8") from None
-        return re.sub(r"(?m)^Address:.*$", lambda _: f"Address: {_quoted(address)}", text)
-
-
-def _quoted(address: str) -> str:
-    """An address for YAML. One with IPv6 begins with a bracket, which would start a list."""
-    return f"'{address}'" if address.startswith("[") else address
+    def texts(self) -> dict[str, str | None]:
+        """The files of go-dqlite's app that change."""
+        target = self.target
+        with explained("read", target.shown, sudo=True):
+            return new_app_files(target.found.files, self.after) if belongs_to_app(target.found, target.owner) else {}
 
 
 def read_home(place: DataPlace, progress: Progress = str) -> Home:
     """Read a data directory. Raises Error."""
     owner = owner_of(place.files)
-    with explained("read", place.shown), closing(Copies()) as copies:
+    with explained("read", place.shown, sudo=True), closing(Copies()) as copies:
         found = read_and_check(place.files, copies, progress)
         tables, names = _product_tables(copies, owner)
     member = own_member(found, owner)
@@ -190,7 +173,7 @@ def plan(homes: Sequence[Home], keep: Sequence[str], moves: Mapping[str, str], c
         raise InterfaceError("a node is named twice")
     if unkept := [one.address for one in before if one.id in moving and one not in kept]:
         raise InterfaceError(f"{unkept[0]} has a new address, but is not among those that are kept")
-    _assign_owners(homes, kept)
+    _assign_owners(homes, kept, before)
     target = _target(homes, source, kept)
     after = tuple(
         StoredMember(one.id, moving.get(one.id, one.address), VOTER if one.id == target.id else STANDBY)
@@ -203,13 +186,16 @@ def plan(homes: Sequence[Home], keep: Sequence[str], moves: Mapping[str, str], c
     if twice := next((address for address in addresses if addresses.count(address) > 1), None):
         raise InterfaceError(f"two members would have the address {twice}", advice="Choose another one with --move.")
     recovery = Recovery(product, list(homes), source, target, before, after)
-    recovery.losses = _losses(recovery)
+    recovery.losses = describe_losses(source.shown, {home.shown: (home.id, home.found) for home in homes})
     recovery.dangers = _dangers(recovery)
     return recovery
 
 
-def _assign_owners(homes: Sequence[Home], kept: Sequence[StoredMember]) -> None:
-    """Assign directories to nodes by their order. Programs that use libdqlite directly do not record the owner."""
+def _assign_owners(homes: Sequence[Home], kept: Sequence[StoredMember], before: Sequence[StoredMember]) -> None:
+    """Assign directories to nodes by their order. Programs that use libdqlite directly do not record the owner, and
+    info.yaml may be wrong."""
+    if len(homes) == 1 and homes[0].owner.kind == APP and homes[0].id not in [member.id for member in before]:
+        homes[0].id = 0
     unknown = [home for home in homes if not home.id]
     taken = {home.id for home in homes}
     free = [member for member in kept if member.id not in taken]
@@ -239,32 +225,6 @@ def _target(homes: Sequence[Home], source: Home, kept: Sequence[StoredMember]) -
     )
 
 
-def _losses(recovery: Recovery) -> list[str]:
-    """Describe the losses, or say that there are none. The newest log of any majority of the voters contains everything
-    committed."""
-    source = recovery.source
-    damage = [f"{one.file}: {one.what}" for one in source.found.damage]
-    losses = [f"damaged: {source.shown}/{one}" for one in damage[:_SHOWN]]
-    if damage[_SHOWN:]:
-        losses.append(f"damaged: {len(damage) - _SHOWN} more places")
-    if source.found.lost:
-        losses.append(f"lost: {source.found.lost.described()}, because of the damage")
-    voters = {member.id for member in recovery.before if member.role == VOTER}
-    read = [home for home in recovery.homes if home.id in voters]
-    whole = {home.id for home in read if not home.found.lost}
-    if len(whole) >= majority(len(voters)):
-        losses.append("lost: nothing that was committed, because a majority of the voters was read")
-    elif len({home.id for home in read}) < majority(len(voters)) or not source.found.lost:
-        losses.append(
-            f"perhaps lost: the last changes, because only {len(whole)} of {len(voters)} voters could be read"
-        )
-    return losses + [
-        f"dropped: entries {alone[0]} to {alone[1]} of {home.shown}, which were not committed"
-        for home in recovery.homes
-        if home is not source and (alone := only_in(home.found, source.found))
-    ]
-
-
 def _dangers(recovery: Recovery) -> list[str]:
     dangers = []
     if recovery.moved and (objection := recovery.product.move_objection(recovery.source.tables)[0]):
@@ -283,7 +243,8 @@ def running(homes: Sequence[Home]) -> list[str]:
 def carry_out(recovery: Recovery) -> str:
     """Carry out the recovery. Returns the path of the target's old directory. Raises as `recover_directory.replace`
     does."""
-    log = recover_log(recovery.source.found, recovery.after)
+    with explained("read", recovery.source.shown, sudo=True):
+        log = recover_log(recovery.source.found, recovery.after)
     target = recovery.target
     before = recover_directory.replace(target.path, recovery.source.found.files, log, recovery.texts())
     with suppress(OSError):  # then the next steps say how to do it
@@ -303,7 +264,7 @@ def next_steps(recovery: Recovery) -> Iterator[str]:
         yield f"Copy {os.path.join(target.path, CLUSTER)} into the data directory of {named(*others)}."
         for moved in done.moved:
             if moved.id != first.id:
-                yield f"Write 'Address: {moved.address}' into {INFO} of {named(moved)}."
+                yield f"Write '{address_line(moved.address)}' into {INFO} of {named(moved)}."
     if others:
         yield from product.steps_for_others(done)
         yield f"Start {named(*others)}, with the data as it is."

@@ -16,12 +16,13 @@ from ..draft import explained
 from ..driver import VOTER
 from ..errors import InterfaceError
 from ..interrupts import look
+from ..storage.chain import chain
 from ..storage.configuration import MOST, StoredMember, decode_snapshot_meta
 from ..storage.damage import Damaged, Finding
 from ..storage.files import Folder
 from ..storage.log import LogReader, Segment
 from ..storage.metadata import decode_metadata
-from ..storage.names import META, Closed, chain, complete_snapshots
+from ..storage.names import META, Closed, complete_snapshots
 from ..storage.pages import Sizes, read_snapshot
 from ..storage.segments import Entry, Frames
 from ..storage.source import ByteSource
@@ -88,7 +89,7 @@ class Log:
         self.files = files
         names = files.names()
         self.snapshots = complete_snapshots(names)
-        chosen = chain(names, self.snapshots[-1].index if self.snapshots else 0)
+        chosen = chain(files, self.snapshots[-1].index if self.snapshots else 0)
         self.first, self.last, self.term = chosen.first, chosen.first - 1, 0
         self.events: list[LogEvent] = []
         self.damage: list[Finding] = []

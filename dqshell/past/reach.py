@@ -6,8 +6,9 @@ from dataclasses import dataclass
 from time import localtime, strftime, time
 
 from ..datadir.packed import LAST, PackedFolder
+from ..storage.chain import chain
 from ..storage.files import Folder
-from ..storage.names import chain, complete_snapshots, open_segments
+from ..storage.names import complete_snapshots, open_segments
 
 _OPEN = 3  # open segments, of which some are only allocated
 _UNITS = (86400, "day"), (3600, "hour"), (60, "minute"), (1, "second")
@@ -38,7 +39,7 @@ def reach_of(files: Folder) -> Reach | None:
             files = files.during(0, LAST)
         names = files.names()
         snapshots = complete_snapshots(names)
-        log = chain(names, snapshots[-1].index if snapshots else 0)
+        log = chain(files, snapshots[-1].index if snapshots else 0)
         bases = [one for one in snapshots if one.index >= log.first - 1] if log.first > 1 else []
         written = [one.file for one in log.used] + open_segments(names) or [one.file for one in bases]
         if not written or log.cut_off or (log.first > 1 and not bases):

@@ -4,7 +4,12 @@
     pages          the pages of its databases, from a snapshot and the log
     header         the fields in the first page of a database
     log            the entries of a series of segments
-    names          file names, and which segments form the log
+    chain          which segments form the log, also if some overlap
+    repeats        open segments that repeat entries of the log
+    left_out       the transactions that a file has and the log lacks
+    contents       the entries of one file by itself
+    start          what a node makes of the same files, which may be less
+    names          file names
     metadata       the term and the vote
     segments       batches of entries in closed and open segments, and what an entry does to a database
     configuration  the members, in an entry or a snapshot
@@ -15,8 +20,8 @@
     recovery       writes the log of a new cluster
 
 Every `decode_...` and `read_...` accepts any bytes. It returns their meaning, or raises Damaged with the offset.
-`read_directory` raises only OSError: it collects damage, and reads as far as a node could. The `encode_...` functions
-produce the same bytes as a node.
+`read_directory` raises only OSError: it collects damage, and reads at least as far as a node could. The `encode_...`
+functions produce the same bytes as a node.
 
     directory = read_directory(path)
     directory.last                    # Position(term, index) of the last entry; the greater one is the newer log

@@ -33,11 +33,14 @@ class Finding:
         empty       the file has no content, for example after a full disk
         format      an unknown format
         gap         entries before this segment are missing
-        overlap     another segment has the same entries
+        overlap     another segment has entries with the same indexes
+        misplaced   an open segment that does not follow the other segments
+        renamed     the log needs it, but no node reads it under this name
+        missing     a file that belongs to it is not there
         behind      older than the file that it belongs to
         put-aside   a node found it corrupt, and renamed it
         unused      no node reads it any more
-        unreadable  we may not read it
+        unreadable  the system fails to read it
 
     `cluster.inspect` adds more kinds.
 
@@ -73,13 +76,30 @@ class Loss:
         return f"{entries(self.first, self.last)} ({'up to ' * (self.unknown > 0)}{count})"
 
 
+@dataclass(frozen=True)
+class LeftOut:
+    """The `transactions` of a file that the log lacks, by database. Unless it `is_certain`, the snapshot may have
+    them."""
+
+    file: str
+    transactions: Mapping[str, int]
+    is_certain: bool
+
+    def described(self, database: str | None = None) -> str:
+        """In words, with the number of transactions in all databases or in one."""
+        count = sum(self.transactions.values()) if database is None else self.transactions.get(database, 0)
+        return f"{'up to ' * (not self.is_certain)}{count} transaction{'s' * (count != 1)}"
+
+
 def entries(first: int, last: int) -> str:
     """A range of entries in words."""
     return f"entries {first} to {last}" if last > first else f"entry {first}"
 
 
 def finding(file: str, error: Damaged | OSError, first: int = 0, last: int = 0) -> Finding:
-    """The finding for an error in a file."""
+    """The finding for an error in a file. A PermissionError says nothing about the file, and is raised again."""
+    if isinstance(error, PermissionError):
+        raise error
     if isinstance(error, Damaged):
         return Finding(file, error.kind, error.what, error.at, first, last)
     return Finding(file, "unreadable", error.strerror or str(error), None, first, last)

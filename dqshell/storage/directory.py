@@ -2,15 +2,32 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
+from .chain import chain
 from .configuration import MOST, Configuration, StoredMember, decode_configuration, decode_snapshot_meta
-from .damage import CutOff, Damaged, Finding, Loss, finding
-from .files import Folder
+from .contents import Fingerprint, fingerprint
+from .damage import CutOff, Damaged, Finding, LeftOut, Loss, entries, finding
+from .files import Folder, HeldFolder
+from .header import is_older
+from .left_out import Comparison
 from .log import LogReader, Segment
 from .metadata import RaftMetadata, decode_metadata
-from .names import META, SnapshotName, chain, snapshot_names
+from .names import (
+    INCOMPLETE,
+    LOCK,
+    META,
+    METADATA,
+    PUT_ASIDE,
+    Closed,
+    SnapshotName,
+    is_read_by_nodes,
+    segment_in,
+    snapshot_in,
+    snapshot_names,
+)
 from .pages import Collector, is_compressed, read_entry, read_snapshot
 from .segments import CONFIGURATION, Entry
 from .source import ByteSource
@@ -33,6 +50,7 @@ class Snapshot:
     """A snapshot. `file` contains the data, `file`.meta the `configuration`, which is None if it cannot be read.
 
     `compressed`: with LZ4. `wal`: a database in it has a WAL, as before dqlite 1.17. `sound`: nothing is damaged.
+    Nodes ignore it unless it `has_meta`.
     """
 
     file: str
@@ -43,16 +61,19 @@ class Snapshot:
     compressed: bool = False
     wal: bool = False
     sound: bool = False
+    has_meta: bool = True
 
 
 @dataclass
 class DataDirectory:
     """The readable content of a data directory. A damaged log ends before the damage.
 
-    snapshots  those with both files, the newest last
+    snapshots  the newest last
     terms      the index at which each term begins
     entries    the term and a checksum of each entry, by its index
     lost       the entries that damage makes unreadable, and all after them
+    left_out   files with transactions that the log lacks, apart from those that are `lost`
+    foreign    the files that are not dqlite's
     damage     problems that lose data, keep the node from starting, or show that the disk fails
     notes      other facts
     is_whole   the log has everything from the first entry on, so that a damaged snapshot is not needed
@@ -63,10 +84,12 @@ class DataDirectory:
     snapshots: list[Snapshot] = field(default_factory=list)
     segments: list[Segment] = field(default_factory=list)
     terms: list[Position] = field(default_factory=list)
-    entries: dict[int, tuple[int, int]] = field(default_factory=dict)
+    entries: dict[int, Fingerprint] = field(default_factory=dict)
     configuration: Configuration | None = None
     last: Position = NOTHING
     lost: Loss | None = None
+    left_out: list[LeftOut] = field(default_factory=list)
+    foreign: list[str] = field(default_factory=list)
     damage: list[Finding] = field(default_factory=list)
     notes: list[Finding] = field(default_factory=list)
     is_whole: bool = False
@@ -98,6 +121,12 @@ class DataDirectory:
         """The index of the first entry in a segment; if there is none, one more than the last index."""
         return next((one.first for one in self.segments if one.last >= one.first), self.last.index + 1)
 
+    @property
+    def dropped(self) -> list[LeftOut]:
+        """The transactions that are left out because of damage. The others are in files that were put aside."""
+        damaged = {one.file for one in self.damage}
+        return [one for one in self.left_out if one.file in damaged]
+
     def term_at(self, index: int) -> int | None:
         """The term of an entry; None if neither a segment nor the snapshot's name has it."""
         if self.snapshot and index == self.snapshot.index:
@@ -111,29 +140,76 @@ def read_directory(files: Folder | str, collector: Collector | None = None) -> D
     """Read and check everything. The `collector` gets the pages of all databases, up to the last entry.
 
     `files`: the path of a stopped node's directory, or see files.py. Uses little memory, whatever they contain. Raises
-    OSError if the directory itself cannot be read.
+    OSError if the directory itself cannot be read, and PermissionError if one of dqlite's files may not be read.
     """
-    return _DirectoryReader(Folder(files) if isinstance(files, str) else files, collector or Collector()).read()
+    files = Folder(files) if isinstance(files, str) else files
+    collector = collector or Collector()
+    stale: dict[str, str] = {}
+    while True:
+        try:
+            return _DirectoryReader(files, _FirstPages(collector), stale).read()
+        except _Stale as error:
+            stale[error.file] = error.why
+            collector.restart()
+
+
+class _Stale(Exception):
+    """An open segment turns out to be older than the entries before it. Its pages must be taken back."""
+
+    def __init__(self, file: str, why: str) -> None:
+        self.file = file
+        self.why = why
+
+
+class _FirstPages(Collector):
+    """Passes pages on, and watches the first page of each database. `went_back`: one was older than the one before."""
+
+    def __init__(self, collector: Collector) -> None:
+        self.collector = collector
+        self.pages: dict[str, bytes] = {}
+        self.went_back = False
+        self.is_wanted = False  # by the collector: the first page that comes next
+
+    def restart(self) -> None:
+        self.pages.clear()
+        self.collector.restart()
+
+    def begin(self, database: str) -> None:
+        self.collector.begin(database)
+
+    def wants(self, database: str, number: int) -> bool:
+        if number == 1:
+            self.is_wanted = self.collector.wants(database, number)
+            return True
+        return self.collector.wants(database, number)
+
+    def take(self, database: str, number: int, page: bytes) -> None:
+        if number == 1:
+            self.went_back = database in self.pages and is_older(page, self.pages[database])
+            self.pages[database] = page[:100]
+            if not self.is_wanted:
+                return
+        self.collector.take(database, number, page)
 
 
 class _DirectoryReader:
-    def __init__(self, files: Folder, collector: Collector) -> None:
+    """`stale`: the open segments to leave out, and why."""
+
+    def __init__(self, files: Folder, collector: _FirstPages, stale: dict[str, str]) -> None:
         self.files = files
         self.found = DataDirectory(files)
         self.collector = collector
+        self.stale = stale
         self.names = files.names()
         self.covered = 0  # the index up to which a snapshot contains everything
 
     def read(self) -> DataDirectory:
         self.read_metadata()
         self.read_snapshots()
-        self.read_log()
+        strays = self.read_log()
         self.check_term()
-        for name in self.names:
-            if name.startswith("corrupt-"):
-                self.note(name, "put-aside", "a node could not read this file, and renamed it")
-            elif name.startswith("tmp-"):
-                self.note(name, "unused", "it was never completed")
+        self.check_incomplete_snapshots()
+        self.compare_other_files(strays)
         return self.found
 
     def damaged(self, file: str, error: Damaged | OSError) -> None:
@@ -144,7 +220,7 @@ class _DirectoryReader:
 
     def read_metadata(self) -> None:
         both = []
-        for name in ("metadata1", "metadata2"):
+        for name in METADATA:
             if name not in self.names:
                 continue
             try:
@@ -168,8 +244,12 @@ class _DirectoryReader:
     def read_snapshots(self) -> None:
         """Read the snapshots, newest first, and take the pages of the first undamaged one."""
         found = self.found.snapshots
-        for name in reversed(snapshot_names(self.names)):
-            if name.file + META not in self.names:
+        there = snapshot_names(self.names)
+        complete = [name for name in there if name.file + META in self.names]
+        if there and not complete and not self.has_whole_log(0):
+            complete = there[-1:]  # no node starts from it, but it has the data
+        for name in reversed(there):
+            if name not in complete:
                 self.note(name.file, "unused", f"without its {META}")
                 continue
             collector = Collector() if any(one.sound for one in found) else self.collector
@@ -186,7 +266,7 @@ class _DirectoryReader:
 
     def has_whole_log(self, index: int) -> bool:
         """Whether undamaged segments have all entries from the first one up to `index`."""
-        chosen = chain([name for name in self.names if not name.startswith("open-")], 0)
+        chosen = replace(chain(self.files, 0), opened=())
         problems: list[Finding] = []
         LogReader(self.files, chosen, problems.append, lambda _source, _entry: None).read()
         return not problems and bool(chosen.used) and chosen.used[0].first == 1 and chosen.used[-1].last >= index
@@ -194,7 +274,10 @@ class _DirectoryReader:
     def read_snapshot(self, name: SnapshotName, collector: Collector) -> Snapshot | None:
         configuration = None
         size, compressed, wal, sound = 0, False, False, True
+        has_meta = name.file + META in self.names
         try:
+            if not has_meta:
+                raise Damaged("the file is missing", 0, "missing")
             with self.files.open(name.file + META) as file:
                 configuration = decode_snapshot_meta(file.read(MOST + 32))
         except (Damaged, OSError) as error:
@@ -211,35 +294,98 @@ class _DirectoryReader:
         except (Damaged, OSError) as error:
             self.damaged(name.file, error)
             sound = False
-        return Snapshot(name.file, size, name.term, name.index, configuration, compressed, wal, sound)
+        return Snapshot(name.file, size, name.term, name.index, configuration, compressed, wal, sound, has_meta)
 
-    def read_log(self) -> None:
+    def read_log(self) -> Sequence[Closed]:
+        """Read the log. Returns the segments that overlap it."""
         snapshot = self.found.snapshot
         if snapshot:
             self.covered = snapshot.index
             self.found.last = Position(snapshot.term, snapshot.index)
             self.found.configuration = snapshot.configuration
-        chosen = chain(self.names, self.covered)
-        for segment in chosen.shadowed:
-            self.damaged(segment.file, Damaged("another segment begins with the same entry", 0, "overlap"))
-        reader = LogReader(self.files, chosen, self.found.damage.append, self.take)
-        reader.read()
-        self.found.segments = reader.segments
-        self.found.lost = reader.loss(
-            self.found.last.index, max([one.index for one in self.found.snapshots], default=0)
-        )
+        chosen = chain(self.files, self.covered)
+        chosen = replace(chosen, opened=[name for name in chosen.opened if name not in self.stale])
+        self.reader = LogReader(self.files, chosen, self.found.damage.append, self.take)
+        self.reader.read()
+        self.found.damage += [Finding(name, "misplaced", why) for name, why in self.stale.items()]
+        self.found.segments = self.reader.segments
+        return chosen.strays
+
+    def check_incomplete_snapshots(self) -> None:
+        """Count what is lost. Even a part of a snapshot shows up to which entry the log once went."""
+        found = self.found
+        end = max([one.index for one in found.snapshots], default=0)
+        parts = [] if isinstance(self.files, HeldFolder) else list(filter(None, map(snapshot_in, self.names)))
+        newest = max(parts, key=lambda one: one.index, default=None)  # a running node may be receiving one
+        if newest and newest.index > max(end, self.reader.next - 1):
+            what = f"the snapshot is incomplete, and the log does not reach its entry {newest.index}"
+            found.damage.append(Finding(newest.file, "missing", what))
+            found.notes = [one for one in found.notes if one.file != newest.file]
+            end = newest.index
+        found.lost = self.reader.loss(found.last.index, end)
+
+    def compare_other_files(self, strays: Sequence[Closed]) -> None:
+        """Name the files that are no part of the log, and find the transactions that only they have."""
+        found = self.found
+        comparison = Comparison(found.entries, self.covered)
+        suspects = [one.file for one in found.damage if not one.last and _is_segment(one.file)]
+        for name in self.names:
+            if name.startswith(PUT_ASIDE):
+                self.note(name, "put-aside", "a node could not read this file, and renamed it")
+                suspects.append(name)
+            elif name.startswith(INCOMPLETE):
+                self.note(name, "unused", "it was never completed")
+            elif name != LOCK and not is_read_by_nodes(name):
+                found.foreign.append(name)
+        closed = max([self.covered, *(one.last for one in found.segments if one.closed)])
+        for name in dict.fromkeys([*suspects, *(one.file for one in strays), *found.foreign]):
+            segment = segment_in(name)
+            try:
+                left_out = comparison.left_out(self.files, name, segment.first if segment else None)
+            except PermissionError:
+                if is_read_by_nodes(name) or segment:
+                    raise
+                continue  # a key, for example
+            if left_out:
+                found.left_out.append(left_out)
+                if segment and name in found.foreign and segment.first <= closed + 1 <= segment.last:
+                    what = f"it has {entries(segment.first, segment.last)}, but no node reads it under this name"
+                    found.damage.append(Finding(name, "renamed", what))
+        differing = {one.file for one in found.left_out}
+        found.damage += [_stray(one, found, differs=one.file in differing) for one in strays]
 
     def take(self, source: ByteSource, entry: Entry) -> None:
         found = self.found
+        is_open = self.reader.file.startswith("open-") and entry.index > self.covered
+        # Terms only go down if the node forgot its own, or in dqlite's own recovery, which writes a closed segment.
+        if is_open and found.metadata and entry.term < found.last.term <= found.metadata.term:
+            raise _Stale(self.reader.file, f"it has entries of term {entry.term}, after some of term {found.last.term}")
         if entry.type == CONFIGURATION and (not found.configuration or entry.index > found.configuration.index):
             try:
                 found.configuration = decode_configuration(source.read(entry.at, entry.size), entry.index)
             except Damaged as error:
                 raise Damaged(error.what, entry.at + error.at, error.kind) from None
         if entry.index > self.covered:
+            self.collector.went_back = False
             read_entry(source, entry, self.collector)
-        found.entries[entry.index] = entry.term, source.quick_sum(entry.at, entry.at + entry.size)
+            if is_open and self.collector.went_back and found.has_all_pages:
+                raise _Stale(self.reader.file, "it has older pages than the entries before it")
+        found.entries[entry.index] = fingerprint(source, entry)
         if not found.terms or found.terms[-1].term != entry.term:
             found.terms.append(Position(entry.term, entry.index))
         if entry.index >= self.covered:
             found.last = Position(entry.term, entry.index)
+
+
+def _stray(segment: Closed, found: DataDirectory, *, differs: bool) -> Finding:
+    """The finding for a file that is named like a segment, but is no part of the log, or not as a whole."""
+    others = (one for one in found.segments if one.file != segment.file)
+    other = next((one.file for one in others if one.first <= segment.last and segment.first <= one.last), "")
+    if not other and not differs:
+        return Finding(segment.file, "overlap", "it is named like a segment, but the log does not need it")
+    how = "has other entries with the same numbers" if differs else "has entries with the same numbers"
+    return Finding(segment.file, "overlap", f"the segment {other} {how}" if other else f"another segment {how}")
+
+
+def _is_segment(name: str) -> bool:
+    return is_read_by_nodes(name) and name not in METADATA and not snapshot_in(name)

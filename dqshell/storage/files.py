@@ -15,7 +15,7 @@ from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, BinaryIO
 
 from ..interrupts import look
-from .names import open_segments
+from .names import is_read_by_nodes, open_segments
 from .segments import end_of_batches
 from .source import ByteSource
 
@@ -43,7 +43,7 @@ class Folder:
     def names(self) -> list[str]:
         """The names of all files, sorted. Raises OSError."""
         with os.scandir(self.path) as entries:
-            return sorted(entry.name for entry in entries if _may_be_file(entry))
+            return sorted(entry.name for entry in entries if _may_be_file(entry) or is_read_by_nodes(entry.name))
 
     def open(self, name: str) -> BinaryIO:
         """Open a file for reading. `name` may also be a neighbour: "../local.db". Raises OSError."""
@@ -75,6 +75,7 @@ class HeldFolder(Folder):
         super().__init__(path)
         self._held: dict[str, int] = {}
         self._ends: dict[str, int] = {}
+        self._names: list[str] = []
         _allow_many_files()
         try:
             self._hold()
@@ -90,9 +91,10 @@ class HeldFolder(Folder):
             look()
             there = super().names()
             with suppress(FileNotFoundError):
-                for name in there:
+                for name in filter(is_read_by_nodes, there):
                     self._held[name] = _regular(os.path.join(self.path, name), os.O_RDONLY | os.O_CLOEXEC)
                 if super().names() == there:
+                    self._names = there
                     return
             self.close()
         raise OSError(errno.EBUSY, "its files change too fast", self.path)
@@ -102,7 +104,7 @@ class HeldFolder(Folder):
             os.close(self._held.popitem()[1])
 
     def names(self) -> list[str]:
-        return [name for name in self._held if not name.startswith("tmp-")]  # the node is writing those
+        return [name for name in self._names if not name.startswith("tmp-")]  # the node is writing those
 
     def open(self, name: str) -> BinaryIO:
         if name not in self._held:
@@ -111,7 +113,7 @@ class HeldFolder(Folder):
         return open_part(descriptor, 0, self._ends.get(name, os.fstat(descriptor).st_size))
 
     def modified(self, name: str) -> float:
-        return os.fstat(self._held[name]).st_mtime
+        return os.fstat(self._held[name]).st_mtime if name in self._held else super().modified(name)
 
 
 class _Part(io.RawIOBase):

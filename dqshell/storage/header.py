@@ -7,6 +7,7 @@ JOURNAL_MODE = 18  # 2 bytes: 1 and 1 with a journal, 2 and 2 with a WAL
 COUNTER = 24  # 4 bytes; increases with each transaction. SQLite forgets the pages that it has read when this changes
 FREE_LIST = 32  # 4 bytes: the first page of the list
 SCHEMA_VERSION = 40  # 4 bytes
+AUTO_VACUUM = 52  # 4 bytes; 0 unless the database shrinks by itself
 ENCODING = 59  # 1 byte
 
 
@@ -19,6 +20,13 @@ def page_size(first_page: bytes) -> int:
 def page_count(first_page: bytes) -> int:
     """The size of the database in pages; 0 if PRAGMA delete_database emptied it."""
     return int.from_bytes(first_page[28:32], "big")
+
+
+def is_older(first_page: bytes, other: bytes) -> bool:
+    """Whether a first page cannot have followed the other one: the database is smaller, and no VACUUM explains it."""
+    schemas = [page[SCHEMA_VERSION : SCHEMA_VERSION + 4] for page in (first_page, other)]
+    shrinks_by_itself = any(other[AUTO_VACUUM : AUTO_VACUUM + 4])
+    return 0 < page_count(first_page) < page_count(other) and schemas[0] <= schemas[1] and not shrinks_by_itself
 
 
 def database_size(first_page: bytes) -> int:

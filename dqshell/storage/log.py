@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import sys
 from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 
+from .chain import Chain
+from .contents import MOST_DAMAGED
 from .damage import CutOff, Damaged, Finding, Loss, entries, finding
 from .files import Folder
-from .names import Chain, Closed
+from .names import Closed
+from .repeats import Repeats
 from .segments import (
     COMMAND,
     FIRST_BATCH,
@@ -27,19 +31,12 @@ from .source import ByteSource
 Take = Callable[[ByteSource, Entry], None]
 
 
-_BEGIN = 16
-"""Bytes of a batch, with two checksums, that hardly two batches have in common."""
-
-_MOST_DAMAGED = 20
-"""After this many damaged batches, the rest of a closed segment is not read."""
-
-
 @dataclass(frozen=True)
 class Segment:
     """A segment whose entries from `first` to `last` (inclusive) are readable. If `last` is less than `first`, there
     are none.
 
-    They end at byte `end` of the file.
+    They end at byte `end` of the file. `skipped` entries come before them there, which an earlier segment has, too.
     """
 
     file: str
@@ -47,6 +44,7 @@ class Segment:
     first: int
     last: int
     end: int
+    skipped: int = 0
 
 
 class LogReader:
@@ -65,7 +63,9 @@ class LogReader:
         self.term = 0  # the term of the last entry that was read
         self.ended = False  # whether a required entry could not be read
         self.segments: list[Segment] = []
-        self.begins: dict[bytes, list[Segment]] = {}  # closed segments by the start of their first batch
+        self.before: list[Segment] = []  # older ones, before a gap
+        self.file = ""  # the segment that is being read
+        self.repeats = Repeats(files)
         self.lost: Counter[str] = Counter()  # transactions after the end of the readable log, by database
         self.recognised = 0  # entries there of which we know what they are
 
@@ -80,7 +80,7 @@ class LogReader:
         for segment in chain.older:
             self.read_closed(segment)
         self.ended = False
-        self.segments.clear()
+        self.before, self.segments = self.segments, []
         self.next = chain.first
         for segment in chain.used:
             self.read_closed(segment)
@@ -92,10 +92,8 @@ class LogReader:
             self.read_closed(segment)
         for file in chain.opened:
             self.read_open(file)
-        if not self.ended and self.next <= self.covered:
-            last_one = self.segments[-1]
-            what = f"the log ends with entry {self.next - 1}, before the snapshot's {self.covered}"
-            self.damaged(last_one.file, Damaged(what, last_one.end, "behind"), self.next, self.covered)
+        for file in chain.adrift:
+            self.report(Finding(file, "behind", "a closed segment before it is missing, or it is from an older copy"))
 
     def damaged(self, file: str, error: Damaged | OSError, first: int, last: int) -> None:
         """Report damage that makes the entries from `first` to `last` unreadable."""
@@ -105,9 +103,10 @@ class LogReader:
 
     def read_closed(self, segment: Closed) -> None:
         """Read a closed segment. It has no free space, and as many entries as its name says."""
-        self.next = segment.first
+        self.file, self.next = segment.file, segment.first - segment.skipped
+        # If the last one has more entries than its name says, open segments follow those.
+        last = sys.maxsize if segment in self.chain.used[-1:] and not self.chain.cut_off else segment.last
         at = 0
-        begin = b""
         try:
             with self.files.source(segment.file) as source:
                 size = source.size
@@ -115,31 +114,37 @@ class LogReader:
                     raise Damaged("the file is empty", 0, "empty")
                 read_format(source)
                 at = FIRST_BATCH
-                begin = source.read(at, _BEGIN)
                 damaged = 0
-                while at < size:
+                while at < size and not (segment.is_cut and self.next > segment.last):
                     try:
                         batch = read_batch(source, at)
                     except DamagedBatch as error:
                         damaged += 1
-                        if damaged > _MOST_DAMAGED:
+                        if damaged > MOST_DAMAGED:
                             raise Damaged("so much is damaged that the rest was not read", at) from None
                         batch = error.batch
-                        self.damaged(segment.file, error, self.next, self.next + batch.count - 1)
-                    self.take_all(segment.file, source, batch)
+                        if self.next + batch.count > segment.first:
+                            self.damaged(segment.file, error, self.next, self.next + batch.count - 1)
+                    self.take_all(source, batch, segment.first, last)
                     at = batch.end
-                if self.next != segment.last + 1:
-                    count = self.next - segment.first
-                    raise Damaged(f"{count} entries instead of {segment.last - segment.first + 1}", size)
+                if self.next != segment.last + 1 and not segment.is_cut:
+                    first = segment.first - segment.skipped
+                    raise Damaged(f"{self.next - first} entries instead of {segment.last - first + 1}", size)
         except (Damaged, OSError) as error:
-            self.damaged(segment.file, error, min(self.next, segment.last), segment.last)
-        self.segments.append(Segment(segment.file, True, segment.first, self.next - 1, at))
-        self.next = segment.last + 1
-        if begin:
-            self.begins.setdefault(begin, []).append(self.segments[-1])
+            if self.next > segment.last:  # all entries were read
+                self.report(finding(segment.file, error))
+            else:
+                self.damaged(segment.file, error, max(self.next, segment.first), segment.last)
+        last = min(self.next - 1, last)
+        self.segments.append(Segment(segment.file, True, segment.first, last, at, segment.skipped))
+        self.next = max(last, segment.last) + 1
 
-    def take_all(self, file: str, source: ByteSource, batch: Batch) -> None:
+    def take_all(self, source: ByteSource, batch: Batch, first: int = 0, last: int = sys.maxsize) -> None:
+        """Pass on the entries of a batch, if they are between `first` and `last`."""
+        self.repeats.add(self.file, batch)
         for entry in batch.entries(self.next):
+            if not first <= entry.index <= last:
+                continue
             if self.ended:
                 self.lose(source, entry)
                 continue
@@ -147,7 +152,7 @@ class LogReader:
             try:
                 self.take(source, entry)
             except Damaged as error:
-                self.damaged(file, error, entry.index, entry.index)
+                self.damaged(self.file, error, entry.index, entry.index)
         self.next += batch.count
 
     def lose(self, source: ByteSource, entry: Entry) -> None:
@@ -168,23 +173,29 @@ class LogReader:
         A node drops everything from the first damaged batch on: an incomplete write, but also undamaged batches after
         it. A node that was merely killed leaves neither.
         """
-        first, at = self.next, 0
+        self.file = file
+        first, at, skipped = self.next, 0, 0
         try:
             with self.files.source(file) as source:
                 if not source.size or (source.size >= FIRST_BATCH and source.only_zeros(0)):
                     return
                 read_format(source)
-                if twin := self.closed_copy_of(source):
-                    self.report(finding(file, Damaged(f"{twin} has the same entries", FIRST_BATCH, "overlap")))
-                    return
+                log = [one.file for one in (*self.before, *self.segments) if one.last >= one.first]
+                if repeat := self.repeats.find(file, source, log):
+                    what = f"it repeats {repeat.count} of the entries from {repeat.file} on"
+                    self.report(Finding(file, "overlap", what, FIRST_BATCH))
+                    if not repeat.goes_on:
+                        return
+                    skipped = repeat.count
+                    self.next -= skipped
                 at = FIRST_BATCH
                 for batch in read_batches(source):
-                    self.take_all(file, source, batch)
+                    self.take_all(source, batch, first)
                     at = batch.end
                 if not source.only_zeros(at):
                     raise Damaged("something follows the last entry", at)
         except (Damaged, OSError) as error:
-            self.segments.append(Segment(file, False, first, self.next - 1, at))
+            self.segments.append(Segment(file, False, first, self.next - 1, at, skipped))
             begin, has_ended, self.ended = self.next, self.ended, True
             if isinstance(error, (OSError, CutOff)):
                 self.next += 1
@@ -193,38 +204,16 @@ class LogReader:
             self.ended = has_ended
             self.damaged(file, error, begin, self.next - 1)
             return
-        self.segments.append(Segment(file, False, first, self.next - 1, at))
+        self.segments.append(Segment(file, False, first, self.next - 1, at, skipped))
 
     def count_rest(self, file: str, error: Damaged) -> None:
         """Count the entries of an open segment from the first damaged one on."""
         with suppress(Damaged, OSError), self.files.source(file) as source:
             if isinstance(error, DamagedBatch):
-                self.take_all(file, source, error.batch)
+                self.take_all(source, error.batch)
                 at = error.batch.end
             else:
                 self.next += 1
                 at = find_batch(source, error.at + 8, self.term)
             for batch in read_batches(source, at):
-                self.take_all(file, source, batch)
-
-    def closed_copy_of(self, source: ByteSource) -> str:
-        """The closed segment that contains the entries of an open one, or "".
-
-        If the files of a running node are copied, a segment may be copied twice: while it was open, and after it was
-        closed.
-        """
-        for segment in self.begins.get(source.read(FIRST_BATCH, _BEGIN), ()):
-            with self.files.source(segment.file) as closed:
-                here, there = _begins(source), _begins(closed)
-                # Transactions may repeat each other. But not all do.
-                if here == there[: len(here)] and 1 in map(Counter(there).__getitem__, here):
-                    return segment.file
-        return ""
-
-
-def _begins(source: ByteSource) -> list[bytes]:
-    """What tells the batches of a segment apart, up to a damaged one."""
-    found: list[bytes] = []
-    with suppress(Damaged):
-        found.extend(source.read(batch.at, _BEGIN) for batch in read_batches(source))
-    return found
+                self.take_all(source, batch)

@@ -1,7 +1,7 @@
-"""Interpret the file names in a data directory, and choose the segments of the log (dqlite src/raft/uv.c, uv_list.c).
+"""Interpret the file names in a data directory (dqlite src/raft/uv.c, uv_list.c).
 
 metadata1, metadata2      term and vote
-FIRST-LAST                closed segment, 16 digits each
+FIRST-LAST                closed segment; nodes write 16 digits each, and also read fewer
 open-N                    open segment; its name does not say which entries it has, so only SQLite's check of the
                           database, or another node's directory, shows that a closed segment before it is missing
 snapshot-TERM-INDEX-TIME  data of a snapshot; the same with .meta: its members
@@ -13,24 +13,35 @@ tmp-NAME                  incomplete
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
 LOCK = "dqlite-lock"
 META = ".meta"
+METADATA = ("metadata1", "metadata2")
+PUT_ASIDE, INCOMPLETE = "corrupt-", "tmp-"
 
-_CLOSED = re.compile(r"([0-9]{16})-([0-9]{16})", re.ASCII)
+_CLOSED = re.compile(r"([0-9]{1,16})-([0-9]{1,16})", re.ASCII)
+_PADDED = re.compile(r"([0-9]{16})-([0-9]{16})", re.ASCII)
 _OPEN = re.compile(r"open-([0-9]{1,19})", re.ASCII)
 _SNAPSHOT = re.compile(r"snapshot-([0-9]{1,19})-([0-9]{1,19})-([0-9]{1,19})", re.ASCII)
 
 
 @dataclass(frozen=True, order=True)
 class Closed:
-    """A closed segment with the entries from `first` to `last`, inclusive."""
+    """A closed segment with the entries from `first` to `last`, inclusive.
+
+    If only a part of the file is meant, `skipped` entries come before these, and `is_cut` says that others follow.
+    """
 
     first: int
     last: int
     file: str
+    skipped: int = 0
+    is_cut: bool = False
+
+    def part(self, first: int, last: int) -> Closed:
+        return Closed(first, last, self.file, first - self.first, last < self.last)
 
 
 @dataclass(frozen=True, order=True)
@@ -41,6 +52,29 @@ class SnapshotName:
     index: int
     time: int
     file: str
+
+
+def closed_name(first: int, last: int) -> str:
+    """The name that a node gives to a closed segment."""
+    return f"{first:016}-{last:016}"
+
+
+def is_read_by_nodes(name: str) -> bool:
+    """Whether a file is a segment, a part of a snapshot, or has the term."""
+    patterns = (_CLOSED, name), (_OPEN, name), (_SNAPSHOT, name.removesuffix(META))
+    return name in METADATA or any(pattern.fullmatch(text) for pattern, text in patterns)
+
+
+def segment_in(name: str) -> Closed | None:
+    """The closed segment that a file is, or was before something was added to its name."""
+    match = _CLOSED.fullmatch(name) or _PADDED.search(name.split("-", 2)[-1] if name.startswith(PUT_ASIDE) else name)
+    return Closed(int(match[1]), int(match[2]), name) if match else None
+
+
+def snapshot_in(name: str) -> SnapshotName | None:
+    """The snapshot that a file belongs to, also if something was added to its name."""
+    match = _SNAPSHOT.match(name)
+    return SnapshotName(int(match[1]), int(match[2]), int(match[3]), name) if match else None
 
 
 def closed_segments(names: Iterable[str]) -> list[Closed]:
@@ -75,47 +109,3 @@ def runs(segments: Iterable[Closed]) -> list[list[Closed]]:
         else:
             found.append([segment])
     return found
-
-
-@dataclass(frozen=True)
-class Chain:
-    """The segments of a log. The closed ones in `used` are read, in this order, and then those in `opened`.
-
-    `older` segments come before a gap that does not matter, because a snapshot has their entries. `shadowed` ones begin
-    with the same entry as a longer one. `cut_off` ones follow missing entries, so a node refuses to start.
-    `covered`: the index up to which a snapshot contains everything, or 0.
-    """
-
-    covered: int
-    used: Sequence[Closed] = ()
-    older: Sequence[Closed] = ()
-    shadowed: Sequence[Closed] = ()
-    cut_off: Sequence[Closed] = ()
-    opened: Sequence[str] = ()
-
-    @property
-    def first(self) -> int:
-        """The index of the first entry."""
-        return self.used[0].first if self.used else self.covered + 1
-
-
-def chain(names: Collection[str], snapshot: int) -> Chain:
-    """Choose the segments of the log among the files. `snapshot`: its index, or 0.
-
-    If a node is killed while it truncates its log, it leaves the shorter segment, perhaps incomplete, beside the whole
-    one. The whole one still contains the old log.
-    """
-    segments, opened = closed_segments(names), open_segments(names)
-    longest = {segment.first: segment for segment in segments}
-    shadowed = [segment for segment in segments if segment is not longest[segment.first]]
-    older: list[Closed] = []
-    used: list[Closed] = []
-    cut_off: list[Closed] = []
-    for run in runs(longest.values()):
-        if run[0].first <= snapshot + 1:  # the last one of these connects to the snapshot
-            older, used = older + used, run
-        else:  # entries before it are missing
-            cut_off += run
-    if used and used[-1].last < snapshot and (cut_off or not opened):
-        older, used = older + used, []
-    return Chain(snapshot, used, older, shadowed, cut_off, opened)

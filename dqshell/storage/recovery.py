@@ -7,17 +7,20 @@ stays. Every member that is a voter by its own log votes for this node, and then
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import takewhile
 
 from .configuration import Configuration, StoredMember, encode_configuration
-from .damage import Damaged
+from .contents import read_contents
 from .directory import DataDirectory, Position
 from .files import Folder
+from .left_out import Comparison
 from .log import Segment
 from .metadata import RaftMetadata, encode_metadata
-from .names import META
-from .segments import COMMAND, CONFIGURATION, FIRST_BATCH, DamagedBatch, encode_segment, read_batch
+from .names import INCOMPLETE, META, closed_name, segment_in
+from .segments import COMMAND, CONFIGURATION, encode_segment
 
 MOST_BYTES = 4096 - 40
 """The entry must fit into one disk block, with its headers."""
@@ -27,25 +30,26 @@ MOST_BYTES = 4096 - 40
 class Kept:
     """A file `name` of the new log that is copied from the old file `source`.
 
-    Either the whole file is copied, or only a `part` of a segment: its first FIRST_BATCH bytes, and a range of offsets.
+    Either the whole file is copied, or only its first `size` bytes.
     """
 
     name: str
     source: str
-    part: tuple[int, int] | None = None
+    size: int | None = None
 
 
 @dataclass(frozen=True)
 class RecoveredLog:
     """All files of the new log: those that are `kept`, and the content of those that are `written`.
 
-    `last`: the position of the new entry. `members`: those in it.
+    `last`: the position of the new entry. `members`: those in it. `old`: the directory that it is made of.
     """
 
     kept: tuple[Kept, ...]
     written: dict[str, bytes]
     last: Position
     members: tuple[StoredMember, ...]
+    old: DataDirectory
 
 
 def recover_log(found: DataDirectory, members: Sequence[StoredMember], command: bytes = b"") -> RecoveredLog:
@@ -58,62 +62,83 @@ def recover_log(found: DataDirectory, members: Sequence[StoredMember], command: 
     entry = encode_configuration(Configuration(tuple(members)))
     if len(entry) > MOST_BYTES:
         raise ValueError(f"{len(members)} members do not fit into one entry")
-    covered = found.snapshot.index if found.snapshot else 0
-    kept = _closed_log(found, covered)
-    end = int(kept[-1].name.rpartition("-")[2]) if kept else covered
+    kept, written = _closed_log(found)
+    end = found.last.index
     voted = found.metadata.term if found.metadata else 0
     term = max(found.last.term, voted) + 1
     entries = [(term, CONFIGURATION, entry)] + [(term, COMMAND, command)] * bool(command)
     last = Position(term, end + len(entries))
     metadata = RaftMetadata(found.metadata.version + 1 if found.metadata else 1, last.term, 0)
-    segment = f"{end + 1:016}-{last.index:016}"
-    written = {metadata.file: encode_metadata(metadata), segment: encode_segment(entries)}
+    written[metadata.file] = encode_metadata(metadata)
+    written[closed_name(end + 1, last.index)] = encode_segment(entries)
     for snapshot in found.snapshots:
         if snapshot.sound:
             kept += [Kept(name, name) for name in (snapshot.file, snapshot.file + META)]
-    return RecoveredLog(tuple(kept), written, last, tuple(members))
+    return RecoveredLog(tuple(kept), written, last, tuple(members), found)
 
 
-def _closed_log(found: DataDirectory, covered: int) -> list[Kept]:
-    """The undamaged segments up to the last entry, without a gap. `covered`: see Chain."""
+def _closed_log(found: DataDirectory) -> tuple[list[Kept], dict[str, bytes]]:
+    """The sound entries up to the last one, without a gap: segments to keep, and new ones made of parts of others."""
     damaged = {one.file for one in found.damage}
-    run: list[Kept] = []
+    kept: list[Kept] = []
+    written: dict[str, bytes] = {}
     last = found.last.index
     for segment in reversed(found.segments):
         if segment.last < segment.first or segment.first > last:
             continue
-        part = None if segment.closed else (FIRST_BATCH, segment.end)
-        first, end = segment.first, segment.last
-        if segment.file in damaged or end > last:
-            first, end, part = _sound_part(found.files, segment, last)
-        if first > end or ((run or end < covered) and end != last):
+        if segment.last < last:
             break
-        run.append(Kept(f"{first:016}-{end:016}", segment.file, part))
-        last = first - 1
+        first = segment.first
+        if segment.file in damaged or segment.last > last:
+            entries = _sound_entries(found.files, segment, last)
+            first = last + 1 - len(entries)
+            if entries:
+                written[closed_name(first, last)] = encode_segment(entries)
+        else:
+            kept.append(Kept(closed_name(first, last), segment.file, None if segment.closed else segment.end))
         if first > segment.first:
             break
-    return run[::-1]
+        last = first - 1
+    return kept[::-1], written
 
 
-def _sound_part(files: Folder, segment: Segment, last: int) -> tuple[int, int, tuple[int, int]]:
-    """The last undamaged batches of a damaged segment, with entries up to `last`.
-
-    Returns their first and last entry, and their range of bytes.
-    """
-    begin = end = FIRST_BATCH
-    first = index = segment.first
+def _sound_entries(files: Folder, segment: Segment, last: int) -> list[tuple[int, int, bytes]]:
+    """The term, type and data of a segment's entries up to `last`, after the last damaged one."""
+    items = read_contents(files, segment.file).items[segment.skipped :][: last - segment.first + 1]
+    entries = [item.entry for item in takewhile(bool, reversed(items)) if item][::-1]
     with files.source(segment.file) as source:
-        while end < source.size:
-            try:
-                batch = read_batch(source, end)
-                is_sound = True
-            except DamagedBatch as error:
-                batch, is_sound = error.batch, False
-            except Damaged:
-                break
-            if index + batch.count - 1 > last:
-                break
-            index, end = index + batch.count, batch.end
-            if not is_sound:
-                first, begin = index, end
-    return first, index - 1, (begin, end)
+        return [(entry.term, entry.type, source.read(entry.at, entry.size)) for entry in entries]
+
+
+def find_flaw(log: RecoveredLog, new: DataDirectory) -> str:
+    """Compare the `new` directory, read again, with the plan and with all old files. Returns the first difference, or
+    "". Raises OSError."""
+    old = log.old
+    if new.damage:
+        return f"{new.damage[0].file}: {new.damage[0].what}"
+    if (new.last, new.members) != (log.last, log.members):
+        return f"it ends with entry {new.last.index} instead of {log.last.index}"
+    covered = new.snapshot.index if new.snapshot else 0
+    for index in range(covered + 1, old.last.index + 1):
+        if new.entries.get(index) != old.entries.get(index):
+            return f"entry {index} differs"
+    return _unannounced_loss(old, new, covered)
+
+
+def _unannounced_loss(old: DataDirectory, new: DataDirectory, covered: int) -> str:
+    """Read each old file by itself, however the log was chosen. The new log must lack just what was announced."""
+    comparison = Comparison({index: one for index, one in new.entries.items() if index <= old.last.index}, covered)
+    announced = {one.file: one.transactions for one in old.left_out}
+    placed = {one.file: one.first - one.skipped for one in old.segments if not one.closed}
+    allowed = sum(old.lost.transactions.values()) + old.lost.unknown if old.lost else 0  # in all other files together
+    for name in old.files.names():
+        if name.startswith(INCOMPLETE):
+            continue
+        segment = segment_in(name)
+        lacking = comparison.left_out(old.files, name, segment.first if segment else placed.get(name))
+        if lacking is None or (name in announced and Counter(lacking.transactions) <= Counter(announced[name])):
+            continue
+        allowed -= sum(lacking.transactions.values())
+        if allowed < 0:
+            return f"it lacks {lacking.described()} of {name}, which was not announced"
+    return ""

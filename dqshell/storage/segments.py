@@ -55,12 +55,13 @@ class Entry:
 
 
 class Batch:
-    """`count` entries that were written together, from offset `at` to `end` of the file."""
+    """`count` entries that were written together, from offset `at` to `end` of the file. `crc`: of their data."""
 
-    __slots__ = ("_headers", "at", "count", "end")
+    __slots__ = ("_headers", "at", "count", "crc", "end")
 
-    def __init__(self, at: int, headers: bytes, end: int) -> None:
+    def __init__(self, at: int, headers: bytes, end: int, crc: int) -> None:
         self.at = at
+        self.crc = crc
         self.count = len(headers) // _HEADER.size
         self.end = end
         self._headers = headers
@@ -101,7 +102,7 @@ def read_batch(source: ByteSource, at: int) -> Batch:
     end = data_at + sum(size for _, _, size in _HEADER.iter_unpack(headers))
     if end > source.size:
         raise CutOff(f"the file ends {end - source.size} bytes before the batch that begins here", at)
-    batch = Batch(at, headers, end)
+    batch = Batch(at, headers, end, data_crc)
     if source.checksum(data_at, end) != data_crc:
         raise DamagedBatch("the checksum of a batch's data is wrong", batch)
     return batch

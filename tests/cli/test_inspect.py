@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 KEYS = (
     "directory newest id address role running term last_term last_index first_index members snapshots databases damage "
-    "notes only_here"
+    "notes only_here starts"
 ).split()
 
 

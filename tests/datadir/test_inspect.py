@@ -102,7 +102,7 @@ def test_a_recovered_log_is_newer_than_the_one_that_it_was_made_of(tmp_path: Pat
         ("snapshot-1-8-77.meta", "have the same data", "Move snapshot-1-8-77 and"),
         ("0000000000000003-0000000000000005", "does not start", "Move it and all older segments away"),
         ("0000000000000006-0000000000000009", "loses entries 9 to 14", "Do not start"),
-        ("open-1", "drops entries 10 to 14", "Do not start"),
+        ("open-1", "loses entries 10 to 14", "Do not start"),
     ],
 )
 def test_damage_is_explained(tmp_path: Path, file: str, means: str, advice: str) -> None:
@@ -136,12 +136,12 @@ def test_a_whole_log_replaces_the_only_snapshot(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("info", "cluster", "file", "what"),
     [
-        ("Address: a:1\nID: 1\n", None, "cluster.yaml", "there is only info.yaml"),
-        (None, "- Address: a:1\n", "info.yaml", "there is only cluster.yaml"),
-        ("", "- Address: a:1\n", "info.yaml", "it is empty"),
-        ("Address: a:1\nID: 1\n", "", "cluster.yaml", "it is empty"),
-        ("Address: a:1\nID: 1\n", "[]", "cluster.yaml", "it has no address"),
-        ("Address: a:1\nID: 1\n", "{", "cluster.yaml", "it is not YAML"),
+        ("Address: 10.0.0.1:9001\nID: 1\n", None, "cluster.yaml", "there is only info.yaml"),
+        (None, "- Address: 10.0.0.1:9001\n", "info.yaml", "there is only cluster.yaml"),
+        ("", "- Address: 10.0.0.1:9001\n", "info.yaml", "it is empty"),
+        ("Address: 10.0.0.1:9001\nID: 1\n", "", "cluster.yaml", "it is empty"),
+        ("Address: 10.0.0.1:9001\nID: 1\n", "[]", "cluster.yaml", "it has no address"),
+        ("Address: 10.0.0.1:9001\nID: 1\n", "{", "cluster.yaml", "it is not YAML"),
     ],
 )
 def test_files_of_the_program_are_checked(

@@ -101,7 +101,8 @@ def test_a_log_that_ends_before_the_snapshot_is_damaged(home: Home) -> None:
     home.snapshot(10)
     home.closed(1, 6)
     home.opened(1, 7, 8)
-    assert damage(read(home)) == [("open-1", "behind", 9, 10)]
+    assert damage(read(home)) == [("open-1", "behind", 0, 0)]
+    assert [one.described() for one in read(home).dropped] == ["up to 2 transactions"]
 
 
 @pytest.mark.parametrize("covered", [0, 3])

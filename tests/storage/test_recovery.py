@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from dqshell.storage.configuration import Configuration, StoredMember
 from dqshell.storage.directory import DataDirectory, Position, read_directory
 from dqshell.storage.metadata import RaftMetadata, encode_metadata
-from dqshell.storage.recovery import RecoveredLog, recover_log
+from dqshell.storage.recovery import RecoveredLog, find_flaw, recover_log
 from tests.storage.build import Home, flip
 
 MEMBERS = (StoredMember(7, "127.0.0.1:9001", 0), StoredMember(8, "[::1]:9002", 1))
@@ -23,7 +23,7 @@ def written(log: RecoveredLog, source: Path, target: Path) -> DataDirectory:
     """The new directory, read again."""
     for kept in log.kept:
         data = (source / kept.source).read_bytes()
-        (target / kept.name).write_bytes(data[:8] + data[slice(*kept.part)] if kept.part else data)
+        (target / kept.name).write_bytes(data[: kept.size])
     for name, content in log.written.items():
         (target / name).write_bytes(content)
     return read_directory(str(target))
@@ -33,7 +33,10 @@ def recovered(home: Path) -> DataDirectory:
     target = home.with_name(f"{home.name}-new")
     shutil.rmtree(target, ignore_errors=True)
     target.mkdir()
-    return written(recover_log(read_directory(str(home)), MEMBERS), home, target)
+    log = recover_log(read_directory(str(home)), MEMBERS)
+    new = written(log, home, target)
+    assert find_flaw(log, new) == ""
+    return new
 
 
 def test_the_entry_is_newer_than_all_entries_and_votes(tmp_path: Path) -> None:

@@ -158,6 +158,7 @@ def _extract(console: Console, directory: str, database: str, path: str) -> Exit
     from ...copies.backup import extract
     from ...datadir.data_places import find_data
     from ...datadir.inspect import has_several_voters
+    from ...datadir.losses import lacks_of_a_backup, unused_files
 
     with find_data([directory]) as places:
         place = only_one(places, directory)
@@ -165,10 +166,12 @@ def _extract(console: Console, directory: str, database: str, path: str) -> Exit
     console.line(f"{path}: {_described(manifest)}")
     if has_several_voters(found):
         console.notice(f"it has all up to entry {found.last.index}; a majority may not have confirmed the last ones")
-    if found.lost is None:
-        return ExitCode.OK
-    console.say(f"warning: lost because of damage: {found.lost.described(database)}")
-    return ExitCode.FAILED
+    for line in unused_files(found, database):
+        console.notice(line)
+    lacks = lacks_of_a_backup(found, database)
+    for lack in lacks:
+        console.say(f"warning: lost because of damage: {lack}")
+    return ExitCode.FAILED if lacks else ExitCode.OK
 
 
 def only_one(places: Sequence[DataPlace], directory: str) -> DataPlace:

@@ -13,8 +13,9 @@ from ...datadir.data_places import find_data
 from ...datadir.diagnosis import Diagnosis
 from ...datadir.inspect import Inspection, compare, has_several_voters, newest_of
 from ...datadir.inspect import inspect as read
+from ...draft import cannot
 from ...driver import ROLE_NAMES
-from ...errors import Error, ExitCode, reason_of
+from ...errors import ExitCode
 from ...output.console import Cell, Fields
 from ...shell_command import shell_command
 from ..framework.call import Call
@@ -33,7 +34,7 @@ def inspect(call: Call, *directories: str, format: str | None) -> ExitCode:
     """Read the data directories of nodes, copies of them, or .tar.gz archives, without changing anything.
 
     A node may run: it is neither asked nor slowed. Shows the owner of the data, the last entry, the members, the
-    databases, and any damage: its meaning for the node, what is lost, and what to do. For several directories, it says
+    databases, and any damage: whether the node starts, what is lost, and what to do. For several directories, it says
     which is the newest, and whether others contain something that it lacks. With -C, it finds the directory of a
     product on this machine. Exits with 1 if anything is damaged.
 
@@ -51,7 +52,7 @@ def inspect(call: Call, *directories: str, format: str | None) -> ExitCode:
             try:
                 inspections.append(read(place, installed_version, console.progress, cluster))
             except OSError as error:
-                raise Error(f"cannot read {place.shown}: {reason_of(error)}", advice="Try sudo.") from None
+                raise cannot("read", place.shown, error, sudo=True) from None
     newest = compare(inspections)
     if format is not None:
         rows = [_row(one) for one in inspections]
@@ -105,6 +106,7 @@ def _row(one: Inspection) -> dict[str, Cell]:
         "damage": [_diagnosis(each) for each in one.damage],
         "notes": [_diagnosis(each) for each in one.notes],
         "only_here": f"{one.alone[0]}-{one.alone[1]}" if one.alone else None,
+        "starts": not one.start.fails_at,
     }
 
 
@@ -145,6 +147,9 @@ def _lines(one: Inspection) -> Iterator[str]:
     if found.lost:
         yield ""
         yield f"  Lost: {found.lost.described()}"
+    for dropped in found.dropped[:_MOST_FILES]:
+        yield ""
+        yield f"  Not in the log: {dropped.described()} of {dropped.file}"
     if any(each.is_loss for each in one.damage) and found.last.index:
         yield ""
         yield f"  To get the data out, up to entry {found.last.index}:"

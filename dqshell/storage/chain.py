@@ -1,0 +1,224 @@
+"""Choose the segments that form the log.
+
+In a sound directory, their names are enough. After an accident, closed segments may overlap: a node was killed while
+it cut its log short, two nodes have used one directory, or files of an older copy or of another node were added. Then
+their entries decide. A node goes by the names alone, and may choose worse (see start.py).
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+
+from .contents import Item, read_contents
+from .damage import Damaged
+from .files import Folder
+from .names import Closed, closed_name, closed_segments, complete_snapshots, open_segments, runs
+from .pages import Collector, read_snapshot
+from .segments import read_command
+
+
+@dataclass(frozen=True)
+class Chain:
+    """The segments of a log. The closed ones in `used` are read, in this order, and then those in `opened`.
+
+    covered  the index up to which a snapshot contains everything, or 0
+    older    come before a gap that does not matter, because the snapshot has their entries
+    cut_off  follow missing entries
+    strays   overlap others, and are left out, or used only in part
+    adrift   open segments that do not follow the closed ones. Nothing tells where they belong
+    """
+
+    covered: int
+    used: Sequence[Closed] = ()
+    older: Sequence[Closed] = ()
+    cut_off: Sequence[Closed] = ()
+    opened: Sequence[str] = ()
+    strays: Sequence[Closed] = ()
+    adrift: Sequence[str] = ()
+
+    @property
+    def first(self) -> int:
+        """The index of the first entry."""
+        return self.used[0].first if self.used else self.covered + 1
+
+
+def chain(files: Folder, snapshot: int) -> Chain:
+    """Choose the segments of the log among the files. `snapshot`: its index, or 0. Raises OSError."""
+    names = files.names()
+    segments = closed_segments(names)
+    chosen = _disjoint(files, [one for one in segments if _is_segment(files, one)], snapshot)
+    strays = sorted(set(segments) - set(chosen))
+    older: list[Closed] = []
+    used: list[Closed] = []
+    cut_off: list[Closed] = []
+    for run in runs(chosen):
+        if run[0].first <= snapshot + 1:  # the last one of these connects to the snapshot
+            older, used = older + used, run
+        else:  # entries before it are missing
+            cut_off += run
+    opened = open_segments(names)
+    adrift: list[str] = []
+    if used and used[-1].last < snapshot:
+        if not cut_off and not _lead_to_snapshot(files, opened, used[-1].last, snapshot):
+            adrift, opened = [name for name in opened if read_contents(files, name).items], []
+        if cut_off or not opened:
+            older, used = older + used, []
+    return Chain(snapshot, used, older, cut_off, opened, strays, adrift)
+
+
+def _is_segment(files: Folder, segment: Closed) -> bool:
+    """Whether a file is a segment. Nodes also take one for it that is called 2026-01."""
+    if not 0 < segment.first <= segment.last:
+        return False
+    return segment.file == closed_name(segment.first, segment.last) or bool(read_contents(files, segment.file).items)
+
+
+def _disjoint(files: Folder, segments: Sequence[Closed], covered: int) -> list[Closed]:
+    """Segments, or parts of them, that do not overlap."""
+    groups: list[list[Closed]] = []
+    end = 0
+    for segment in segments:
+        if segment.first > end:
+            groups.append([])
+        groups[-1].append(segment)
+        end = max(end, segment.last)
+    chosen: list[Closed] = []
+    for group in groups:
+        chosen += _best_of(files, group, covered, goes_on=group is not groups[-1]) if group[1:] else group
+    return chosen
+
+
+@dataclass(eq=False)
+class _Path:
+    """A series of segments whose entries agree where they overlap, from the entry `first` to `last`.
+
+    It ends with sound entries of `segment`, after the path `before`. `items`: all entries of that segment.
+    """
+
+    segment: Closed
+    items: Sequence[Item | None]
+    is_sound: bool
+    first: int
+    last: int
+    before: _Path | None = None
+
+    def item(self, index: int) -> Item | None:
+        at = index - self.segment.first
+        return self.items[at] if 0 <= at < len(self.items) else None
+
+    def agrees_with(self, other: _Path) -> bool:
+        """Whether the last segments of both have the same entries where they overlap."""
+        pairs = ((item, other.item(index)) for index, item in enumerate(self.items, self.segment.first))
+        return all(ours.fingerprint == theirs.fingerprint for ours, theirs in pairs if ours and theirs)
+
+    def steps(self) -> Iterator[_Path]:
+        """Yield this path and those before it, backwards."""
+        path: _Path | None = self
+        while path:
+            yield path
+            path = path.before
+
+    @property
+    def own_first(self) -> int:
+        """The first entry that the last segment adds."""
+        return self.before.last + 1 if self.before else self.first
+
+    def committed(self) -> int:
+        """The last transaction that was certainly committed: a leader writes no other one to its database before."""
+        changed = set()
+        for path in self.steps():
+            for index in range(path.last, path.own_first - 1, -1):
+                if (item := path.item(index)) and item.database is not None:
+                    if item.database in changed:
+                        return index
+                    changed.add(item.database)
+        return 0
+
+
+def _paths_in(files: Folder, segment: Closed, covered: int) -> Iterator[_Path]:
+    """Yield a path for each run of sound entries; the first one may be empty. Damage that a snapshot covers is none."""
+    contents = read_contents(files, segment.file)
+    count = segment.last - segment.first + 1
+    items, is_sound = contents.items[:count], not contents.error and len(contents.items) == count
+    first = segment.first
+    for index, item in enumerate([*items, None], segment.first):
+        if item is None and (index > covered or index == segment.first + len(items)):
+            if index > first or first == segment.first:
+                yield _Path(segment, items, is_sound, first, index - 1)
+            first = index + 1
+
+
+def _best_of(files: Folder, group: Sequence[Closed], covered: int, *, goes_on: bool) -> list[Closed]:
+    """The best log that overlapping segments form. `goes_on`: other segments follow them.
+
+    It has no gap, and then the most committed transactions. Among equals, the later term wins, as in an election.
+    """
+    paths = [path for segment in group for path in _paths_in(files, segment, covered)]
+    by_end = sorted((path for path in paths if path.last >= path.first), key=lambda path: path.last)
+    ends = [path.last for path in by_end]
+    for path in by_end:
+        near = by_end[bisect_left(ends, path.first - 1) : bisect_left(ends, path.last)]
+        earlier = sorted((one for one in near if one.first < path.first), key=lambda one: (one.first, not one.is_sound))
+        path.before = next(filter(path.agrees_with, earlier), None)
+        path.first = path.before.first if path.before else path.first
+    begin, end = max(group[0].first, covered + 1), max(segment.last for segment in group)
+
+    def rank(path: _Path) -> tuple[int, ...]:
+        item = path.item(path.last)
+        term = item.entry.term if item else 0
+        is_padded = path.segment.file == closed_name(path.segment.first, path.segment.last)
+        joins = path.first <= begin, goes_on and path.last == end
+        return *joins, path.committed(), term, path.last, path.is_sound, -path.first, is_padded
+
+    best = max(paths, key=rank)
+    chosen = [path.segment.part(path.own_first, path.last) for path in best.steps()][::-1]
+    # What follows is damaged, or comes after a gap. The reader must find that, or it would go on with open segments.
+    chosen[-1] = best.segment.part(best.own_first, best.segment.last)
+    for path in paths:
+        if path.segment.last > chosen[-1].last and best.agrees_with(path):
+            chosen.append(path.segment.part(max(path.segment.first, chosen[-1].last + 1), path.segment.last))
+    return chosen
+
+
+def _lead_to_snapshot(files: Folder, opened: Sequence[str], last: int, snapshot: int) -> bool:
+    """Whether the open segments have the entries after `last`, up to the snapshot.
+
+    A node closes its segments before it writes a snapshot. So more likely, a closed segment is missing, and these
+    entries are later ones. Then the pages of the last transaction are not those of the snapshot.
+    """
+    items = [(name, item) for name in opened for item in read_contents(files, name).items][: snapshot - last]
+    if len(items) < snapshot - last:
+        return False
+    for name, item in reversed(items):
+        if item and item.database is not None:
+            with files.source(name) as source:
+                frames = read_command(source, item.entry)
+                assert frames
+                pages = {number: frames.page(source, at) for at, number in enumerate(frames.numbers)}
+            return _has_pages(files, snapshot, item.database, pages)
+    return True
+
+
+def _has_pages(files: Folder, snapshot: int, database: str, pages: dict[int, bytes]) -> bool:
+    """Whether the snapshot of this index has these pages, as far as it can be read."""
+    found = _SomePages(database, set(pages))
+    for name in [one.file for one in complete_snapshots(files.names()) if one.index == snapshot][-1:]:
+        with suppress(Damaged, OSError), files.source(name) as source:
+            read_snapshot(source, found)
+    return all(pages[number] == page for number, page in found.pages.items())
+
+
+class _SomePages(Collector):
+    def __init__(self, database: str, numbers: set[int]) -> None:
+        self.database = database
+        self.numbers = numbers
+        self.pages: dict[int, bytes] = {}
+
+    def wants(self, database: str, number: int) -> bool:
+        return database == self.database and number in self.numbers
+
+    def take(self, _database: str, number: int, page: bytes) -> None:
+        self.pages[number] = page
