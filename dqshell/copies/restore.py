@@ -14,12 +14,14 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ..cluster.progress import Progress
 from ..driver import Result, Session, Value
 from ..driver.bulk import Bulk, most_rows
+from ..driver.databases import find
 from ..driver.exactly_once.token import TABLE
+from ..driver.servers import COMPARES_BEGINNINGS
 from ..driver.state import Transaction
 from ..driver.statement import Statement, quoted
 from ..errors import (
@@ -31,14 +33,13 @@ from ..errors import (
     NoLeader,
     Outcome,
     OutcomeUnknown,
+    ProgrammingError,
     ReadCutOff,
     Refused,
     TransactionLost,
 )
-
-if TYPE_CHECKING:
-    from .sqlite_file import SqliteFile, StoredTable
-
+from .sqlite_file import SqliteFile, StoredTable
+from .trial import not_made, try_schema
 
 LARGEST = 16 << 20
 """The largest size in bytes that is restored in one transaction."""
@@ -55,6 +56,8 @@ def plan(session: Session, source: SqliteFile, force: bool) -> Restore:
     if any(table.name == UNFINISHED for table in source.tables):
         raise Refused(f"{source.path} holds only part of an earlier restore: it has a table {UNFINISHED}")
     restore = Restore(source, session, _tables_and_views(session))
+    if session.kind.may(COMPARES_BEGINNINGS):
+        _check_name(session)
     if not restore.replaces:
         return restore
     has = f"database {session.database!r} is not empty: it has {_listed(restore.replaces)}"
@@ -66,6 +69,16 @@ def plan(session: Session, source: SqliteFile, force: bool) -> Restore:
     if not force:
         raise Refused(has, advice="Restore into another name; --force replaces all that is there.")
     return restore
+
+
+def _check_name(session: Session) -> None:
+    """Refuse a name for which the server has opened another database."""
+    found = find(session.database, session.node or session.addresses[0], session.members, session.network)
+    if found not in ("", session.database):
+        raise Refused(
+            f"this server would confuse a database {session.database!r} for {found!r}",
+            advice="Choose another name. Servers since 1.15.0 compare whole names.",
+        )
 
 
 class _WithoutForeignKeys:
@@ -114,6 +127,7 @@ class Restore:
         self.database = session.database
         self.replaces = list(replaces)
         self.in_batches = source.size > LARGEST
+        self._plain = session
         self._session = _WithoutForeignKeys(session)
         self._progress: Progress = str
         self._told = 0.0
@@ -131,11 +145,19 @@ class Restore:
             text += f"; all that {self.database} has now is dropped: {_listed(self.replaces)}"
         return text
 
+    def try_out(self) -> None:
+        """Find out whether the server can make the tables and indexes. Changes nothing. Raises Error."""
+        tables = [table.sql for table in self.source.tables if not table.is_shadow]
+        plain = self._plain
+        with plain.network.connect(plain.node or plain.addresses[0]) as leader:
+            try_schema(leader, tables + [sql for _, sql in self.source.indexes], self.source.path, self.database)
+
     def carry_out(self, progress: Progress) -> int:
         """Restore the file. Returns the number of rows. Raises Error; for a single transaction, its outcome is that of
         the whole restore."""
         self._progress = progress
         if self.in_batches:
+            self.try_out()  # a failure would leave a part behind
             self._restore_in_batches()
         else:
             self._restore_at_once()
@@ -239,12 +261,15 @@ class Restore:
                 self._session.run(table.sql.replace("CREATE TABLE", "CREATE TABLE IF NOT EXISTS", 1))
                 self._session.run(f"DELETE FROM {quoted(table.name)}")
             else:
-                self._session.run(table.sql)
+                self._make([table.sql])
 
     def _make(self, statements: Sequence[str]) -> None:
         for sql in statements:
             self._progress(f"making {' '.join(sql.split())[:60]}")
-            self._session.run(sql)
+            try:
+                self._session.run(sql)
+            except ProgrammingError as error:
+                raise not_made(error, sql, self.source.path, self.database) from None
 
     def _fill(self) -> None:
         for table in self.source.tables:
@@ -270,7 +295,7 @@ class Restore:
                 for row in rows:
                     bulk.add(row)
                 self._done += len(rows)
-                if monotonic() - self._told > _TELL:
+                if monotonic() - self._told > _TELL and not table.startswith("sqlite_"):  # not part of the total
                     self._told = monotonic()
                     self._progress(f"restoring {table}: {self._done} of {self._total} rows")
             bulk.flush()

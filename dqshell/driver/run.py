@@ -24,6 +24,7 @@ from ..errors import (
     Busy,
     BusySnapshot,
     ConnectionDropped,
+    ConnectionLost,
     DatabaseError,
     Error,
     IntegrityError,
@@ -46,6 +47,7 @@ from ..interrupts import MOMENT, look, sleep
 from ..wire.rows import Page, Rows
 from ..wire.values import MAX_PARAMS, Encoded, ManyParams, Params, Value
 from .connection import Connection, Unsent
+from .crashes import may_ask_another, suspected
 from .creation import Creation
 from .exchange import Patience
 from .outcome import judge, may_run_again
@@ -261,13 +263,18 @@ class Run:
             if statement.pragma is not None:
                 state.foreign_keys.check_pragma(connection, *statement.pragma, state.transaction.is_open)
             is_settled = self._creation.is_settled and not state.link.is_bare
-            if not is_settled and (done := self._creation.check(connection, statement)):
-                return done
-            if not state.unsafe and spills(statement, kind):
-                connection.exec("PRAGMA temp_store=MEMORY")
-            self._behind = state.declared.prepare(connection, statement, self._behind, state.transaction.is_open)
-            if not statement.reads:
-                self._notice = state.foreign_keys.prepare(connection, statement, state.transaction.is_open)
+            try:
+                if not is_settled and (done := self._creation.check(connection, statement)):
+                    return done
+                if not state.unsafe and spills(statement, kind):
+                    connection.exec("PRAGMA temp_store=MEMORY")
+                self._behind = state.declared.prepare(connection, statement, self._behind, state.transaction.is_open)
+                if not statement.reads:
+                    self._notice = state.foreign_keys.prepare(connection, statement, state.transaction.is_open)
+            except ConnectionLost as error:
+                if may_ask_another(error):
+                    raise
+                raise suspected("a request that prepares the statement", error) from None
         return None
 
     def _attempt(self, connection: Connection, params: Params | BulkWork) -> Result:

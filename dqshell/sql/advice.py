@@ -4,13 +4,31 @@ from __future__ import annotations
 
 from ..driver import Session
 from ..driver.state import RUN_AGAIN
-from ..errors import Cancelled, Error, ExitCode, InterfaceError, NoValue, Outcome, ProgrammingError, TransactionLost
+from ..errors import (
+    Cancelled,
+    Error,
+    ExitCode,
+    IntegrityError,
+    InterfaceError,
+    NoValue,
+    Outcome,
+    ProgrammingError,
+    TransactionLost,
+)
 from ..interrupts import note
 from ..output.console import Console
 from ..output.report import Place
+from .reading import ask_aside
 
 # Exit codes after which running the rest of the input may help.
 _RESUMABLE = (ExitCode.NO_LEADER, ExitCode.NOT_APPLIED, ExitCode.UNKNOWN, ExitCode.INTERRUPTED)
+
+_CHILDREN = """SELECT t.name FROM sqlite_master AS t, pragma_foreign_key_list(t.name) AS k
+    WHERE t.type = 'table' AND t.rootpage AND k."table" = ? COLLATE NOCASE"""
+_ENFORCED = (
+    "dqlite enforces foreign keys, and sqlite3 does not. To load a dump, put this line at its top, before BEGIN:\n"
+    "PRAGMA foreign_keys=OFF;"
+)
 
 
 def advise(error: Error, session: Session, console: Console, script: str) -> None:
@@ -21,6 +39,8 @@ def advise(error: Error, session: Session, console: Console, script: str) -> Non
             error.advice = console.no_such_database(session.database)
     except Cancelled:  # it takes effect after the error was reported
         note()
+    if cause := _foreign_keys(error, session, bool(script)):
+        error.advice = cause
     if script and (is_about_sql or type(error) is InterfaceError):
         from .other_dialects import advice_for
 
@@ -28,6 +48,18 @@ def advise(error: Error, session: Session, console: Console, script: str) -> Non
     # USAGE means a wrong command line, such as a missing --param. Anything else in the input is a failure.
     if error.exit_code is ExitCode.USAGE and not isinstance(error, NoValue):
         error.exit_code = ExitCode.FAILED
+
+
+def _foreign_keys(error: Error, session: Session, in_script: bool) -> str:
+    """The advice if enforced foreign keys are the cause, as in a dump in which a table precedes its parent."""
+    if not in_script:
+        return ""
+    parent = error.message.removeprefix("no such table: main.")
+    is_missing = isinstance(error, ProgrammingError) and parent != error.message
+    if is_missing and (children := ask_aside(session, _CHILDREN, [parent])):
+        return f"{children[0][0]} refers to {parent}, which does not exist yet. {_ENFORCED}"
+    is_dump = session.transaction.is_open and isinstance(error, (IntegrityError, ProgrammingError))
+    return _ENFORCED if is_dump and error.message.lower().startswith("foreign key") else ""
 
 
 def say_how_to_resume(error: Error, place: Place | None, following: int, first: int, is_partly_done: bool) -> None:

@@ -165,12 +165,6 @@ def test_long_arrays_take_no_more_memory_and_name_the_line_of_a_mistake(into: In
     assert "nested too deeply" in into.run('[{"a": ' + "[" * 100_000, name="a.json").first
 
 
-def test_a_key_that_comes_late_is_refused_with_its_line(into: Into) -> None:
-    data = '{"a": 1}\n' * 5000 + '{"a": 2, "late": 3}\n'
-    done = into.run(data, name="a.jsonl")
-    assert "line 5001: there is no column 'late' to import into" in done.stderr
-
-
 def test_values_go_into_typed_columns_as_they_are_meant(into: Into) -> None:
     into.sql("CREATE TABLE t (id INTEGER, price REAL, born DATE, active BOOLEAN, note TEXT NOT NULL, any)")
     done = into.run('id,price,born,active,note,any\n1,,31.12.2024,yes,,\n,"1.234,50",,f,x,y\n3,2.5,,,z,""\n', "-H")

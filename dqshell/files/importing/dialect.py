@@ -13,6 +13,7 @@ from collections.abc import Sequence
 
 from ...errors import InterfaceError
 from .delimited import Separators
+from .first_record import check_names
 from .records import Tell
 
 Numbered = tuple[int, Sequence[object]]  # the line of a record, and its fields
@@ -31,6 +32,7 @@ class Form:
     format      csv, tsv, jsonl, json or xlsx
     is_guessed  the format comes from the file's name
     has_nulls   an empty field is NULL, unless it is quoted
+    is_unsure   nobody has said that the first record names the columns
     skip_lines  lines above the table
     sheet       its name or number; in JSON, the key of the records
     """
@@ -52,6 +54,7 @@ class Form:
         self.quote = typed("--quote", quote)
         self.encoding = encoding
         self.has_nulls = True
+        self.is_unsure = False
         self.skip_lines = skip_lines
         self.sheet = sheet
 
@@ -95,7 +98,7 @@ def find(text: bytes, form: Form, delimiter: str | None, width: int, names_colum
         shown = "\\t" if delimiter == "\t" else delimiter
         tell(f"fields begin with a blank; to remove it, use --delimiter '{shown} '")
     if names_columns:
-        check_header(records, tell)
+        check_header(records, form, tell)
     return separators
 
 
@@ -172,8 +175,15 @@ def _have_quotes(records: Sequence[Numbered], quote: str) -> bool:
     return quote != "" and any(field[:1] == " " and field.lstrip(" ").startswith(quote) for field in fields)
 
 
-def check_header(records: Sequence[Numbered], tell: Tell) -> None:
-    """Refuse a first record that does not name the columns, such as a title above the table. Raises InterfaceError."""
+def check_header(records: Sequence[Numbered], form: Form, tell: Tell) -> None:
+    """Refuse a first record that does not name the columns. Raises InterfaceError."""
+    _check_title(records, tell)
+    if form.is_unsure:
+        check_names(records)
+
+
+def _check_title(records: Sequence[Numbered], tell: Tell) -> None:
+    """Refuse a title above the table."""
     few = records[:20]
     if len(few) < 2:
         return

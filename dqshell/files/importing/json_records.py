@@ -209,25 +209,41 @@ def _arrays(value: dict[str, object], path: tuple[str, ...]) -> Iterator[tuple[s
             yield (*path, key)
 
 
+class UnknownKeys(DataError):
+    """An object has `keys` for which there are no columns."""
+
+    def __init__(self, keys: list[str]) -> None:
+        super().__init__(f"there is no column {keys[0]!r} to import into")
+        self.keys = keys
+
+
 class Objects:
     """Converts lines of JSON to rows for these `columns`. Their names are compared without regard to case."""
 
     def __init__(self, columns: Sequence[str]) -> None:
         self._places = {fold(column): place for place, column in enumerate(columns)}
-        self._width = len(columns)
+        self._width = self._in_arrays = len(columns)
         self._keys: list[str] = []  # of the previous object, because the next one usually has the same
         self._order: list[int] = []  # their positions
+
+    def add_column(self, name: str) -> None:
+        """Add a column at the end. Arrays have no value for it."""
+        self._places[fold(name)] = self._width
+        self._width += 1
 
     def row(self, content: str | dict[str, object] | list[object]) -> list[Value]:
         """Convert an object by its keys, or an array by position, from text or after parsing. Raises DataError."""
         value = parse(content) if isinstance(content, str) else content
         if isinstance(value, list):
-            if len(value) != self._width:
-                raise DataError(f"expected {self._width} values but found {len(value)}")
-            return [_as_value(item) for item in value]
+            if len(value) != self._in_arrays:
+                raise DataError(f"expected {self._in_arrays} values but found {len(value)}")
+            return [_as_value(item) for item in value] + [None] * (self._width - len(value))
         keys = list(value)
         if keys != self._keys:
-            order = [self._place(key) for key in keys]
+            places = {key: self._place(key) for key in keys}
+            order = [place for place in places.values() if place is not None]
+            if len(order) < len(keys):
+                raise UnknownKeys([key for key, place in places.items() if place is None])
             if len(set(order)) < len(order):
                 raise DataError("a column is named more than once")
             self._order, self._keys = order, keys
@@ -236,11 +252,8 @@ class Objects:
             row[place] = _as_value(item)
         return row
 
-    def _place(self, key: str) -> int:
-        place = self._places.get(fold(key), None if key else self._places.get("?"))  # as a new table names it
-        if place is None:
-            raise DataError(f"there is no column {key!r} to import into")
-        return place
+    def _place(self, key: str) -> int | None:
+        return self._places.get(fold(key), None if key else self._places.get("?"))  # as a new table names it
 
 
 def parse(text: str) -> Any:

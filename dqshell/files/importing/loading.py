@@ -7,13 +7,17 @@ are read in advance while the servers are busy.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
 from typing import Any
 
-from ...driver.bulk import ROWS, SIZE, Bulk, Rejected, most_rows
+from ...driver import Value
+from ...driver.bulk import MAX_PARAMS, ROWS, SIZE, Bulk, Rejected, most_rows
+from ...driver.statement import fold, quoted
 from ...errors import DataError, Error, LocalProtocolError, Outcome
 from ...output.console import Console
 from ...output.progress import Progress
+from .json_records import UnknownKeys
 from .records import Record
 from .rows import Chunk, RowMaker
 from .source import ImportSource
@@ -24,6 +28,8 @@ from .table import TargetTable
 # it `may_wait`.
 Take = Callable[[int, bool], Chunk | None]
 
+Widen = Callable[[Sequence[str]], None]  # adds columns with these names
+
 
 class Loading:
     """One run.
@@ -32,6 +38,7 @@ class Loading:
     reject     called for each bad record, in order; without it, the first one is an error
     read       number of records so far
     last_line  line of the last one
+    added      called for each column that is added for a new key of JSON; without it, such a key makes a bad record
     """
 
     def __init__(self, table: TargetTable, skipped: int, reject: Callable[[Rejected], object] | None) -> None:
@@ -41,6 +48,7 @@ class Loading:
         self.last_line = 0
         self.stray_records = StrayRecords()
         self.bulk: Bulk | None = None
+        self.added: Callable[[str], object] | None = None
         self._reject = reject
         self._bad: list[int] = []  # numbers of records that were not rows
         # Rejected records, each with the number of rows that must be settled before it is reported.
@@ -76,42 +84,80 @@ class Loading:
         """
         table = self._table
         chunks = Ahead(rows.take, most_rows(rows.width), batch, source)
-        bulk = Bulk(table.session, table.sql, rows=batch, reject=self._reject, meanwhile=chunks.read_on, **more)
+        make = partial(
+            Bulk, table.session, table.sql, rows=batch, reject=self._reject, meanwhile=chunks.read_on, **more
+        )
+        bulk = make()
         bulk.check()
         self.bulk = bulk
+        columns = list(more.get("columns", ()))
+
+        def widen(names: Sequence[str]) -> None:
+            self._add_columns(names, rows)
+            columns.extend(map(quoted, names))
+            chunks.limit(most_rows(rows.width))
+            self._go_on_with(make(columns=columns))
+
         progress = Progress(console, source.name.rpartition("/")[2], "rows", source.total)
         self.read = self.skipped
         try:
             for chunk in chunks:
                 self.stray_records.see(chunk)
-                if chunk.pack is None:
-                    self._add_one_by_one(bulk, map(chunk.record, range(chunk.count)), rows)
+                if chunk.pack is None or chunk.pack.width != rows.width:  # it was read before a column was added
+                    self._add_one_by_one(map(chunk.record, range(chunk.count)), rows, widen)
                 else:
                     self.read += chunk.count
                     self.last_line = chunk.record(chunk.count - 1)[0]
-                    bulk.extend(chunk.pack)
+                    self.bulk.extend(chunk.pack)
                 self.settle()
                 progress.update(chunk.size, self.read - self.skipped)
             self._has_read_all = True
-            bulk.flush()
+            self.bulk.flush()
         finally:
             progress.finish()
 
-    def _add_one_by_one(self, bulk: Bulk, records: Iterable[Record], rows: RowMaker) -> None:
-        """Add records of which some are bad."""
+    def _add_columns(self, names: Sequence[str], rows: RowMaker) -> None:
+        assert self.bulk is not None
+        assert self.added is not None
+        self.bulk.flush()
+        for name in names:
+            self._table.session.run(f"ALTER TABLE {self._table.sql} ADD COLUMN {quoted(name)}")
+            rows.add_column(name)
+            self.added(name)
+
+    def _go_on_with(self, bulk: Bulk) -> None:
+        assert self.bulk is not None
+        bulk.applied, bulk.settled = self.bulk.applied, self.bulk.settled
+        self.bulk = bulk
+
+    def _row(self, record: Record, rows: RowMaker, widen: Widen) -> Sequence[Value] | DataError:
+        """The row for a record, or why it is bad. Raises Error if a column cannot be added."""
+        while True:
+            try:
+                return rows.row(record)
+            except UnknownKeys as error:
+                names = list({fold(key): key or "?" for key in error.keys}.values())
+                if self.added is None or rows.width + len(names) > MAX_PARAMS or "\0" in "".join(names):
+                    return error
+            except DataError as error:
+                return error
+            widen(names)
+
+    def _add_one_by_one(self, records: Iterable[Record], rows: RowMaker, widen: Widen) -> None:
+        """Add records of which some are bad, or need more columns."""
         for record in records:
+            row, bulk = self._row(record, rows, widen), self.bulk
+            assert bulk is not None
             self.read += 1
             self.last_line = record[0]
-            try:
-                row = rows.row(record)
-            except DataError as error:
+            if isinstance(row, DataError):
                 if self._reject is None:
                     bulk.flush()
-                    bulk.stopped_at = Rejected(record, (), error)
-                    raise
+                    bulk.stopped_at = Rejected(record, (), row)
+                    raise row
                 rows_before = self.read - 1 - self.skipped - len(self._bad)
                 # Before the next step, because reporting it twice is better than never.
-                self._waiting.append((rows_before, Rejected(record, (), error)))
+                self._waiting.append((rows_before, Rejected(record, (), row)))
                 self._bad.append(self.read)
                 if len(self._waiting) >= ROWS:
                     bulk.flush()
@@ -159,6 +205,9 @@ class Loading:
         if bulk is not None and bulk.stopped_at is not None:
             also = f" To also skip line {bulk.stopped_at.line}: --skip {done + 1}."
             error.advice = f"{error.advice or ''}{also}".lstrip()
+        if isinstance(error, UnknownKeys):
+            adding = "; ".join(f"ALTER TABLE {self._table.sql} ADD COLUMN {quoted(key)}" for key in error.keys)
+            error.advice = f"{error.advice or ''} To import that line, first run:\n{adding}".lstrip()
 
 
 class Ahead:
@@ -188,6 +237,10 @@ class Ahead:
                 return
             self._taken = chunk.size
             yield chunk
+
+    def limit(self, some: int) -> None:
+        """Take at most so many records in each further chunk."""
+        self._some, self._number = min(self._some, some), min(self._number, some)
 
     def read_on(self) -> bool:
         """Read one more chunk, unless the batch is complete. Returns whether there may be more.

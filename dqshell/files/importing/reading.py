@@ -56,7 +56,7 @@ def open_records(
     """
     if form.format == "xlsx" or (form.is_guessed and is_workbook(source.path)):
         form.format = "xlsx"
-        return SheetRecords(source, form.sheet, form.skip_lines, names_columns, tell)
+        return SheetRecords(source, form, width, names_columns, tell)
     text = Text(source, form.encoding, tell)
     if form.is_guessed and form.format == "csv" and re.match(rb'\s*(?:\[\s*\{|\{\s*")', text.head):
         # A single line may be the answer of a web service, with the records under a key.
@@ -94,7 +94,7 @@ def _escaped(text: Text, form: Form, names_columns: bool, column: str, tell: Tel
     if names_columns:
         first = text.head.decode("utf-8", "replace").split("\n")[form.skip_lines :][:20]
         numbered = enumerate([line.rstrip("\r").split(column) for line in first], form.skip_lines + 1)
-        dialect.check_header([(line, fields) for line, fields in numbered if any(map(str.strip, fields))], tell)
+        dialect.check_header([(line, fields) for line, fields in numbered if any(map(str.strip, fields))], form, tell)
     if form.has_nulls and rb"\N" not in text.head and re.search(rb"(?m)\t\t|^\t|\t\r?$", text.head):
         tell("empty fields are empty texts, except in numeric columns (to read them as NULL, use --null '')")
     if re.search(rb'(?m)(?:^|\t)"[^"\t\n]*"(?:\t|\r?$)', text.head):

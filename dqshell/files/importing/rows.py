@@ -79,6 +79,13 @@ class RowMaker:
                 if name in required:
                     self._required.append(place)
 
+    def add_column(self, name: str) -> None:
+        """Add a column without a type, for a key of JSON objects."""
+        assert self._objects is not None
+        self._objects.add_column(name)
+        self._converters[self.width] = _blob_or_text
+        self.width += 1
+
     def skip(self, number: int) -> int:
         """Skip records, and return how many there were."""
         return sum(1 for _ in islice(self._remaining, number))

@@ -42,7 +42,7 @@ Chosen = tuple[Columns | None, list[Record]]
 
 DETECTED = "detected"
 _SHOWN = 5  # bad records that are shown if no file collects them
-_SAMPLE = 1000  # objects whose keys become columns
+_SAMPLE = 1000  # objects whose keys become the first columns
 _FEW = 20  # columns that are listed individually
 _GARBAGE = 200_000  # objects before Python searches for reference cycles, which rows do not have
 
@@ -84,6 +84,7 @@ class ImportPlan:
         self.skip = skip
         self.null = null
         self.form.has_nulls = null is None
+        self.form.is_unsure = not header
         self.batch = batch
         self.stops = stops
         self.reject = reject
@@ -277,6 +278,7 @@ class Import:
                 raise InterfaceError(f"there is no table {self._plan.table}, and arrays do not name columns")
         if not names:
             raise InterfaceError(f"there is no table {self._plan.table}, and the first object names no columns")
+        self._loading.added = lambda name: self._console.notice(f"the column {name} was added to {self._plan.table}")
         return self._create(list(names.values()), source)
 
     # Problems.

@@ -6,6 +6,7 @@ import re
 import warnings
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime, time, timedelta
+from functools import partial
 from itertools import chain, islice
 from typing import IO, Any
 
@@ -13,7 +14,7 @@ from ...driver import Value
 from ...errors import InterfaceError
 from ...interrupts import look
 from ...output.output_file import OUR_SHEET
-from .dialect import check_header
+from .dialect import Form, check_header
 from .records import Record, Records, Tell
 from .source import ImportSource
 
@@ -50,17 +51,17 @@ def is_workbook(path: str) -> bool:
 
 
 class SheetRecords(Records):
-    """Iterates over the rows of a sheet: number and values. `name`: the sheet's name or number; "" for the first.
+    """Iterates over the rows of a sheet: number and values, without blank columns left of the table.
 
     A row without values is a row of NULLs in a file that we wrote. Elsewhere, it is skipped, and counted for `tell` if
-    it is between others. Raises InterfaceError.
+    it is between others. The arguments are those of `open_records`. Raises InterfaceError.
     """
 
-    def __init__(self, source: ImportSource, name: str, skip_lines: int, names_columns: bool, tell: Tell) -> None:
-        records = _undamaged(_read(source, name, skip_lines, tell), source.name)
+    def __init__(self, source: ImportSource, form: Form, width: int, names_columns: bool, tell: Tell) -> None:
+        records = _undamaged(_read(source, form.sheet, form.skip_lines, width, tell), source.name)
         first = list(islice(records, _LOOK))
         if names_columns:
-            check_header(first, tell)
+            check_header(first, form, tell)
         self._records = chain(first, records)
 
     def __next__(self) -> Record:
@@ -84,13 +85,14 @@ def _undamaged(records: Iterator[Record], name: str) -> Iterator[Record]:
         raise InterfaceError(f"{name} cannot be read as a spreadsheet: {reason}") from None
 
 
-def _read(source: ImportSource, name: str, skip_lines: int, tell: Tell) -> Iterator[Record]:
+def _read(source: ImportSource, name: str, skip_lines: int, width: int, tell: Tell) -> Iterator[Record]:
     if not source.path:
         raise InterfaceError("a spreadsheet must be a file, not a stream")
     from zipfile import ZipFile
 
     try:
         from openpyxl import load_workbook
+        from openpyxl.utils import get_column_letter
     except ImportError:
         raise InterfaceError(
             "reading spreadsheets needs openpyxl, which is not installed",
@@ -120,8 +122,23 @@ def _read(source: ImportSource, name: str, skip_lines: int, tell: Tell) -> Itera
     with ZipFile(source.path) as archive, archive.open(sheet._worksheet_path) as part:  # type: ignore[attr-defined]
         _check_formulas(part)
     sheet.reset_dimensions()  # some programs write wrong ones, and openpyxl would read no further
-    rows = enumerate(sheet.iter_rows(min_row=skip_lines + 1, values_only=True), skip_lines + 1)
-    yield from _records(rows, is_ours, tell)
+    below = partial(sheet.iter_rows, min_row=skip_lines + 1, values_only=True)
+    margin = 0 if is_ours else _margin(below(), width)
+    if margin:
+        tell(f"the table begins in column {get_column_letter(margin + 1)}")
+    yield from _records(enumerate((row[margin:] for row in below()), skip_lines + 1), is_ours, tell)
+
+
+def _margin(rows: Iterable[Sequence[object]], width: int) -> int:
+    """How many blank columns there are left of the table. Those that it needs to have `width` columns are its own."""
+    first, end = None, 0
+    for row in rows:
+        look()
+        if filled := [place for place, value in enumerate(row) if value is not None]:
+            first, end = filled[0] if first is None else min(first, filled[0]), max(end, filled[-1] + 1)
+        if first == 0:
+            break
+    return max(min(first or 0, end - width), 0)
 
 
 def _has_values(sheet: Any) -> bool:
