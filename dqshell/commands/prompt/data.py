@@ -9,6 +9,7 @@ from typing import Any
 
 from ...cluster.target import Target
 from ...errors import InterfaceError
+from ...output.console import Cell
 from ...output.output_file import OutputFile
 from ...render.settings import Settings
 from ..framework.call import run_at_prompt
@@ -71,20 +72,63 @@ def _schema(shell: Shell, *patterns: str, indent: bool = False, nosys: bool = Fa
             shell.console.line(indented(statement) if indent else statement)
 
 
-@_data("import FILE TABLE", options=("--csv", "--ascii", "--skip N", "--schema NAME", "-v"), changes=True)
+@_database("size")
+def _size(shell: Shell) -> None:
+    """What fills the database.
+
+    The rows and pages of each table and index, the free pages, and an estimate of what VACUUM would give back.
+    """
+    from ..data.measuring import show_size
+
+    show_size(shell.session, shell.console)
+
+
+@_database("references TABLE KEY...")
+def _references(shell: Shell, table: str, *key: str) -> None:
+    """Which rows refer to this one.
+
+    KEY is the value of the primary key (several, if it has several columns), or COLUMN=VALUE. The rows are counted by
+    table and foreign key. Rows that refer to those are counted, too, unless a DELETE would leave those in place.
+
+    Examples:
+      .references people 7
+      .references people name=Ada
+    """
+    from ...sql.references import references
+
+    found = references(shell.session, table, key)
+    if not found:
+        shell.console.notice("no row refers to it by a foreign key")
+    rows: list[list[Cell]] = [
+        [one.key.table, ", ".join(one.key.columns), one.key.parent, one.is_direct, one.rows, one.key.on_delete]
+        for one in found
+    ]
+    shell.console.show(("table", "columns", "refers_to", "direct", "rows", "on_delete"), rows)
+
+
+@_data(
+    "import FILE TABLE",
+    options=("--csv", "--ascii", "--skip N", "--schema NAME", "-v", "-H", "--columns NAMES"),
+    changes=True,
+)
 def _import(shell: Shell, file: str, table: str, **options: Any) -> None:
     """Insert the records of a file into a table.
 
-    At the prompt, the format of the file is detected, as by dqshell import. In a script, and with --ascii, --schema or
-    -v, it works as in sqlite3: the mode says how fields and records are separated, or --csv or --ascii does; -v tells
-    more. --skip N leaves out the first N records; a table that is missing is created, with columns named by the first
-    record; FILE may be |COMMAND. It is committed every 10,000 rows, unless a transaction is open.
+    At the prompt, the format of the file is detected, as by dqshell import: -H says that the first record names the
+    columns, or --columns names them. In a script without these two, and with --ascii, --schema or -v, it works as in
+    sqlite3: the mode says how fields and records are separated, or --csv or --ascii does; -v tells more. --skip N
+    leaves out the first N records; a table that is missing is created, with columns named by the first record; FILE may
+    be |COMMAND. It is committed every 10,000 rows, unless a transaction is open.
 
     Examples:
       .import --csv people.csv people
       .import --csv --skip 1 people.csv people
     """
-    if shell.reads_script or options.keys() - {"csv", "skip"}:
+    header, names = bool(options.pop("h", False)), options.pop("columns", "")
+    columns = [name.strip() for name in names.split(",") if name.strip()]
+    if options.keys() - {"csv", "skip"} and (header or columns):
+        raise InterfaceError("-H and --columns do not work with --ascii, --schema or -v")
+    if not (header or columns) and (shell.reads_script or options.keys() - {"csv", "skip"}):
         from ...files.importing.like_sqlite3 import DotImport
 
         importing = DotImport(shell.session, shell.console, file, table, options)
@@ -105,7 +149,7 @@ def _import(shell: Shell, file: str, table: str, **options: Any) -> None:
         delimiter=None if separator in "|,;\t" else separator,
         skip_lines=skip if is_new else 0,
     )
-    plan = ImportPlan(file, table, form=form, skip=0 if is_new else skip)
+    plan = ImportPlan(file, table, form=form, columns=columns, header=header, skip=0 if is_new else skip)
     with ImportSource.open(file) as source:
         Import(shell.session, shell.console, plan).run(source)
 

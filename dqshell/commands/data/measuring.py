@@ -1,0 +1,77 @@
+"""Measure a session's database for `size` and `.size`, and show the result."""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from contextlib import closing
+from dataclasses import replace
+from tempfile import TemporaryDirectory
+from typing import Any
+
+from ...cluster.target import Target
+from ...copies.backup import back_up
+from ...copies.dump import NotSafe, dump
+from ...datadir.page_file import open_database
+from ...draft import scratch_directory
+from ...driver import Session
+from ...errors import Error, ProgrammingError
+from ...output.console import Cell, Console
+from ...sql.reading import one_moment
+from ...sql.sizes import Sizes, can_measure, measure
+
+_COLUMNS = ("name", "type", "table", "rows", "pages", "bytes", "percent")
+
+
+def show_size(session: Session, console: Console) -> None:
+    """Measure the session's database, and show the result. Raises Error."""
+
+    def ask(sql: str) -> list[Any]:
+        return session.run(sql).fetchall()
+
+    console.progress("reading all pages")
+    with one_moment(session):
+        [(version, pages, free)] = ask("SELECT * FROM pragma_schema_version, pragma_page_count, pragma_freelist_count")
+        if not version:
+            name = session.database
+            raise ProgrammingError(f"there is no database {name!r}", advice=console.no_such_database(name))
+        sizes = measure(ask) if can_measure(ask) else None
+    sizes = sizes or _of_copy(session, console, pages, free)
+    console.progress("")
+
+    def row(name: str, kind: str, table: str | None, rows: int | None, pages: int) -> list[Cell]:
+        return [name, kind, table, rows, pages, pages * sizes.page_size, round(100 * pages / sizes.pages, 1)]
+
+    rows = [row(part.name, part.type, part.table, part.rows, part.pages) for part in sizes.parts]
+    rows.append(row("(free pages)", "free", None, None, sizes.free))
+    rows.append(row("(total)", "total", None, None, sizes.pages))
+    rows.append(row("(VACUUM frees)", "estimate", None, None, sizes.gain))
+    console.show(_COLUMNS, rows)
+
+
+def _of_copy(session: Session, console: Console, pages: int, free: int) -> Sizes:
+    """Measure a copy, if the server cannot. `pages`, `free`: as the server has them."""
+    target, database = Target.of(session), session.database
+    with (
+        TemporaryDirectory(prefix="dqshell-", dir=scratch_directory()) as directory,
+        target.network.connect(session.node or session.addresses[0]) as leader,
+    ):
+        try:
+            [(path, _), _] = dump(leader, database, directory, console.progress)
+        except NotSafe:
+            console.notice("this server can only send rows, so tables and indexes are shown as after a VACUUM")
+            path = os.path.join(directory, "rows")
+            with target.network.connect(leader.address) as again:
+                back_up(again, database, path, role="leader", progress=console.progress)
+            sizes = _of_file(path)
+            return replace(sizes, pages=pages, free=free, gain=max(pages - sizes.pages + sizes.gain, free))
+        return _of_file(path)
+
+
+def _of_file(path: str) -> Sizes:
+    try:
+        with closing(open_database(path, "mode=rw")) as file:
+            file.execute("CREATE VIRTUAL TABLE temp.dbstat USING dbstat(main)")
+            return measure(lambda sql: file.execute(sql).fetchall())
+    except sqlite3.Error as error:
+        raise Error(f"neither the server nor SQLite on this machine can measure the database: {error}") from None

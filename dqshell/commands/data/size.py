@@ -1,0 +1,46 @@
+"""Show what fills a database."""
+
+from __future__ import annotations
+
+import click
+
+from ...errors import InterfaceError
+from ...past.opened import session_on
+from ...sql.executor import check_reads
+from ..framework.call import Call
+from ..framework.options import show_options
+from ..framework.parsing import Command, Kind
+from ..sql.offline import open_offline
+from .measuring import show_size
+
+
+@click.command(cls=Command)
+@click.argument("database", type=Kind("DATABASE"), required=False)
+@click.option("--directory", type=Kind("DIR"), help="read a node's data directory, or an SQLite file, instead")
+@show_options
+def size(call: Call, database: str | None = None, *, directory: str | None) -> None:
+    """Show the rows and pages of each table and index of DATABASE, the largest first.
+
+    The last three lines have the free pages, the total, and an estimate of what VACUUM would give back: the free pages,
+    and unused space in the others. The leader reads all pages for this. If its SQLite cannot, the database is copied to
+    this machine, as for a backup.
+
+    Examples:
+      dqshell size library
+      dqshell size library --directory /var/lib/app/data
+      dqshell size library -f json | jq '.[] | select(.type == "free") | .bytes'
+    """
+    console = call.console
+    if directory is not None:
+        with (
+            open_offline(console, directory, database or "", None) as data,
+            session_on(data.node, database or "file", console) as session,
+        ):
+            show_size(session, console)
+        return
+    database = database or call.database
+    if database is None:
+        raise InterfaceError("name the database", advice="dqshell size DATABASE")
+    with call.session(database) as session:
+        show_size(session, console)
+        check_reads(session, console)

@@ -1,0 +1,80 @@
+"""Measure what fills a database, with SQLite's table dbstat."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from math import ceil
+from typing import Any
+
+from ..render.values import text_literal
+
+Ask = Callable[[str], list[Any]]  # returns the rows of a query
+
+_AT_ONCE = 20  # objects in a query; old servers answer nobody else until it is done
+_PAGE_HEADER = 8  # bytes
+
+_OBJECTS = """SELECT name, type, tbl_name, EXISTS (SELECT 1 FROM pragma_index_info(o.name, 'main'))
+    FROM main.sqlite_master AS o WHERE rootpage"""
+_FILE = "SELECT page_count, freelist_count, page_size FROM pragma_page_count, pragma_freelist_count, pragma_page_size"
+# GROUP BY might sort in a temporary file, which crashes old servers.
+_PAGES = """SELECT count(*), total(pagetype = 'leaf'), total(pagetype = 'internal'), total(ncell),
+    total(ncell * (pagetype = 'leaf')), total((pgsize - unused) * (pagetype = 'leaf'))
+    FROM dbstat WHERE name IN ({})"""
+
+
+@dataclass(frozen=True)
+class Part:
+    """A table, or an index of `table`."""
+
+    name: str
+    type: str
+    table: str
+    rows: int
+    pages: int
+
+
+@dataclass(frozen=True)
+class Sizes:
+    """A database with so many `pages`, of which some are `free`. `parts`: the largest first. `gain`: an estimate of the
+    pages that VACUUM would give back."""
+
+    pages: int
+    free: int
+    page_size: int
+    parts: list[Part]
+    gain: int
+
+
+def can_measure(ask: Ask) -> bool:
+    """Whether this SQLite has dbstat, and no table of the user hides it."""
+    hidden = "EXISTS (SELECT 1 FROM main.sqlite_master WHERE name = 'dbstat' COLLATE NOCASE)"
+    return bool(ask(f"SELECT 1 WHERE sqlite_compileoption_used('ENABLE_DBSTAT_VTAB') AND NOT {hidden}"))
+
+
+def measure(ask: Ask) -> Sizes:
+    """Read all pages of the database."""
+    [(pages, free, page_size)] = ask(_FILE)
+    objects = [("sqlite_schema", "table", "sqlite_schema", False), *ask(_OBJECTS)]
+    parts, gain = [], free
+    for begin in range(0, len(objects), _AT_ONCE):
+        some = objects[begin : begin + _AT_ONCE]
+        sql = " UNION ALL ".join(_PAGES.format(_names(name)) for name, *_ in some)
+        for (name, kind, table, is_index), figures in zip(some, ask(sql), strict=True):
+            used, leaves, inner, cells, in_leaves, filled = map(int, figures)
+            needed = _leaves_needed(in_leaves, filled - _PAGE_HEADER * leaves, page_size - _PAGE_HEADER)
+            saved = max(leaves - needed, 0)
+            gain += saved + inner * saved // max(leaves, 1)
+            # The inner pages of an index have entries, too. A table WITHOUT ROWID is stored as an index.
+            parts.append(Part(name, kind, table, cells if is_index else in_leaves, used))
+    return Sizes(pages, free, page_size, sorted(parts, key=lambda part: (-part.pages, part.name)), gain)
+
+
+def _names(name: str) -> str:
+    """What dbstat calls the object, in SQL. Older versions have another name for the schema."""
+    return "'sqlite_schema', 'sqlite_master'" if name == "sqlite_schema" else text_literal(name)
+
+
+def _leaves_needed(cells: int, size: int, room: int) -> int:
+    """How many pages with so much `room` hold cells of this total `size`, if all are alike."""
+    return ceil(cells / max(room * cells // size, 1)) if cells else 1
