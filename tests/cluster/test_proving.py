@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 def test_each_safe_drain_is_proven_by_a_majority_that_stays_and_no_node_leads_twice() -> None:
     count = 0
-    for members in led_clusters(5):
+    for members in led_clusters():
         for node in different(members):
             plan = drain(members, node)
             if plan.dangers or node.role != VOTER:
