@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
 from time import monotonic
 from weakref import WeakSet
 
@@ -31,7 +32,8 @@ Patience = Callable[[float], float]
 
 _BUFFER_SIZE = 1 << 18
 _PAGE, _SECONDS_A_PAGE = 4096, 2.0  # a proxy may acknowledge a request at once, and pass it on this slowly
-_DROPPED = "the network does not deliver our packets"
+_DROPPED = "the network loses the packets of this connection"
+_LARGE = 536  # bytes; every link passes a request up to this size in one packet
 
 _all: WeakSet[Exchange] = WeakSet()
 
@@ -257,11 +259,24 @@ class Exchange:
         except OSError as error:
             if is_from_handler(error):
                 raise
-            raise self._lost(error) from None
+            raise self._given_up(error) from None
         except ConnectionDropped as error:
             error.node = self.address
             raise
         return silent
+
+    def _given_up(self, error: OSError) -> Error:
+        """The error for a connection that acknowledges nothing any more.
+
+        If the request is large and new connections work, its packets will never pass, and an orderly end would wait
+        behind them. A reset does pass, and releases our locks.
+        """
+        lost, tcp = self._lost(error), self._stream.tcp
+        with suppress(OSError):
+            if tcp and self._request_size > _LARGE and tcp.counters().retransmits and tcp.is_peer_reachable():
+                tcp.discard_at_end(True)
+                lost.message += ", or all large ones (check the MTU)"
+        return lost
 
     def _inquiry(self) -> Inquiry | None:
         """How to find out whether the awaited answer was lost; None if it is too small for that."""

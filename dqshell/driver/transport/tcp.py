@@ -12,7 +12,10 @@ import os
 import socket
 import struct
 from dataclasses import dataclass
+from select import POLLOUT
 from time import monotonic
+
+from ...interrupts import wait
 
 # The kernel's reasons when it gives a silent peer up.
 GIVEN_UP = frozenset((errno.ETIMEDOUT, errno.EHOSTUNREACH, errno.ENETUNREACH, errno.EHOSTDOWN))
@@ -76,6 +79,14 @@ class Tcp:
         """The host and port at the other end. Raises OSError."""
         host, port, *_ = self._socket.getpeername()
         return host, port
+
+    def is_peer_reachable(self) -> bool:
+        """Whether the peer's machine accepts another connection within a second. Raises OSError."""
+        with socket.socket(self._socket.family) as another:
+            another.setblocking(False)
+            is_begun = another.connect_ex(self._socket.getpeername()) in (0, errno.EINPROGRESS)
+            is_done = is_begun and wait(another.fileno(), POLLOUT, 1.0)
+            return is_done and not another.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
 
     def counters(self) -> Counters:
         info = self._socket.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _INFO.size)
