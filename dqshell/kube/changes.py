@@ -21,6 +21,7 @@ CREATED, CHANGED, DELETED = "created", "changed", "deleted"
 Path = tuple[str, ...]  # names of fields; an item of a list is "[name]" or "[3]"
 
 _BOOKKEEPING = ("metadata", "managedFields")
+_SKEW = 60  # seconds by which the clocks of nodes may differ
 _PLAIN = re.compile(r"[\w-]+|\[.*\]")
 
 
@@ -41,7 +42,7 @@ class Difference:
 
 @dataclass(frozen=True)
 class ObjectChange:
-    """`by`: the program, or "". `note`: why the differences may be incomplete, or ""."""
+    """`by`: the program, or "". `note`: what else to know of it, or ""."""
 
     revision: int
     time: float | None
@@ -93,7 +94,8 @@ def writer(old: Object, new: Object) -> str:
     earlier = {_entry(one) for one in records(old, *_BOOKKEEPING)}
     entries = records(new, *_BOOKKEEPING)
     if fresh := [_entry(one) for one in entries if _entry(one) not in earlier]:
-        return max(fresh)[1]
+        time, manager, *_ = max(fresh)
+        return "" if "" < time < max(earlier, default=("",))[0] else manager  # else an earlier state was restored
     paths = [one.path for one in islice(differences(old, new), 50)]
     owners = {dig(one, "manager", of=str) for one in entries for path in paths if _owns(one.get("fieldsV1"), path)}
     return str(owners.pop()) if len(owners) == 1 else ""
@@ -166,7 +168,11 @@ def changes(kine: Kine, rows: Iterable[Row], shows_secrets: bool) -> Iterator[Ob
         if (is_secret(old) or is_secret(new)) and not shows_secrets:
             found = [_hidden(one) if is_sensitive(one.path) else one for one in found]
         time = clock.time(row.id, _claimed_time(old, new))
-        yield ObjectChange(row.id, time, change, key, writer(old, new), found, decoded.lacks)
+        by, note = writer(old, new), decoded.lacks
+        first = dig(new, "metadata", "creationTimestamp", of=str)
+        if row.created and time and time - (seconds(first) or time) > _SKEW:
+            by, note = "", f"brought back: it was first created at {first}"
+        yield ObjectChange(row.id, time, change, key, by, found, note)
 
 
 def _hidden(found: Difference) -> Difference:

@@ -53,7 +53,9 @@ class Compaction:
 
     def __str__(self) -> str:
         span = f", the writes of {self.waiting / 60:,.0f} minutes" if self.waiting and self.waiting >= 90 else ""
-        return f"compaction is {self.lag:,} revisions behind{span}"
+        if self.is_behind:
+            return f"compaction is {self.lag:,} revisions behind{span}"
+        return f"{self.lag:,} revisions wait for compaction{span}"
 
 
 def compaction_of(query: Query) -> Compaction:

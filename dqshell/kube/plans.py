@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from heapq import merge
 from itertools import groupby
+from operator import itemgetter
 
 from ..errors import Error, Refused, counted
 from ..shell_command import shell_command
@@ -16,6 +17,8 @@ from .protobuf import Object, Undecodable
 from .resources import BUILT_IN, DEFINITIONS, FLEETING, NAMESPACES, ROOT, SERVICES, Key, split
 from .values import Encrypted, decode, dig, encryption, is_being_deleted, peek, records, without_deletion
 from .writing import CHANGE, CREATE, DELETE, Step
+
+_Side = tuple[Head | None, bytes]
 
 _WORKLOADS = frozenset("pods controllers daemonsets deployments replicasets statefulsets cronjobs jobs".split())
 _OWN_NAMESPACE = NAMESPACES.key("", "kube-system")  # its uid stands for the cluster
@@ -247,14 +250,8 @@ def _addresses(service: Object) -> list[str]:
 def restoration(kine: Kine, source: Kine, namespace: str | None) -> Plan:
     """Make all objects, or one namespace, as they are in `source`. Raises Error."""
     plan, order = Plan(), _Order()
-    sides = [
-        ((head.name, side, head, value) for head, value in one.with_values(_lasting(one.heads(ROOT), namespace)))
-        for side, one in ((0, kine), (1, source))
-    ]
     wanted = 0
-    for name, group in groupby(merge(*sides), lambda one: one[0]):
-        found = {side: (head, value) for _, side, head, value in group}
-        (now, old), (then, new) = (found.get(side, (None, b"")) for side in (0, 1))
+    for name, (now, old), (then, new) in _side_by_side(kine, source, namespace):
         wanted += then is not None
         if (now and then and old == new) or (then and not _is_sound(plan, _key(name), new)):
             continue
@@ -274,6 +271,18 @@ def restoration(kine: Kine, source: Kine, namespace: str | None) -> Plan:
     plan.steps = order.steps()
     plan.warnings += _risks(kine, source, plan.steps)
     return plan
+
+
+def _side_by_side(kine: Kine, source: Kine, namespace: str | None) -> Iterator[tuple[str, _Side, _Side]]:
+    """Yield each key that either table has, with its row and value in both."""
+
+    def rows(table: Kine) -> Iterator[tuple[str, Kine, _Side]]:
+        for head, value in table.with_values(_lasting(table.heads(ROOT), namespace)):
+            yield head.name, table, (head, value)
+
+    for name, group in groupby(merge(rows(kine), rows(source), key=itemgetter(0)), itemgetter(0)):
+        found = {table: side for _, table, side in group}
+        yield name, found.get(kine, (None, b"")), found.get(source, (None, b""))
 
 
 def _load(source: Kine, head: Head) -> bytes:

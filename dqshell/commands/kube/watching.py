@@ -77,7 +77,7 @@ class Picture:
         if last.compaction is None:
             lines += [last.error, ""]
         else:
-            lines.append(f"revision {last.compaction.revision}; {last.compaction}" + "!" * last.compaction.is_behind)
+            lines.append(f"revision {last.compaction.revision}; {last.compaction}")
             lines.append(f"{in_bytes(last.pages[0])}, of which {in_bytes(last.pages[1])} are free pages")
         rates = [look.rate for look in self.looks][1:][-max(width - 1, 1) :]
         highest = max([rate for rate in rates if rate is not None], default=0.0)
