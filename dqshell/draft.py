@@ -64,10 +64,10 @@ class Draft:
             self.file.flush()
             os.fsync(self.file.fileno())
 
-    def publish(self) -> None:
-        """Sync the file to disk, and give it its name."""
+    def publish(self, private: bool = False) -> None:
+        """Sync the file to disk, and give it its name. `private`: it stays so, even if it may replace a file."""
         with explained("write", self.path):
-            if self._replace:
+            if self._replace and not private:
                 _give_access(self.file.fileno(), self.path)
             self.sync()
             os.rename(self.partial, self.path)

@@ -119,13 +119,13 @@ def _is_utf_8(page: str | Page) -> bool:
 
 
 def export_to_file(
-    export: Callable[[Write], object], settings: Settings, path: str, check: Callable[[], object]
+    export: Callable[[Write], object], settings: Settings, path: str, check: Callable[[], object], private: bool = False
 ) -> int | None:
     """Let `export` write into a file, which is replaced if it exists. Returns its size. Raises Error; then the file is
     unchanged.
 
-    `check` is called after everything was read, and may raise Error. Devices, pipes and our own streams are written
-    directly, and have no size.
+    `check` is called after everything was read, and may raise Error. `private`: only the owner can read the file.
+    Devices, pipes and our own streams are written directly, and have no size.
     """
     if os.path.exists(path) and (path.startswith(_OURS) or not os.path.isfile(path)):
         with explained("write", path):
@@ -139,7 +139,7 @@ def export_to_file(
             _fill(draft.file, export, path)
         check()
         size = draft.file.tell()
-        draft.publish()
+        draft.publish(private)
     return size
 
 

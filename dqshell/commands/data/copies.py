@@ -15,7 +15,7 @@ from ...copies.dump import dump as copy_files
 from ...draft import Draft
 from ...driver import Connection
 from ...driver.transport.dial import check_address
-from ...errors import ConfigurationError, ExitCode, InterfaceError, NotLeader
+from ...errors import ConfigurationError, ConnectionDropped, ExitCode, InterfaceError, NotLeader, ReadCutOff
 from ...files.importing.tokens import Tokens
 from ...output.console import Console
 from ..cluster.nodes import connect_to_leader, find_node
@@ -39,11 +39,14 @@ _ATTEMPTS = 3  # leaders to copy from, if the leadership moves each time
 @click.argument("database", type=Kind("DATABASE"), required=False, metavar="DATABASE")
 @click.option("--leader", is_flag=True, help="from the present leader")
 @click.option("-o", "--output", type=Kind("DIR"), default="", help="the target directory  [default: the current one]")
+@click.option("--unsafe", is_flag=True, help="ask for the files even if that may crash the node")
 @connection_options
-def dump(call: Call, *words: str, leader: bool, output: str) -> None:
+def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> None:
     """Copy the main file and the WAL of DATABASE from NODE (an address, an id, or the beginning of one).
 
     The two files belong together: sqlite3 needs the WAL beside the main file. `dqshell backup` makes a single file.
+
+    Exits with 7 if the request may crash the node, as it does on dqlite 1.18.3 and later soon after a VACUUM.
 
     Examples:
       dqshell dump 10.0.0.2:9001 library -o copies
@@ -53,19 +56,27 @@ def dump(call: Call, *words: str, leader: bool, output: str) -> None:
         raise InterfaceError("name a node, or use --leader; then name the database")
     if os.path.lexists(output) and not os.path.isdir(output):
         raise InterfaceError(f"--output: {output!r} is not a directory")
-    for line in dump_files(call.console, call.target, words[-1], None if leader else words[0], output):
+    for line in dump_files(call.console, call.target, words[-1], None if leader else words[0], output, unsafe=unsafe):
         call.console.line(line)
 
 
 def dump_files(
-    console: Console, target: Target, database: str, node: str | None, directory: str = "", replace: bool = False
+    console: Console,
+    target: Target,
+    database: str,
+    node: str | None,
+    directory: str = "",
+    replace: bool = False,
+    unsafe: bool = False,
 ) -> list[str]:
     """Copy a database's main file and WAL from `node` (None: the leader) into a directory. Returns paths and sizes.
 
     `node` is an address, which need not belong to the cluster any more, an id, or a unique prefix of either. Raises as
-    `cluster.dump.dump` does.
+    `copies.dump.dump` does.
     """
-    copy = partial(copy_files, database=database, directory=directory, progress=console.progress, replace=replace)
+    copy = partial(
+        copy_files, database=database, directory=directory, progress=console.progress, replace=replace, unsafe=unsafe
+    )
     if node is None:
         files = _from_leader(console, target, partial(copy, leader_of=target))
     else:
@@ -85,13 +96,13 @@ def is_node_address(text: str) -> bool:
 
 
 def _from_leader(console: Console, target: Target, copy: Callable[[Connection], Copied]) -> Copied:
-    """Copy from the leader, and if the leadership moves during that, from the next one."""
+    """Copy from the leader, and again if the leadership moves during that, or the network drops the connection."""
     for attempt in range(_ATTEMPTS, 0, -1):
         with connect_to_leader(console, target, patient=attempt < _ATTEMPTS) as connection:
             try:
                 return copy(connection)
-            except NotLeader as error:
-                if attempt == 1:
+            except (NotLeader, ReadCutOff) as error:
+                if attempt == 1 or not (isinstance(error, NotLeader) or isinstance(error.__cause__, ConnectionDropped)):
                     raise
                 console.notice(f"{error.node}: {error.message}; copying again")
     raise AssertionError("the last attempt ends")
@@ -263,6 +274,7 @@ def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool)
             console.tell("hint", RESTORES.advice, shown=True)
         plan = restore.plan(session, source, force)
         if dry_run:
+            plan.try_out()
             console.line(str(plan))
             return
         if plan.replaces:

@@ -37,6 +37,7 @@ _OTHERS = frozenset(
     xls xlsb xlsm zst
     """.split()
 )
+_WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # if it is asked for
 _OTHER_TEXTS = ("toml", "xml", "yaml", "yml")
 
 
@@ -107,9 +108,10 @@ def import_(
 
     Reads csv, tsv (with the escapes of PostgreSQL's COPY and MySQL), JSON (objects by line, or in an array), and
     spreadsheets. Compression, encoding and separators are detected and reported. A missing table is created, with
-    columns named by the first record. A column is numeric if all its values in the file are numbers as SQLite writes
-    them, otherwise TEXT, as all are if FILE is a pipe. Rows are committed in batches, each exactly once, even if the
-    leader changes. For that, the database has a table dqshell_sessions during the import.
+    columns named by the first record; if that looks like a row, -H or --columns must decide. A column is numeric if all
+    its values in the file are numbers as SQLite writes them, otherwise TEXT, as all are if FILE is a pipe. Rows are
+    committed in batches, each exactly once, even if the leader changes. For that, the database has a table
+    dqshell_sessions during the import.
 
     Exits with 1 if records were rejected. If the import ends early, the message says with which --skip to resume.
 
@@ -175,6 +177,7 @@ def settings_for(path: str, mode: str = "") -> Settings:
 @click.argument("table", type=Kind("TABLE"), required=False)
 @click.option("--query", type=Kind("SQL"), help="export the result of this query instead of a table")
 @click.option("-o", "--output", type=Kind("FILE"), help="the target file  [default: -, standard output]")
+@click.option("--private", is_flag=True, help="only the owner may read the file")
 @statement_timeout_option
 @fresh_option
 @show_options
@@ -185,13 +188,15 @@ def export(
     *,
     query: str | None,
     output: str | None,
+    private: bool,
     format: str | None,
     headers: bool,
 ) -> None:
     """Write a table of DATABASE, or the result of a query, in the format given by -f or the file's ending.
 
     The file is created or replaced only when it is complete; a failure leaves the old one unchanged. It shows the
-    database at one moment, even if others write.
+    database at one moment, even if others write. It has a header only with -H. A new file gets the permissions that the
+    umask allows, and a replaced one keeps its own, unless it is --private.
 
     Examples:
       dqshell export library books -o books.csv -H
@@ -201,6 +206,8 @@ def export(
     if (table is None) is (query is None):
         raise InterfaceError("name a table, or use --query SQL")
     if path is None:
+        if private:
+            raise InterfaceError("--private needs a file: -o FILE")
         if format == "xlsx":
             raise InterfaceError("a spreadsheet must be a file: -o FILE.xlsx")
         settings = call.console.settings
@@ -224,6 +231,7 @@ def export(
             console.flush()
             check()
         else:
-            size = exporting.export_to_file(export, settings, path, check)
+            size = exporting.export_to_file(export, settings, path, check, private)
             if size is not None:
-                console.notice(f"{path}: {size:,} bytes")
+                lacks_header = not settings.headers and settings.mode in _WITH_HEADER
+                console.notice(f"{path}: {size:,} bytes" + ", without a header (-H adds one)" * lacks_header)
