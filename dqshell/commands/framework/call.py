@@ -20,7 +20,7 @@ from ...errors import ConfigurationError, InterfaceError, Refused
 from ...output.console import Console, Verbosity
 from ...render.settings import Settings
 from ...shell_command import shell_command
-from .options import choose
+from .options import choose, is_to_be_run
 from .parsing import Command, Values, read
 
 if TYPE_CHECKING:
@@ -215,6 +215,26 @@ class Call:
 
         return data_directories(self.environment.variables, self.product)
 
+    def database_named(self, word: str) -> str:
+        """The database that an argument stands for: itself, unless it is the name of a model. Raises Error.
+
+        A command that works on files finds the models there, because the cluster may be down.
+        """
+        values = self.values
+        cluster = self.product if "cluster" in values else None
+        directory = values["directory"] if isinstance(values.get("directory"), str) else None
+        if not (cluster or directory) or is_to_be_run(word) or values.get("verify"):
+            return word
+        from . import models
+
+        product = models.keeper_of(word, cluster, directory)
+        if product is None:
+            return word
+        console = early_console(self.environment, values)  # the command has not chosen its own yet
+        if directory or values.get("at") or "servers" not in values:
+            return models.in_directory(word, product, directory or self.data_directories()[0], console)
+        return models.in_cluster(word, product, self.target, console)
+
     def leadership_moved(self) -> None:
         """Say that this command has moved the leadership, for the session of a prompt."""
 
@@ -283,6 +303,11 @@ class AtPrompt(Call):
         self.exactly_once = session.exactly_once
         self.journal = session.journal
         self.must_be_fresh = shell.console.must_be_fresh
+
+    def database_named(self, word: str) -> str:
+        from . import models
+
+        return models.for_session(word, self._session, self.console)
 
     def has_database(self) -> bool:
         return self.database is not None and not self._session.is_new()

@@ -56,6 +56,7 @@ _ENTRIES = (
     Entry("Data", "export", "data.tables", "write a table, or the result of a query, to a file"),
     Entry("Data", "history", "past.history", "show who changed what: rows, with their old and new values"),
     Entry("Data", "import", "data.tables", "insert the records of a file into a table"),
+    Entry("Data", "models", "data.models", "list the models of Juju, or query all of them", True),
     Entry("Data", "restore", "data.copies", "put a SQLite file into a database of the cluster"),
     Entry("Data", "sessions", "data.sessions", "show or remove what --exactly-once keeps in a database"),
     Entry("Data", "settle", "data.sessions", "find out what became of transactions in doubt"),

@@ -115,6 +115,10 @@ class Command(click.Command):
         """Call the function. It may return an exit code. Raises Error."""
         assert self.callback is not None
         keywords = inspect.getfullargspec(self.callback).kwonlyargs
+        kinds = [one.type.name for one in self.positional]
+        words = [
+            call.database_named(word) if kinds[at : at + 1] == ["DATABASE"] else word for at, word in enumerate(words)
+        ]
         return self.callback(call, *words, **{name: call.values[name] for name in keywords})
 
 

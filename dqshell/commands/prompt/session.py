@@ -13,6 +13,7 @@ from ...errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted, c
 from ...interrupts import sleep
 from ...output.report import shortened
 from ...sql.parameters import argument
+from ..framework.call import run_at_prompt
 from ..framework.dot_command import Shell, check_free, dot_command
 from ..framework.options import choose
 from . import queries
@@ -85,13 +86,27 @@ def _last(shell: Shell, number: str = "10") -> None:
 
 @_command("use DATABASE", sets=True)
 def _use(shell: Shell, database: str) -> None:
-    """Switch to another database of the cluster.
+    """Switch to another database of the cluster, or to a model of Juju.
 
     Examples:
       .use library
     """
+    from ..framework import models
+
     check_free(shell)
-    shell.use(shell.session.elsewhere(database))
+    shell.use(shell.session.elsewhere(models.for_session(database, shell.session, shell.console)))
+
+
+@_command("query-models STATEMENT", offline=True)
+def _query_models(shell: Shell, sql: str) -> None:
+    """Run a query on every model of Juju.
+
+    Examples:
+      .query-models SELECT name FROM unit
+    """
+    from ..data.models import models
+
+    run_at_prompt(models, shell, query=sql)
 
 
 @_command("connect [SERVERS] [DATABASE]", sets=True)

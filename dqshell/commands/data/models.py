@@ -1,0 +1,96 @@
+"""List the models of a Juju controller, and run one query on all of them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import click
+
+from ... import products
+from ...driver import Session
+from ...driver.statement import Statement
+from ...errors import Error, ExitCode, InterfaceError, ProgrammingError, Refused, counted
+from ...render.renderer import Renderer
+from ..framework.call import Call
+from ..framework.models import Model, keeper, of_cluster
+from ..framework.options import show_options
+from ..framework.parsing import Command, Kind
+
+
+@click.command(cls=Command)
+@click.option("--query", type=Kind("SQL"), help="run this query on every model, and show all rows as one result")
+@show_options
+def models(call: Call, *, query: str | None) -> ExitCode:
+    """List the models of a Juju controller, each with its database.
+
+    With --query, the first column of each row is its model. A model in which the query fails is named, the others are
+    still asked, and the exit code is 1. The models are read one after another, not at one moment.
+
+    With -C juju, a model's name stands for its database in every command: NAME, OWNER/NAME or model-NAME.
+
+    Examples:
+      sudo dqshell -C juju models
+      sudo dqshell -C juju models --query "SELECT name, life_id FROM unit"
+    """
+    if query is not None and not Statement(query).reads:
+        raise Refused("--query takes a statement that only reads", advice="To change a model, open it by its name.")
+    chosen = call.target.network.product
+    product = keeper(chosen, [call.database or ""])
+    if product is None:
+        names = " or ".join(f"-C {one.name}" for one in products.ALL if one.model_tables)
+        own = " or ".join(one.database for one in products.ALL if one.model_tables)
+        raise InterfaceError("this cluster is not known to have models", advice=f"Use {names}, or the database {own}.")
+    found = of_cluster(product, call.target, call.console)
+    if not found:
+        raise Error(f"{product.database} has no models, or lists them in a way that dqshell does not know")
+    if query is None:
+        call.console.show(("name", "owner", "database"), [(one.name, one.owner, one.database) for one in found])
+        return ExitCode.OK
+    return _query_all(call, found, query)
+
+
+def _query_all(call: Call, found: Sequence[Model], query: str) -> ExitCode:
+    console, names = call.console, [model.name for model in found]
+    table = _Table(console.renderer())
+    failures: list[str] = []
+    try:
+        for model in found:
+            label = model.name if names.count(model.name) == 1 else model.full_name
+            known = call.known_databases()
+            with call.target.session(model.database, console, readonly=True, databases=known) as session:
+                try:
+                    table.add(label, session, query)
+                except ProgrammingError as error:
+                    failures.append(f"{label}: {error.message}")
+                if doubt := session.doubt():
+                    console.notice(f"the rows of {label} may be out of date: {doubt}")
+    finally:
+        table.finish()
+    if failures:
+        lines = "".join(f"\n  {text}" for text in failures)
+        raise Error(f"the query failed in {len(failures)} of {counted(len(found), 'model')}:{lines}")
+    return ExitCode.OK
+
+
+class _Table:
+    """The rows of all models. The first result decides the columns."""
+
+    def __init__(self, renderer: Renderer) -> None:
+        self._renderer = renderer
+        self._columns: list[str] | None = None
+
+    def add(self, label: str, session: Session, query: str) -> None:
+        """Raises as `Session.run` does, and ProgrammingError for other columns."""
+        result = session.run(query)
+        if self._columns is None:
+            self._columns = result.columns or []
+            self._renderer.columns(["model", *self._columns])
+        elif result.columns != self._columns:
+            result.close()
+            raise ProgrammingError(f"it has other columns: {', '.join(result.columns or ())}")
+        for page in result.pages:
+            self._renderer.rows([(label, *row) for row in page])
+
+    def finish(self) -> None:
+        if self._columns is not None:
+            self._renderer.finish()

@@ -1,0 +1,102 @@
+"""Find the database of a model by the model's name. Juju names these databases by UUIDs."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from ... import products
+from ...cluster.product_members import tables_of, tables_sql
+from ...cluster.target import Target
+from ...driver import Session
+from ...errors import InterfaceError
+from ...output.console import Console
+from ...products import Product
+
+_UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+
+
+@dataclass(frozen=True)
+class Model:
+    owner: str
+    name: str
+    database: str
+
+    @property
+    def full_name(self) -> str:
+        return f"{self.owner}/{self.name}" if self.owner else self.name
+
+
+def keeper(product: Product | None, databases: Sequence[str] = ()) -> Product | None:
+    """The product that has models: this one, or else one whose own database is among these."""
+    candidates = [product] if product else [one for one in products.ALL if one.database in databases]
+    return next((one for one in candidates if one.model_tables), None)
+
+
+def read(product: Product, session: Session) -> list[Model]:
+    """The models, from a session on the product's own database. Empty if its tables are unknown. Raises Error."""
+    sql = product.models_sql(tables_of(session.run(tables_sql(product.model_tables)).fetchall()))
+    rows = session.run(sql).fetchall() if sql else []
+    return [Model(str(owner or ""), str(name), str(database)) for owner, name, database in rows]
+
+
+def of_cluster(product: Product, target: Target, console: Console) -> list[Model]:
+    with target.session(product.database, console, readonly=True, create=True) as session:
+        return read(product, session)
+
+
+def keeper_of(name: str, cluster: str | None, directory: str | None) -> Product | None:
+    """The product of which `name` may be a model, by the cluster's name, or else by the path of its directory."""
+    product = products.by_name(cluster) or (products.by_path(products.PLAIN, directory) if directory else None)
+    return product if product and product.model_tables and _may_be_model(name, product) else None
+
+
+def in_cluster(name: str, product: Product, target: Target, console: Console) -> str:
+    """The database of the model with this name; or the name itself. Raises Error."""
+    return _choose(name, of_cluster(product, target, console), console)
+
+
+def for_session(name: str, session: Session, console: Console) -> str:
+    """The same for `.use`."""
+    product = keeper(session.network.product, [session.database, *session.known_databases])
+    if product is None or not _may_be_model(name, product):
+        return name
+    return in_cluster(name, product, Target.of(session), console)
+
+
+def in_directory(name: str, product: Product, directory: str, console: Console) -> str:
+    """The same by the newest data in a directory."""
+    from ...datadir.data_places import find_data  # only the clusters of one product need these
+    from ...past.log import open_newest
+    from ...past.opened import open_moment, session_on
+
+    with find_data([directory]) as places, open_newest(places) as log:
+        databases = list(log.databases())
+        if name in databases or product.database not in databases:
+            return name
+        with (
+            open_moment(log, product.database, log.last, "models") as node,
+            session_on(node, product.database, console) as session,
+        ):
+            return _choose(name, read(product, session), console)
+
+
+def _may_be_model(name: str, product: Product) -> bool:
+    return name != product.database and not _UUID.fullmatch(name)
+
+
+def _choose(name: str, models: Sequence[Model], console: Console) -> str:
+    """Accept NAME, OWNER/NAME, and model-NAME as Juju's own shell does. Raises InterfaceError."""
+    found = [one for one in models if name in (one.name, one.full_name)]
+    found = found or [one for one in models if name == f"model-{one.name}"]
+    if len(found) > 1:
+        raise InterfaceError(
+            f"{name!r} is the name of several models", advice=f"Name one: {', '.join(one.full_name for one in found)}."
+        )
+    if found:
+        console.detail(f"the model {found[0].full_name} has the database {found[0].database}")
+        return found[0].database
+    if models:
+        console.notice(f"there is no model {name!r}; `models` lists them")
+    return name
