@@ -53,4 +53,4 @@ def _dialer(
 
     upgrade = UPGRADES[transport]
     client = Client(tls, passphrase, newest_only=upgrade.tls_1_3, via=via)
-    return Upgrade(client.dial, upgrade.paths, http_hosts).dial
+    return Upgrade(client.dial, upgrade.paths, http_hosts, upgrade.checks_host).dial

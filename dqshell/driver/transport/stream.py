@@ -62,6 +62,17 @@ class Stream:
         """The peer's certificate; None without TLS."""
         return None
 
+    @property
+    def peer_address(self) -> str:
+        """The IP address and port that the socket is connected to; "" if it has none."""
+        try:
+            host, port, *_ = self._socket.getpeername()
+        except (OSError, ValueError):
+            return ""
+        if self._socket.family == socket.AF_UNIX:
+            return ""
+        return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+
     def send(self, data: memoryview, timeout: float) -> int:
         """Send some of `data` within `timeout` seconds. Returns how many bytes the kernel took."""
         self._asked = True

@@ -25,6 +25,11 @@ _LONGEST_HEADER = 1 << 14
 _LONGEST_BODY = 1 << 12
 
 _NO_HTTP = "If there is no HTTPS server in front of dqlite, use --transport tls."
+_IP_ADDRESS = re.compile(r"([\d.]+|\[.+\]):\d+")
+_BY_OWN_ADDRESS = (
+    "It answers only to its own address, which is in its daemon.yaml. If that is not {host}, use: "
+    "--via OWN_ADDRESS={host}\n  If it is, it wants a member's server.crt and server.key, as --cert and --key."
+)
 
 _ADVICE = {
     403: "It requires the certificate of a cluster member: their server.crt and server.key, as --cert and --key.",
@@ -37,13 +42,21 @@ _ADVICE = {
 class Upgrade:
     """Connects with `dial`, then requests the upgrade at the first path that the server knows.
 
-    `hosts`: the names by which servers know themselves, by the address that we dial.
+    `hosts`: the names by which servers know themselves, by the address that we dial. `checks_host`: they answer with
+    403 to anything but their own IP address and port.
     """
 
-    def __init__(self, dial: Callable[[str, float], Stream], paths: Sequence[str], hosts: Mapping[str, str]) -> None:
+    def __init__(
+        self,
+        dial: Callable[[str, float], Stream],
+        paths: Sequence[str],
+        hosts: Mapping[str, str],
+        checks_host: bool = False,
+    ) -> None:
         self._dial = dial
         self._paths = list(paths)
         self._hosts = hosts
+        self._checks_host = checks_host
 
     def dial(self, address: str, deadline: float) -> Stream:
         """Return a stream that speaks dqlite, before `deadline`. Raises NodeUnreachable, ConfigurationError."""
@@ -52,7 +65,8 @@ class Upgrade:
             path = paths.pop(0)
             stream = self._dial(address, deadline)
             try:
-                refusal = _upgrade(stream, path, self._hosts.get(address, address), address, deadline)
+                host = self._host(address, stream)
+                refusal = _upgrade(stream, path, host, address, deadline)
             except BaseException:
                 stream.close()
                 raise
@@ -62,7 +76,16 @@ class Upgrade:
                 return stream
             stream.close()
             if not paths or refusal[0] != _UNKNOWN_PATH:
-                raise _refusal(*refusal, address)
+                error = _refusal(*refusal, address)
+                if self._checks_host and error.advice == _ADVICE[403]:
+                    error.advice = _BY_OWN_ADDRESS.format(host=host)
+                raise error
+
+    def _host(self, address: str, stream: Stream) -> str:
+        """The Host header. A server that checks it knows no names, so it gets the address that a name has led to."""
+        if address in self._hosts or not self._checks_host or _IP_ADDRESS.fullmatch(address):
+            return self._hosts.get(address, address)
+        return stream.peer_address or address
 
 
 def _refusal(status: int, reason: str, body: str, address: str) -> NodeUnreachable:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver.transport import Tls
+from dqshell.errors import NodeUnreachable
 from tests.driver.secured import failure, leader_through, over_tls
 from tests.driver.strangers import LEADS, listener, stays_silent
 from tests.facts import Facts
@@ -76,6 +77,20 @@ def test_microcluster_is_asked_at_its_new_path_then_at_the_old_one(shared: Pair)
         assert leader_through(address, Tls(*shared), "microcluster") == 7
     assert [request.split()[1] for request in requests] == ["/core/internal/database", "/cluster/internal/database"]
     assert all(f"\r\nHost: {address}\r\n" in request for request in requests)  # compared literally over there
+
+
+def test_microcluster_gets_the_address_that_a_name_leads_to(shared: Pair) -> None:
+    requests: list[str] = []
+    with listener(over_tls(shared, server(SWITCHED, requests=requests))) as address:
+        assert leader_through(address.replace("127.0.0.1", "localhost"), Tls(*shared), "microcluster") == 7
+    assert f"\r\nHost: {address}\r\n" in requests[0]
+
+
+def test_microcluster_does_not_say_that_it_has_another_address(shared: Pair) -> None:
+    refusal = answer("403 Forbidden", '{"error": "not authorized"}')
+    with listener(over_tls(shared, server(refusal))) as address, pytest.raises(NodeUnreachable) as caught:
+        leader_through(address, Tls(*shared), "microcluster")
+    assert f"--via OWN_ADDRESS={address}" in caught.value.advice.splitlines()[0]
 
 
 def test_what_comes_right_behind_the_upgrade_is_not_lost(shared: Pair) -> None:
