@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER, ServerInfo
 from ..driver.leader import ELECTION, if_lost, nobody_elected, shared
@@ -61,6 +61,18 @@ class Health:
         else:
             self.state = DEGRADED if self.problems else GREEN
 
+    def add(self, problems: Sequence[str], warnings: Sequence[str], names: Mapping[str, str]) -> None:
+        """Add what was found in other ways. `names`: the product's names for the nodes, by address."""
+
+        def named(text: str) -> str:
+            name = names.get(text.partition(" ")[0])
+            return f"{name}: {text}" if name else text
+
+        self.problems = [*map(named, self.problems), *problems]
+        self.warnings = [*map(named, self.warnings), *warnings]
+        if self.problems and self.state == GREEN:
+            self.state = DEGRADED
+
     @property
     def summary(self) -> str:
         """The state, and the numbers behind it."""
@@ -109,6 +121,7 @@ def _problems(view: View, max_latency: float | None, leaderless: float) -> list[
                 found.append(f"{node.address} answers, but {node.said}, so its vote does not count")
         elif node.role == VOTER and max_latency is not None and node.latency is not None and node.latency > max_latency:
             found.append(f"{node.address} took {node.latency:.1f} ms to answer, more than {max_latency:g}")
+    found += _about_certificates(view, lambda days: days < 0)
     return found
 
 
@@ -164,12 +177,16 @@ def _warnings(view: View, listed: Mapping[int, str]) -> list[str]:
     said = [f"{node.address} {node.said}" for node in view.cut_off]  # these are problems
     found += [text for text in disagreements(view) if text not in said]
     found += outdated(view.authority.members if view.authority else [], listed)
-    for node in view.nodes:
-        days = SOON if node.certificate_days is None else node.certificate_days
-        if days < SOON:
-            when = f"expired {-days:.0f} days ago" if days < 0 else f"expires in {days:.0f} days"
-            found.append(f"the certificate of {node.address} {when}")
-    return found
+    return found + _about_certificates(view, lambda days: 0 <= days < SOON)
+
+
+def _about_certificates(view: View, matters: Callable[[float], bool]) -> list[str]:
+    left = {node.address: node.certificate_days for node in view.nodes if node.certificate_days is not None}
+    return [f"the certificate of {address} {about_expiry(days)}" for address, days in left.items() if matters(days)]
+
+
+def about_expiry(days: float) -> str:
+    return f"expired {-days:.0f} days ago" if days < 0 else f"expires in {days:.0f} days"
 
 
 # Contradictions between nodes about the leader and the members.

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import socket
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from contextlib import closing, contextmanager
+from copy import copy
 from functools import cache, partial
 from time import monotonic
 
@@ -310,6 +312,17 @@ class Watcher:
             self._known = [node.address for node in view.nodes if node.role is not None]
         self._network.close(but=[node.address for node in view.nodes])
         return view
+
+
+@contextmanager
+def keeping(target: Target) -> Iterator[Target]:
+    """The same cluster, where connections stay open after a look, so that a further question needs no new one."""
+    kept = copy(target)
+    kept.network = network = _KeptConnections(target.network.timeout, target.network.dial)
+    for setting in Network.__slots__:
+        setattr(network, setting, getattr(target.network, setting))
+    with closing(network):
+        yield kept
 
 
 class _KeptConnections(Network):

@@ -46,6 +46,7 @@ class Listed:
     is_pending   it has begun to join, and not finished
     version      numbers that grow with the schema and the API, by column; all members must have the same
     certificate  its own, as PEM; "" if unknown
+    row          its id in the product's table
     roles        the numbers of the roles that the product gave it
     """
 
@@ -56,6 +57,7 @@ class Listed:
     version: Mapping[str, int] = field(default_factory=dict)
     certificate: str = ""
     roles: frozenset[int] = frozenset()
+    row: int = 0
 
 
 @dataclass(frozen=True)

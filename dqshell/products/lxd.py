@@ -21,7 +21,7 @@ from ..config.schema import Setting
 from ..shell_command import shell_command
 from ..storage.files import Folder
 from .facts import Listed, Recovered, Service, Tables, Upgrade
-from .product import Product, has_columns, sql_text
+from .product import Product, has_columns
 
 if TYPE_CHECKING:
     import sqlite3
@@ -101,10 +101,10 @@ class _Family(Product):
             "(SELECT group_concat(role) FROM nodes_roles WHERE node_id = n.id)" if has_roles else "NULL",
             certificates[0] if certificates else "NULL",
         )
-        return f"SELECT name, address, {', '.join(columns)} FROM nodes AS n ORDER BY id"
+        return f"SELECT id, name, address, {', '.join(columns)} FROM nodes AS n ORDER BY id"
 
     def member(self, row: Sequence[Any]) -> Listed:
-        name, address, schema, extensions, state, roles, certificate = row
+        id, name, address, schema, extensions, state, roles, certificate = row
         if certificate and certificate.startswith("{"):
             certificate = json.loads(certificate).get("cert")
         return Listed(
@@ -114,6 +114,7 @@ class _Family(Product):
             version={} if schema is None else {"schema": int(schema), "api_extensions": int(extensions)},
             certificate=str(certificate or ""),
             roles=frozenset(map(int, roles.split(",") if roles else ())),
+            row=int(id),
         )
 
     def service(self, directory: str) -> Service:
@@ -139,8 +140,8 @@ class _Family(Product):
         return f"Run: {self.admin} cluster remove-raft-node {shell_command(address)}"
 
     def upgrade_sql(self, tables: Tables, member: Listed, newest: Listed) -> str:
-        newer = f"(SELECT schema, api_extensions FROM nodes WHERE name = {sql_text(newest.name)})"
-        return f"UPDATE nodes SET (schema, api_extensions) = {newer} WHERE name = {sql_text(member.name)}"
+        newer = f"(SELECT schema, api_extensions FROM nodes WHERE id = {newest.row})"
+        return f"UPDATE nodes SET (schema, api_extensions) = {newer} WHERE id = {member.row}"
 
     def move_objection(self, tables: Collection[str]) -> tuple[str, str]:
         return (

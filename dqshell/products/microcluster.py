@@ -69,13 +69,13 @@ class Microcluster(Product):
         if not has_columns(tables, table, "id name address role certificate"):
             return ""
         versions = ", ".join(column if column in tables[table] else "NULL" for column in _VERSIONS)
-        return f"SELECT name, address, role, certificate, {versions} FROM {table} ORDER BY id"
+        return f"SELECT id, name, address, role, certificate, {versions} FROM {table} ORDER BY id"
 
     def member(self, row: Sequence[Any]) -> Listed:
-        name, address, role, certificate, internal, external, extensions = row
+        id, name, address, role, certificate, internal, external, extensions = row
         numbers = internal, external, None if extensions is None else len(json.loads(extensions or "[]") or ())
         version = {column: int(number) for column, number in zip(_VERSIONS, numbers, strict=True) if number is not None}
-        return Listed(str(name), str(address), None, role == "PENDING", version, str(certificate))
+        return Listed(str(name), str(address), None, role == "PENDING", version, str(certificate), row=int(id))
 
     def service(self, directory: str) -> Service:
         return Service.snap(self.tool) if self.name else Service()
@@ -101,8 +101,8 @@ class Microcluster(Product):
 
     def upgrade_sql(self, tables: Tables, member: Listed, newest: Listed) -> str:
         table, columns = _table(tables), ", ".join(member.version)
-        newer = f"(SELECT {columns} FROM {table} WHERE name = {sql_text(newest.name)})"
-        return f"UPDATE {table} SET ({columns}) = {newer} WHERE name = {sql_text(member.name)}"
+        newer = f"(SELECT {columns} FROM {table} WHERE id = {newest.row})"
+        return f"UPDATE {table} SET ({columns}) = {newer} WHERE id = {member.row}"
 
     def recovery_objection(self) -> str:
         if not self.name:
@@ -146,9 +146,9 @@ class Microcluster(Product):
         if done.moved and not is_corrected:
             where = f"in the state directory of {done.named(first)}"
             if first in done.moved:
-                yield f"Write 'address: {first.address}' into {_DAEMON} {where}."
+                yield f"Write '{_address_line(first.address)}' into {_DAEMON} {where}."
             for one in done.moved:
-                yield f"Write 'address: {one.address}' into {_TRUSTSTORE}/{done.name(one)}.yaml {where}."
+                yield f"Write '{_address_line(one.address)}' into {_TRUSTSTORE}/{done.name(one)}.yaml {where}."
             yield f"Write this into {_PATCH} {where}: {_moving_sql(done)}"
         if self.directories and f"{self.directories[0]}/" not in os.path.realpath(done.directory):
             what = f"database, {_DAEMON}, {_TRUSTSTORE} and {_PATCH}" if done.moved and is_corrected else "database"
@@ -160,12 +160,14 @@ class Microcluster(Product):
             yield f"Copy the files of {_beside(done.directory, _TRUSTSTORE)} into that of {done.named(*others)}."
         for one in done.moved:
             if one != first:
-                yield f"Write 'address: {one.address}' into {_DAEMON} in the state directory of {done.named(one)}."
+                yield f"Write '{_address_line(one.address)}' into {_DAEMON} of {done.named(one)}."
 
     def steps_for_lost(self, done: Recovered) -> Iterator[str]:
-        """A removal ends with a call to all other members."""
+        """A removal ends with calls to all other members. If one fails, only a heartbeat cleans the truststore."""
         for left, step in zip(reversed(range(len(done.lost))), super().steps_for_lost(done), strict=True):
-            yield f"Ignore its error about another lost member. {step}" if left else step
+            yield f"Expect an error about another lost member; it works all the same. {step}" if left else step
+        if done.lost[1:]:
+            yield "Wait 20 seconds, until the truststore has forgotten them, too."
 
 
 class _MicroCloud(Microcluster):
@@ -241,9 +243,14 @@ def _location(path: str) -> Listed:
         raise OSError(errno.EINVAL, "it has no name and address", path) from None
 
 
+def _address_line(address: str) -> str:
+    """YAML would take the bracket of IPv6 for a list."""
+    return f'address: "{address}"' if address.startswith("[") else f"address: {address}"
+
+
 def _write_address(path: str, address: str) -> None:
     """Replace the address in such a file. Raises OSError."""
-    line = f"address: {json.dumps(address)}".encode()  # YAML would take the bracket of IPv6 for a list
+    line = _address_line(address).encode()
     text = re.sub(rb"(?m)^address:.*$", lambda _: line, small_files.read(path, small_files.YAML))
     with open(path, "wb") as file:
         file.write(text)

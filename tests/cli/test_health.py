@@ -132,6 +132,6 @@ def test_a_write_is_proved_and_leaves_nothing_behind(cluster: Sandbox, database:
         assert blocked.stdout == Facts("transaction has blocked", f"'{database}'")
 
 
-@pytest.mark.parametrize("arguments", [["--write"], ["library"]])
-def test_a_write_and_a_database_belong_together(arguments: list[str]) -> None:
+@pytest.mark.parametrize("arguments", [["--write"], ["--cluster-label", "x"]])
+def test_an_option_without_what_it_needs_is_bad_usage(arguments: list[str]) -> None:
     assert dqshell("-s", "127.0.0.1:1", "health", *arguments).code == 2

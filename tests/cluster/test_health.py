@@ -164,14 +164,15 @@ def test_an_address_that_a_file_has_otherwise_is_a_warning() -> None:
     assert Facts("node 9 at gone:1, which is no member") in warnings
 
 
-def test_certificates_that_end_soon_are_a_warning() -> None:
+def test_certificates_that_end_soon_are_a_warning_and_expired_ones_a_problem() -> None:
     cluster = voters(3)
     for node, days in zip(cluster.nodes, (400.0, 12.3, -3.0), strict=True):
         node.certificate_days = days
-    assert judge(cluster).warnings == [
-        "the certificate of n2:1 expires in 12 days",
-        "the certificate of n3:1 expired 3 days ago",
-    ]
+    assert judge(cluster).warnings == ["the certificate of n2:1 expires in 12 days"]
+    assert (judge(cluster).state, judge(cluster).problems) == (
+        "degraded",
+        ["the certificate of n3:1 expired 3 days ago"],
+    )
 
 
 def test_disagreements_are_warnings() -> None:

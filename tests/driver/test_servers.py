@@ -18,10 +18,13 @@ PRODUCTS = {
     "Debian 12": "1.11.1",
     "Debian 13": "1.18.1",
     "Debian testing": "1.18.7",
-    "MicroK8s, Canonical Kubernetes": "1.18.2",
+    "MicroK8s 1.28": "1.15.1",
+    "MicroK8s 1.29 to 1.33, Canonical Kubernetes 1.32 and 1.33": "1.17.1",
+    "MicroK8s and Canonical Kubernetes 1.34 and 1.35, k8sd": "1.18.2",
     "LXD 5.21": "1.17.3",
     "LXD 6.8": "1.18.6",
-    "MicroCloud, MicroOVN": "1.18.7",
+    "MicroCeph": "1.17.0",
+    "MicroCloud, MicroOVN, Juju 4.1": "1.18.7",
     "Incus 6 and 7": "1.15.0",  # cowsql 1.15.9, a fork of this release
 }
 OLD, MIDDLE, OF_1_18_2, NEW = KINDS

@@ -103,6 +103,10 @@ def test_the_library_knows_the_names_of_products(tmp_path, monkeypatch):
 def test_no_code_outside_the_package_names_a_product():
     """But for the names of transports, which are settings."""
     names = re.compile(rf"""["']({"|".join(product.name for product in products.ALL)}|raft_nodes)["']""")
-    files = [path for path in (ROOT / "dqshell").rglob("*.py") if path.parent.name not in ("products", "kube")]
+    files = [
+        path
+        for path in (ROOT / "dqshell").rglob("*.py")
+        if not {"products", "kube", "kubernetes"} & {path.parent.name, path.stem}
+    ]
     lines = [line for path in files for line in path.read_text("utf-8").splitlines() if names.search(line)]
     assert [line for line in lines if "TRANSPORTS" not in line and "dialer(" not in line] == []

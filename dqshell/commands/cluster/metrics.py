@@ -10,6 +10,7 @@ from time import time
 
 from ...cluster.health import GREEN, Health
 from ...cluster.node import View
+from ...cluster.product_health import Findings
 from ...datadir.data_places import find_data
 from ...driver import Limits, Session
 from ...errors import Error, Interrupted, Refused
@@ -24,10 +25,13 @@ STEP = 2.0
 _ESCAPED = str.maketrans({"\\": r"\\", '"': r"\"", "\n": r"\n"})
 
 
-def metrics(call: Call, directory: str | None, view: View, health: Health) -> Iterator[str]:
+def metrics(
+    call: Call, directory: str | None, view: View, health: Health, seen: Findings, cluster: str
+) -> Iterator[str]:
     """Yield the lines. What is unknown has no sample: the latency of a node that is down, for example.
 
-    `directory`: the data of a node; without it, that of the selected product.
+    `directory`: the data of a node; without it, that of the selected product. `cluster`: a label for all samples,
+    unless it is "".
     """
     standing = health.standing
     nodes = [({"node": node.address}, node) for node in view.nodes if node.role is not None]
@@ -48,14 +52,29 @@ def metrics(call: Call, directory: str | None, view: View, health: Health) -> It
         ("node_certificate_expiry_timestamp_seconds", "When the node's certificate expires.", expiries),
         ("database_size_bytes", "Size of the database.", sizes),
         ("last_election_timestamp_seconds", "When the node on this machine voted last.", election),
+        *_of_product(seen),
     )
     for name, help, samples in found:
         if samples:
             yield f"# HELP dqlite_{name} {help}"
             yield f"# TYPE dqlite_{name} gauge"
         for labels, value in samples:
+            labels = {"cluster": cluster, **labels} if cluster else labels
             text = ",".join(f'{label}="{content.translate(_ESCAPED)}"' for label, content in labels.items())
             yield f"dqlite_{name}{f'{{{text}}}' if text else ''} {float(value):.15g}"
+
+
+def _of_product(seen: Findings) -> Iterator[tuple[str, str, Samples]]:
+    if seen.product is None:
+        return
+    pending = sum(member.is_pending for member in seen.members)
+    yield "product_members", "Members in the product's own table.", [({}, len(seen.members))]
+    yield "product_members_mismatched", "Members that one of the lists lacks.", [({}, len(seen.mismatched))]
+    yield "product_members_pending", "Members that have not finished joining.", [({}, pending)]
+    if all(member.version for member in seen.members):
+        yield "product_members_behind", "Members that hold up an upgrade.", [({}, len(seen.behind))]
+    expiries = [({"member": name}, round(time() + left * 86400)) for name, left in seen.days.items()]
+    yield "member_certificate_expiry_timestamp_seconds", "When the member's own certificate expires.", expiries
 
 
 def _sizes(call: Call, view: View) -> Samples:

@@ -11,7 +11,7 @@ import click
 from ...cluster import drains
 from ...cluster.health import GREEN, Health, disagreements, for_a_majority, outdated
 from ...cluster.node import Node, View
-from ...cluster.probe import Poller, look, once_heard, once_led
+from ...cluster.probe import Poller, keeping, look, once_heard, once_led
 from ...cluster.proofs import prove_write
 from ...cluster.proving import Proof, prove_all
 from ...cluster.quorum import DRAINED_WEIGHT
@@ -28,8 +28,8 @@ from ..framework.parsing import Command, Kind
 
 _LOOK = 2.0  # seconds for a step with a node, if a program waits that has 4 for everything (MicroK8s)
 _SHARE = 0.4
-_FITTING = ("id", "address", "role", "leader", "latency_ms", "error")  # columns for a terminal with 80 characters
-_WIDER = ("id", "address", "role", "leader", "latency_ms", "failure_domain", "weight", "error")
+_FITTING: Sequence[str] = ("id", "address", "role", "leader", "latency_ms", "error")  # for 80 characters
+_WIDER: Sequence[str] = ("id", "address", "role", "leader", "latency_ms", "failure_domain", "weight", "error")
 
 
 @click.command(cls=Command)
@@ -83,7 +83,11 @@ def show_nodes(console: Console, target: Target) -> None:
     rows = [_row(node, console.is_for_a_person) for node in view.nodes]
     columns: Sequence[str] = list(rows[0])
     if console.is_for_a_person:
-        columns = _WIDER if _width(_WIDER, rows) <= console.environment.width else _FITTING
+        wider, fitting = _WIDER, _FITTING
+        if names := view.names():
+            rows = [{**row, "name": names.get(node.address)} for row, node in zip(rows, view.nodes, strict=True)]
+            wider, fitting = ("name", *wider), ("name", *fitting[1:])
+        columns = wider if _width(wider, rows) <= console.environment.width else fitting
     console.show(columns, [[row[column] for column in columns] for row in rows])
     members = view.authority.members if view.authority else []
     for sentence in disagreements(view) + outdated(members, target.listed):
@@ -250,7 +254,10 @@ _PROMETHEUS = "prometheus"
 @click.option("--require-leader", is_flag=True, help="also exit with 3 if no majority of the voters names the leader")
 @click.option("--max-latency", type=Kind("MS", MILLISECONDS.parse), help="milliseconds that a voter may take to answer")
 @click.option(
-    "--directory", type=Kind("DIR"), help="with -f prometheus: a node's data, which tells the time of the last election"
+    "--directory", type=Kind("DIR"), help="the data of this machine's node: why it is down, and when it voted last"
+)
+@click.option(
+    "--cluster-label", type=Kind("NAME"), help="with -f prometheus: the label `cluster`  [default: the name after -C]"
 )
 @show_options
 def health(
@@ -262,6 +269,7 @@ def health(
     require_leader: bool,
     max_latency: float | None,
     directory: str | None,
+    cluster_label: str | None,
     format: str | None,
     quiet: bool,
 ) -> ExitCode:
@@ -276,8 +284,12 @@ def health(
     outside; only `--prove` finds it. That pauses writes briefly, rolls back open transactions, and leaves the
     leadership with the last voter.
 
+    With -C, or with the DATABASE of a product, also reads the product's tables: its own list of members, upgrades that
+    are half done, and the members' certificates. If the node of this machine is down, its directory tells why.
+
     Examples:
       dqshell health
+      sudo dqshell -C lxd health
       dqshell health --prove --yes
       dqshell health --write library
       dqshell health -q --require-leader --max-latency 200
@@ -285,17 +297,26 @@ def health(
     """
     if format == _PROMETHEUS:
         call.values["format"] = None  # it is no format for other results
-    elif directory is not None:
-        raise ConfigurationError("--directory is only for -f prometheus")
-    if database and not write:
-        raise ConfigurationError(f"{database!r}: a database is only for --write")
+    elif cluster_label is not None:
+        raise ConfigurationError("--cluster-label is only for -f prometheus")
+    from . import examination  # other commands of this module do without the products
+
+    to_read = None if write else database
     database = (database or call.database) if write else None
     if write and not database:
         raise ConfigurationError("--write needs a database that exists", advice="dqshell health --write DATABASE")
     if prove and call.readonly:
         raise Refused("--prove refused: it moves the leadership, and this session is read-only")
-    console, target = call.console, call.target
-    view, leaderless = _look_for_a_leader(console, target)
+    try:
+        console, target = call.console, call.target
+    except ConfigurationError as error:
+        examination.explain(error, call)
+        raise
+    with keeping(target) as kept:
+        view, leaderless = _look_for_a_leader(console, kept)
+        seen = examination.examine(call, view, kept.network, to_read)
+    if format != _PROMETHEUS and not quiet:
+        examination.add_local_causes(seen, call, view, directory)
     took, problem = 0.0, ""
     if database:
         took, problem = prove_write(database, view, target, console, call.readonly)
@@ -303,11 +324,14 @@ def health(
     if proof is not None:
         view, leaderless = _look_for_a_leader(console, target)
     found = Health(view, target.listed, max_latency, leaderless, problem, proof)
-    unchecked = _unchecked(view, proof, bool(database))
+    found.add(seen.problems, seen.warnings, seen.names)
+    unchecked = seen.unchecked + _unchecked(view, proof, bool(database))
     if format == _PROMETHEUS:
         from .metrics import metrics
 
-        for line in metrics(call, directory, view, found):
+        if cluster_label is None:
+            cluster_label = console.cluster if call.at_prompt else call.chosen.name
+        for line in metrics(call, directory, view, found, seen, cluster_label or ""):
             console.line(line)
     elif format is not None:
         facts = {

@@ -15,6 +15,7 @@ from ... import __version__
 from ...cluster.health import Health
 from ...cluster.node import View
 from ...cluster.probe import look, once_led
+from ...cluster.product_health import Findings
 from ...config.schema import CLUSTER as KEYS
 from ...config.schema import TEXT
 from ...datadir.data_places import DataPlace, find_data
@@ -31,6 +32,7 @@ from ..framework.call import Call
 from ..framework.options import connection_options
 from ..framework.parsing import Command, Kind
 from ..past.lines import lines_of
+from .examination import examine
 from .metrics import STEP, open_database
 from .metrics import size as measured
 
@@ -53,8 +55,9 @@ def report(call: Call, *, directory: str | None, anonymous: bool) -> None:
     """Print a page in Markdown: versions, health, nodes, their lists of members, sizes of databases and tables, damage,
     the last elections, and settings.
 
-    It contains no row of a database and no key, but addresses, unless --anonymous is given, and names of databases and
-    tables. It also works when nodes are down: a part that cannot be had says why.
+    It contains no key, and of all rows only a product's list of members. It has addresses and names of members, unless
+    --anonymous is given, and names of databases and tables.
+    It also works when nodes are down: a part that cannot be had says why.
 
     With -C, elections and damage come from the data of a product on this machine, which is only read.
 
@@ -74,7 +77,7 @@ def report(call: Call, *, directory: str | None, anonymous: bool) -> None:
 
 
 class Report:
-    """Makes the page. No part contains a row of a database, or a setting that could be secret."""
+    """Makes the page. No part contains a user's row, or a setting that could be secret."""
 
     def __init__(self, call: Call, directory: str | None) -> None:
         self._call = call
@@ -107,17 +110,17 @@ class Report:
 
     @property
     def hosts(self) -> list[str]:
-        """The hosts of all known nodes."""
+        """The hosts of all known nodes, and the product's names for them, which are often those of machines."""
         try:
-            target, nodes = self._call.target, self._view.nodes
+            target, nodes, seen = self._call.target, self._view.nodes, self._seen
         except Error:
             return []
-        found = [*target.addresses, *target.listed.values()]
+        found = [*target.addresses, *target.listed.values(), *(member.address for member in seen.members)]
         for node in nodes:
             found += [node.address, node.listed_as or "", node.named_leader or ""]
             found += [one.address for one in node.members]
         hosts = (address.rpartition(":")[0].strip("[]") or address for address in found if address)
-        return list(dict.fromkeys(hosts))
+        return list(dict.fromkeys([*hosts, *seen.named]))
 
     @property
     def _is_late(self) -> bool:
@@ -129,18 +132,24 @@ class Report:
         timeout = min(STEP, target.network.timeout)
         return look(target.addresses, target.network, timeout, self._call.console, wait_rule=once_led(STEP / 2))
 
+    @cached_property
+    def _seen(self) -> Findings:
+        return examine(self._call, self._view, self._call.target.network, timeout=STEP)
+
     def _versions(self) -> Lines:
         yield f"- dqshell {__version__}, Python {platform.python_version()}, {platform.system()} {platform.release()}"
         version = installed_version()
         yield f"- libdqlite on this machine calls itself {version}" if version else "- no libdqlite on this machine"
 
     def _health(self) -> Lines:
-        health = Health(self._view, self._call.target.listed, None)
+        health, seen = Health(self._view, self._call.target.listed, None), self._seen
+        health.add(seen.problems, seen.warnings, seen.names)
         yield f"**{_text(health.summary)}**"
-        if health.problems or health.warnings:
+        if health.problems or health.warnings or seen.unchecked:
             yield ""
         yield from [f"- problem: {_text(one)}" for one in health.problems]
         yield from [f"- warning: {_text(one)}" for one in health.warnings]
+        yield from [f"- not checked: {_text(one)}" for one in seen.unchecked]
 
     def _nodes(self) -> Lines:
         nodes = self._view.nodes  # first, because it may fail
@@ -174,6 +183,14 @@ class Report:
             yield f"- {_text(', '.join(nodes))}: {_text(text)}"
         if not lists:
             yield "No node answers."
+        if product := self._seen.product:
+            yield f"- in the table of {product.title}:"
+        for member in self._seen.members:
+            facts = [member.address, *(f"{name} {number}" for name, number in member.version.items())]
+            facts += ["pending"] * member.is_pending
+            if member.name in self._seen.days:
+                facts.append(f"certificate expires in {self._seen.days[member.name]:.0f} days")
+            yield f"  - {_text(member.name)}: {_text(', '.join(facts))}"
 
     def _databases(self) -> Lines:
         view = self._view

@@ -1,0 +1,83 @@
+"""`health` on a real LXD that is broken in one way after another. Every printed step is typed."""
+
+import re
+import subprocess
+import sys
+
+import pytest
+
+from tests.cli.program import surroundings, within
+from tests.driver.nodes import wait_until
+from tests.peers.conftest import demand_lxd
+from tests.peers.test_recovery import LxdMembers, lxc
+
+pytestmark = [pytest.mark.peers, pytest.mark.timeout(300)]
+
+
+class Cluster(LxdMembers):
+    def dqshell(self, *words, on=1):
+        return within("-C", "lxd", *words, LXD_DIR=str(self.running[on].home))
+
+    def sql(self, statement):
+        assert self.dqshell("-e", statement).code == 0
+
+    def problem(self, words, on=1):
+        done = self.dqshell("health", on=on)
+        assert done.code == 6, done
+        return next(line for line in done.stdout.splitlines() if line.startswith("problem: ") and words in line)
+
+    def follow(self, problem):
+        """Type the command at the end of a problem."""
+        command = re.split("[Rr]un: ", problem)[-1]
+        script = f'dqshell() {{ {sys.executable} -m dqshell "$@"; }}; {command}'
+        env = surroundings(LXD_DIR=str(self.running[1].home), HOME=str(self.home))
+        done = subprocess.run(["sh", "-c", script], env=env, capture_output=True, text=True, timeout=90, check=False)
+        assert done.returncode == 0, (command, done.stderr)
+
+    def kill(self, number):
+        self.running[number].process.kill()
+        self.running[number].process.wait()
+
+    def is_green(self):
+        return self.dqshell("health").code == 0
+
+
+@pytest.fixture
+def members(tmp_path, free_port):
+    demand_lxd()
+    members = Cluster(tmp_path, free_port)
+    try:
+        first = members.start(1)
+        first.lxc("config", "set", "core.https_address", first.address)
+        first.lxc("config", "set", "core.trust_password", "secret")
+        first.lxc("cluster", "enable", "m1")
+        for number in (2, 3):
+            members.join(number, first)
+        wait_until(members.is_green, "LXD is not green")
+        yield members
+    finally:
+        members.kill_all()
+
+
+def test_each_problem_is_mended_by_its_command(members, free_port):
+    first = members.running[1]
+    columns = "name, description, address, schema, api_extensions, arch, state"
+    ghost = f"127.0.0.29:{free_port}"
+    members.sql(f"INSERT INTO nodes ({columns}) SELECT 'm9', '', '{ghost}', 1, 1, arch, 1 FROM nodes WHERE id = 1")
+    members.follow(members.problem("m9"))
+    wait_until(members.is_green, "the pending member is still there")
+
+    assert members.dqshell("add", ghost, "--id", "99", "--force", "--yes").code == 0
+    members.follow(members.problem("but LXD does not"))
+    wait_until(members.is_green, "dqlite still lists it")
+
+    members.kill(3)
+    assert "Start it: systemctl start lxd" in members.problem("of this machine", on=3)
+    members.sql("UPDATE nodes SET schema = schema - 1 WHERE name = 'm3'")
+    members.follow(members.problem("upgrade is half done: m3"))
+    assert "upgrade" not in members.dqshell("health").stdout
+
+    members.follow(members.dqshell("remove", "m3", "--yes").stderr.splitlines()[1])
+    members.join(4, first)
+    wait_until(members.is_green, "the new member has not made it green")
+    lxc(first, "cluster", "list")
