@@ -24,12 +24,12 @@ from ..storage.names import LOCK, META, SnapshotName, complete_snapshots
 from ..storage.pages import Collector, read_snapshot
 from ..storage.segments import Entry
 from ..storage.source import ByteSource
+from ..storage.start import FIRST_IDS
 from .store import Store
 
 _Entries = dict[int, tuple[int, int]]  # term and checksum, by index
 
 _FIRST_FILES = "metadata1", "metadata2", "info.yaml", LOCK
-_FIRST_IDS = 1, 0x2DC171858C3155BE  # the first node of every cluster has one of these
 
 
 class _Parted(Exception):
@@ -214,7 +214,7 @@ class _Copier:
         assert self.before
         ours, theirs = _members(self.store.files), _members(self.files)
         is_older = (self.reader.term or self.snapshots[-1].term) < self.before.term
-        joined = [{one for one in members if one[0] not in _FIRST_IDS} for members in (ours, theirs)]
+        joined = [{one for one in members if one[0] not in FIRST_IDS} for members in (ours, theirs)]
         if all(joined):
             ours, theirs = joined
         if is_older or (ours and theirs and not ours & theirs):

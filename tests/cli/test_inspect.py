@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 KEYS = (
     "directory newest id address role running term last_term last_index first_index members snapshots databases damage "
-    "notes only_here starts"
+    "notes only_here starts certain_from"
 ).split()
 
 
@@ -55,7 +55,8 @@ def test_a_program_gets_an_object_for_each_directory(home: Home, tmp_path: Path)
     assert list(first) == list(second) == KEYS
     assert [(one["directory"], one["newest"]) for one in (first, second)] == [(str(home), True), (str(old), False)]
     assert first["members"] == [{"id": "1", "address": "10.0.0.1:9001", "role": "voter"}]
-    assert first["damage"] == []
+    assert (first["damage"], first["starts"], first["certain_from"]) == ([], True, 5)
+    assert not second["starts"]
     assert [one["file"] for one in second["damage"]] == ["metadata1"]
     assert within("inspect", "-f", "csv", str(home), str(old)).code == 1
 

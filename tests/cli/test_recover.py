@@ -77,6 +77,13 @@ def test_two_of_five_go_on(broken: Sandbox) -> None:
     assert within("-s", leader, "demo", "INSERT INTO t VALUES (3)").code == 0
 
 
+def test_without_a_majority_recover_is_named(broken: Sandbox) -> None:
+    broken.start(1)
+    for words in (["health"], ["nodes"], ["--wait", "1", "demo", "INSERT INTO t VALUES (3)"]):
+        done = within("-s", ",".join(broken.addresses), *words)
+        assert done.stdout + done.stderr == Facts("lost for good", "dqshell recover")
+
+
 def test_each_keep_counts(broken: Sandbox) -> None:
     first, second, *lost = broken.addresses
     planned = within("recover", *homes(broken), "--keep", first, "--keep", second, "--dry-run")

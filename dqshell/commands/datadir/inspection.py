@@ -17,6 +17,7 @@ from ...draft import cannot
 from ...driver import ROLE_NAMES
 from ...errors import ExitCode
 from ...output.console import Cell, Fields
+from ...past.reach import Reach, reach_of
 from ...shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import data_options, output_options
@@ -53,13 +54,14 @@ def inspect(call: Call, *directories: str, format: str | None) -> ExitCode:
                 inspections.append(read(place, installed_version, console.progress, cluster))
             except OSError as error:
                 raise cannot("read", place.shown, error, sudo=True) from None
+        reaches = [None if one.found.damage else reach_of(one.place.files) for one in inspections]
     newest = compare(inspections)
     if format is not None:
-        rows = [_row(one) for one in inspections]
+        rows = list(map(_row, inspections, reaches))
         console.show(list(rows[0]), [list(row.values()) for row in rows])
     else:
-        for one in inspections:
-            for line in _lines(one):
+        for one, reach in zip(inspections, reaches, strict=True):
+            for line in _lines(one, reach):
                 console.line(line)
             console.line("")
         if len(inspections) > 1:
@@ -82,7 +84,7 @@ def installed_version() -> str:
         return ""
 
 
-def _row(one: Inspection) -> dict[str, Cell]:
+def _row(one: Inspection, reach: Reach | None) -> dict[str, Cell]:
     found, member = one.found, one.member
     return {
         "directory": one.place.shown,
@@ -107,6 +109,7 @@ def _row(one: Inspection) -> dict[str, Cell]:
         "notes": [_diagnosis(each) for each in one.notes],
         "only_here": f"{one.alone[0]}-{one.alone[1]}" if one.alone else None,
         "starts": not one.start.fails_at,
+        "certain_from": reach.certain if reach else None,
     }
 
 
@@ -121,7 +124,7 @@ def _diagnosis(one: Diagnosis) -> Fields:
     )
 
 
-def _lines(one: Inspection) -> Iterator[str]:
+def _lines(one: Inspection, reach: Reach | None) -> Iterator[str]:
     found = one.found
     yield one.place.shown
     yield _fact("node", _node(one))
@@ -131,6 +134,7 @@ def _lines(one: Inspection) -> Iterator[str]:
     yield from _facts("databases", [(name, readable_size(size)) for name, size in sorted(one.databases.items())])
     yield from _facts("snapshots", _snapshots(one))
     yield _fact("log", _log(one))
+    yield from _facts("past", [[line] for line in wrap(str(reach or ""), _WIDTH - len(_fact("", "")))])
     for note in one.notes:
         yield ""
         yield f"  note: {note.finding.file}" if note.finding.file else "  note"
