@@ -19,7 +19,7 @@ from ..wire.messages import SPARE, STANDBY, Failure, Open, QuerySql, ServerInfo
 from .connection import Connection
 from .crashes import may_ask_another, suspected
 from .network import Network
-from .servers import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, Releases, identify
+from .servers import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, KINDS, Releases, identify
 from .servers.shrinking import Shape
 
 _LARGE = 1 << 24  # bytes; larger databases are compared only by their size
@@ -97,6 +97,8 @@ class _Copies:
         """The name of the database that the node opens for this name; "" if there is none."""
         try:
             content = self.content(database)
+            if content < 0 and kind is KINDS[0] and not self._longer(database, content):
+                return database  # no more copies of a large database than needed
             if content and kind.may(COMPARES_BEGINNINGS):
                 return self.true_name(database, content)
             return database if content else ""
@@ -130,8 +132,6 @@ class _Copies:
         Servers before 1.15.0 compare only the beginning of a name: `lib` opens `library`, if that one is older (dqlite
         src/vfs.c, vfsDatabaseLookup).
         """
-        if content < 0 and not self._longer(database, content):
-            return database  # no more copies of a large database than needed
         if not self.content(database[:-1]):
             return database  # this server compares whole names
         for _ in range(_ROUNDS):

@@ -143,6 +143,15 @@ def test_blank_columns_left_of_a_table_in_a_sheet_are_not_part_of_it(run, databa
     assert run(database, "SELECT a FROM u WHERE a NOT NULL").stdout == "late\n"
 
 
+def test_the_same_holds_for_a_sheet_that_was_saved_as_csv(run, database, tmp_path) -> None:
+    (tmp_path / "t.csv").write_text(",,\n,id,title\n,1,Solaris\n,,Eden\n")
+    assert run("import", database, "t.csv", "--table", "t").code == 0
+    assert run("import", database, "t.csv", "--table", "t", "-H").code == 0
+    assert run("-H", database, "SELECT id + 1 AS n, * FROM t").stdout == "n|id|title\n" + "2|1|Solaris\n||Eden\n" * 2
+    done = run("import", database, "-", "--table", "u", stdin=",id,title\n" + ",1,a\n" * 300 + "late,2,b\n")
+    assert (done.code, done.stderr) == (1, Facts("line 302", "left of the table"))
+
+
 @pytest.mark.parametrize("schema", ["CREATE TABLE book (w REFERENCES writer)", "CREATE TABLE book (w)"])
 def test_a_dump_in_alphabetical_order_is_told_the_line_that_loads_it(schema, run, database) -> None:
     with closing(sqlite3.connect(":memory:")) as source:

@@ -34,6 +34,7 @@ class Form:
     has_nulls   an empty field is NULL, unless it is quoted
     is_unsure   nobody has said that the first record names the columns
     skip_lines  lines above the table
+    margin      blank columns left of it
     sheet       its name or number; in JSON, the key of the records
     """
 
@@ -56,6 +57,7 @@ class Form:
         self.has_nulls = True
         self.is_unsure = False
         self.skip_lines = skip_lines
+        self.margin = 0
         self.sheet = sheet
 
 
@@ -98,8 +100,19 @@ def find(text: bytes, form: Form, delimiter: str | None, width: int, names_colum
         shown = "\\t" if delimiter == "\t" else delimiter
         tell(f"fields begin with a blank; to remove it, use --delimiter '{shown} '")
     if names_columns:
-        check_header(records, form, tell)
+        check_header(_without_margins(records, form, tell), form, tell)
     return separators
+
+
+def _without_margins(records: list[Numbered], form: Form, tell: Tell) -> list[Numbered]:
+    """Note in `form` the blank cells above and left of a table, which spreadsheets save as empty fields."""
+    if len(records) < 2:
+        return records
+    form.skip_lines = records[0][0] - 1
+    form.margin = min(next(place for place, field in enumerate(fields) if field) for _, fields in records)
+    if form.margin:
+        tell(f"the table begins in column {form.margin + 1}")
+    return [(line, fields[form.margin :]) for line, fields in records]
 
 
 def is_table(head: bytes) -> bool:

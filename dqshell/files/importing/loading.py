@@ -205,9 +205,6 @@ class Loading:
         if bulk is not None and bulk.stopped_at is not None:
             also = f" To also skip line {bulk.stopped_at.line}: --skip {done + 1}."
             error.advice = f"{error.advice or ''}{also}".lstrip()
-        if isinstance(error, UnknownKeys):
-            adding = "; ".join(f"ALTER TABLE {self._table.sql} ADD COLUMN {quoted(key)}" for key in error.keys)
-            error.advice = f"{error.advice or ''} To import that line, first run:\n{adding}".lstrip()
 
 
 class Ahead:

@@ -14,7 +14,7 @@ from .backslashes import is_like_csv, open_delimited
 from .dialect import Form
 from .escaped import EscapedRecords
 from .json_records import JsonRecords, JsonValues
-from .records import Records, Tell
+from .records import BehindMargin, Records, Tell
 from .sheet import SheetRecords, is_workbook
 from .source import ImportSource
 from .text import Text
@@ -87,7 +87,7 @@ def open_records(
     separators = dialect.find(text.head, form, delimiter, width, names_columns, tell)
     records = open_delimited(text, separators, form, source.name, tell)
     records.skip_lines(form.skip_lines)
-    return records
+    return BehindMargin(records, form.margin) if form.margin else records
 
 
 def _escaped(text: Text, form: Form, names_columns: bool, column: str, tell: Tell) -> Records:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Protocol
 
 from ...driver.pack import Pack
-from ...errors import InterfaceError
+from ...errors import DataError, InterfaceError
 
 Record = tuple[int, Any]  # its line, and its fields, its text, or a JSON value
 Tell = Callable[[str], object]  # shows a notice
@@ -63,6 +63,26 @@ class RecordsInLines(Records):
 
     def at_hand(self) -> int:
         return self._lines.at_hand()
+
+
+class BehindMargin(Records):
+    """The same records without their first fields, which are empty."""
+
+    def __init__(self, records: Records, margin: int) -> None:
+        self._records = records
+        self._margin = margin
+
+    def __next__(self) -> Record:
+        return next(self._records)
+
+    def fields(self, record: Record) -> Sequence[Any]:
+        fields = self._records.fields(record)
+        if any(fields[: self._margin]):
+            raise DataError("it has a value left of the table: give that column a name in the file")
+        return fields[self._margin :]
+
+    def at_hand(self) -> int:
+        return self._records.at_hand()
 
 
 class LineReader:

@@ -29,7 +29,7 @@ from ...output.console import Console
 from ...output.progress import Progress
 from .delimited import OpenFields
 from .dialect import Form
-from .json_records import json_text, parse
+from .json_records import UnknownKeys, json_text, parse
 from .loading import Loading
 from .reading import form_of, open_records
 from .records import Record, Records
@@ -326,6 +326,9 @@ class Import:
             return self._without_table(error)
         if bulk is not None:
             self._loading.tell(error)
+        if isinstance(error, UnknownKeys) and not (self._plan.columns or self._table.is_view):
+            adding = "; ".join(f"ALTER TABLE {self._table.sql} ADD COLUMN {quoted(key)}" for key in error.keys)
+            error.advice = f"{error.advice or ''} To import that line, first run:\n{adding}".lstrip()
         if self._rejects.missing:
             error.message += (
                 f"; records rejected from line {self._rejects.missing} on are missing in {self._plan.reject}"
