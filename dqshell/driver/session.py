@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from os import getpid
 from time import monotonic
@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from ..errors import DatabaseError, Error, Outdated, Refused, interrupted
 from ..interrupts import sleep
 from ..wire.messages import ServerInfo
+from ..wire.rows import Page
 from ..wire.values import Params, Value
 from .creation import Creation, is_new
 from .current import VOTER_TIMEOUT, Look
@@ -289,6 +290,16 @@ class Session:
             self._check_deletion(is_meant=False)
         self._run = run = Run(self._state, self.creation, self._once, statement, behind, is_repeated, meanwhile)
         return run.result(params)
+
+    def arrived(self, behind: Iterable[Statement]) -> Iterator[tuple[list[str], Page]]:
+        """The columns and rows of the next queries that were sent along with another, as far as their whole answers are
+        here already. Each that is returned counts as run. `run` handles the first one that is not."""
+        self._check_process()
+        connection = self._state.link.connection
+        if connection is None:
+            return iter(())
+        self.reads.unconfirmed = True
+        return connection.arrived(statement.sql for statement in behind)
 
     def in_flight(self) -> Error:
         """The outcome of the running statement if nobody waits for its answer any longer."""

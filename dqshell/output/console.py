@@ -89,6 +89,11 @@ class Console(Listener):
         return self._output_file.is_terminal if self._output_file is not None else self.environment.stdout_is_terminal
 
     @property
+    def is_plain(self) -> bool:
+        """Whether results go to stdout, and that is no terminal."""
+        return self._output_file is None and not self.environment.stdout_is_terminal
+
+    @property
     def is_for_a_person(self) -> bool:
         """Whether people read the results, rather than programs."""
         return self.on_terminal and self.settings.mode not in ("json", "jsonl")

@@ -26,6 +26,10 @@ class List(Renderer):
         self._row_separator = settings.row_separator
 
     @property
+    def is_seamless(self) -> bool:
+        return not (self._settings.headers or self._settings.lossless)
+
+    @property
     def _is_first(self) -> bool:
         return self._settings.lossless and not self._started
 

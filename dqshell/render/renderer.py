@@ -58,6 +58,11 @@ class Renderer:
             type(None): self._nulls,
         }
 
+    @property
+    def is_seamless(self) -> bool:
+        """Whether two results with the same columns look like one with all their rows."""
+        return False
+
     def columns(self, names: Sequence[str]) -> None:
         """Set the names of the columns, before the first rows."""
         self._started = False

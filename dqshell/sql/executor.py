@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Sequence
 from functools import partial
+from itertools import chain, groupby
+from operator import itemgetter
 from typing import TYPE_CHECKING
 
 from ..driver import Result, Session, Value
@@ -223,6 +225,32 @@ class Executor:
                 break
             self._sent.append((item.text, statement))
         return [statement for _, statement in self._sent]
+
+    def show_arrived(self) -> int:
+        """Show the results of the queries that were sent in advance and are answered already. Returns their number.
+
+        This skips the work for each statement, none of which concerns a whole answer to a plain query. The last one is
+        left to `run_statement`, so that an interrupt always meets a statement.
+        """
+        renderer, options = self._renderer, self.options
+        if renderer is None or options.echo or options.changes or options.plans or not self.console.is_plain:
+            return 0
+        statements = [statement for _, statement in self._sent][:-1]
+        results = list(self.session.arrived(statements))
+        for columns, alike in groupby(results, key=itemgetter(0)):
+            pages = [page for _, page in alike]
+            for page in [list(chain.from_iterable(pages))] if renderer.is_seamless else pages:
+                renderer.columns(columns)
+                renderer.rows(page)
+                renderer.finish()
+        node, transaction = self.session.node, self.session.transaction
+        for _, page in results:
+            statement = self._sent.popleft()[1]
+            if len(self._sent) < KEPT:
+                done = RecentStatement(statement)
+                done.node, done.rows = node, len(page)
+                self.recent.add(done, transaction)
+        return len(results)
 
     # Results.
 

@@ -195,7 +195,7 @@ class Interpreter(Executor):
                     what = "1 statement after it was" if left == 1 else f"{left} statements after it were"
                     self.console.notice(f"{what} not run")
                 return False
-            done = 1 if batch is None else batch.done
+            done = 1 + self.show_arrived() if batch is None else batch.done
             self._number += done - 1
             place += done
             if self._progress is not None:
