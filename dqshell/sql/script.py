@@ -43,6 +43,11 @@ class Script:
         self._within = False  # whether the last piece ended inside a line
         self._pending = 0  # characters since the last statement ended
 
+    @property
+    def is_open(self) -> bool:
+        """Whether a statement or a comment has begun, and not ended."""
+        return bool(self._splitter.begun or self._splitter.open)
+
     def read(self, pieces: Iterable[str] | Iterable[bytes]) -> Iterator[tuple[str | bytes, list[Item]]]:
         """All pieces, each with the items that it completes. The last one is empty, with the end of the input.
 
@@ -161,11 +166,14 @@ def _is_command(line: str) -> bool:
 
 def is_complete(text: str) -> bool:
     """Whether text typed at a prompt can be run, or needs more lines."""
-    if _is_command(text) or not text.strip():
+    if _is_command(text) and "\n" not in text.strip():
         return True
-    splitter = Splitter()
-    splitter.feed(text + "\n")
-    return not splitter.begun and not splitter.open
+    script = Script()
+    try:
+        list(script.feed(text + "\n"))
+    except UnreadableScript:
+        return True  # running it reports that
+    return not script.is_open
 
 
 # Since version 3.50, sqlite3 dumps texts with control characters as unistr('...'). Servers with an older SQLite have no

@@ -52,6 +52,7 @@ def test_a_script_comes_through_a_pipe(servers: str, database: str) -> None:
 
 
 def test_nothing_at_all_is_fine(servers: str, database: str) -> None:
+    assert within("-s", servers, database, "CREATE TABLE t (a)").code == 0
     for text in ("", ";;;\n", "-- only\n/* comments */ ;"):
         for done in (within("-s", servers, database, stdin=text.encode()), within("-s", servers, database, "-e", text)):
             assert (done.code, done.stdout, done.stderr) == (0, "", "")

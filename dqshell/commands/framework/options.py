@@ -167,6 +167,7 @@ sqlite3_options = together(
     _elsewhere("-nullvalue", "-e '.nullvalue X'"),
     _elsewhere("-cmd", "-e"),
     _elsewhere("-init", "--read FILE"),
+    _elsewhere("-1", "--transaction"),  # of psql
 )
 message_options = together(
     sqlite3_options,

@@ -3,24 +3,29 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
+import re
+from collections.abc import Mapping, Sequence
 from difflib import get_close_matches
+from string import digits
 
 from ...errors import ConfigurationError, InterfaceError
+from ...output.report import shortened
 from ...shell_command import shell_command
 from .catalog import COMMANDS
 from .dot_command import Command
-from .options import VERBS, is_address
+from .options import VERBS, is_address, is_to_be_run
 
 # Commands of patronictl, etcdctl and similar tools.
 _COMMANDS = {
     **dict.fromkeys(("status", "list", "ls", "members", "member", "topology", "show", "cluster", "info"), "nodes"),
     **dict.fromkeys(("switchover", "failover", "move-leader", "stepdown", "promote"), "transfer"),
     **dict.fromkeys(("endpoint", "check", "ping", "alarm"), "health"),
-    **dict.fromkeys(("maintenance", "pause"), "drain"),
-    **dict.fromkeys(("resume", "reinit"), "undrain"),
+    **dict.fromkeys(("maintenance", "pause", "cordon", "evacuate"), "drain"),
+    **dict.fromkeys(("resume", "reinit", "uncordon"), "undrain"),
     **dict.fromkeys(("snapshot", "save"), "backup"),
     **dict.fromkeys(("shell", "connect", "open", "query", "exec"), "sql DATABASE"),
+    "version": "--version",
+    "databases": "sql DATABASE .databases",
 }
 # Other words that are typed at a prompt.
 _HINTS = {
@@ -35,8 +40,43 @@ def probable_command(word: str) -> str:
     return _COMMANDS.get(word.lower()) or next(iter(get_close_matches(word.lower(), COMMANDS, 1, 0.75)), "")
 
 
-def mistaken_database(word: str) -> ConfigurationError | None:
-    """The error that there is no such database, if its name probably means something else."""
+def mistaken_words(words: Sequence[str], typed: Sequence[str]) -> ConfigurationError | None:
+    """The error for words that are not a database and SQL, if they probably mean something else.
+
+    `typed`: the whole command line, whose options stay in the line that is suggested.
+    """
+    first, second, *rest = words
+    is_word = re.fullmatch(r"(?!--)[\w./~:\[\]-]+", second) and not is_to_be_run(f"{second} x")
+    if not is_word or second.upper() == "END":
+        return None
+    meant, command = probable_command(first), COMMANDS.get(second)
+    if first == "help":
+        better = [*(probable_command(second).split()[:1] if probable_command(second)[:1].isalpha() else ()), "--help"]
+    elif first in ("completion", "completions"):
+        line = f'eval "$(_DQSHELL_COMPLETE={second if second in ("zsh", "fish") else "bash"}_source dqshell)"'
+        return ConfigurationError(
+            f"{first!r} is not a command", advice=f"Put this into your shell's start file: {line}"
+        )
+    elif command is not None:
+        is_database = not meant and first != "get" and "DATABASE" in command.load().arguments.partition(" ")[0]
+        better = [second, *([first] if is_database else ()), *rest]
+    elif second.endswith(".sql") or os.path.isfile(second):
+        better = [first, *(word for file in (second, *rest) for word in ("--read", file))]
+    elif meant in COMMANDS:
+        better = [meant, *((second, *rest) if COMMANDS[meant].load().positional else ())]
+    else:
+        return None
+    options = list(reversed(typed))
+    for word in words:
+        options.remove(word)
+    return ConfigurationError(
+        f"{shortened(first)!r} is not a command, and {shortened(second)!r} is not SQL",
+        advice=f"Type: {shell_command('dqshell', *reversed(options), *better)}",
+    )
+
+
+def mistaken_database(word: str, known: Sequence[str] = ()) -> ConfigurationError | None:
+    """The error that there is no such database, if its name probably means something else, or a `known` one."""
     if os.path.isfile(word):
         return ConfigurationError(
             f"{word!r} is a file, not a database of the cluster",
@@ -45,7 +85,8 @@ def mistaken_database(word: str) -> ConfigurationError | None:
     if is_address(word):
         advice = f"Type: {shell_command('dqshell', '-s', word, 'DATABASE')}"
         return ConfigurationError(f"{word!r} is a server, not a database", advice=advice)
-    if meant := probable_command(word):
+    others = [name for name in known if name.strip(digits) != word.strip(digits)]  # shop2 is no mistake for shop
+    if meant := probable_command(word) or next(iter(get_close_matches(word, others, 1, 0.8)), ""):
         create = shell_command("dqshell", "sql", "--", word)
         return ConfigurationError(
             f"{word!r} is neither a command nor a database",

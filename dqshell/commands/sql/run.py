@@ -21,12 +21,14 @@ from ..framework.call import Call, Quit, open_console
 from ..framework.catalog import COMMANDS
 from ..framework.options import is_address, is_to_be_run, sql_options
 from ..framework.parsing import ORDER, Kind
+from ..framework.unknown_words import mistaken_database, mistaken_words, probable_command
 from .interpreter import Interpreter
 
 if TYPE_CHECKING:
     from ..framework.dot_command import Command
 
 
+_GLANCE = 0.3  # seconds to find a leader who can say that a database is new
 _BEGIN = """To begin:
   dqshell sandbox                    try everything on a throw-away cluster
   dqshell -s 10.0.0.1:9001 nodes     show your cluster
@@ -67,6 +69,9 @@ def sql(call: Call, *words: str) -> int:
     if words and not call.named and _is_server(call, words):
         _check_behind_server(words)
         call.values["servers"], words = words[0], words[1:]
+    by_default = bool(words) and not call.named  # then the first word may be a mistyped command
+    if by_default:
+        _check_for_a_command(call, words)
     chosen = call.chosen
     if words and is_to_be_run(words[0]) and call.database:
         words = (call.database, *words)
@@ -80,10 +85,9 @@ def sql(call: Call, *words: str) -> int:
         output.usual_database = call.database or ""
     session = call.session(database)
     interpreter = _interpreter(call, statements, session)
-    by_default = bool(words) and not call.named  # then the first word may be a mistyped command
     is_alone = (_is_prompt(call, statements) or statements) and not any(map(is_to_be_run, statements))
     if by_default and is_alone:
-        _check_that_it_is_meant(session)
+        _check_that_it_is_meant(call, session, _is_prompt(call, statements))
     try:
         code = feed(interpreter, call, statements)
     except OSError:  # the output is closed, or the disk is full
@@ -91,7 +95,7 @@ def sql(call: Call, *words: str) -> int:
         raise
     did_nothing = code == 0 and interpreter.reads_script and not interpreter.has_begun
     if did_nothing and by_default:  # otherwise, a mistyped `health` in a probe would always succeed
-        _check_that_it_is_meant(session)
+        _check_that_it_is_meant(call, session, is_told=True)
     return code
 
 
@@ -122,8 +126,6 @@ def _check_words(call: Call, database: str | None, words: Sequence[str]) -> None
             advice="Put the database's name before it, or use -e SQL.",
         )
     if words[1:] and is_address(words[1]):
-        from ..framework.unknown_words import probable_command
-
         meant = probable_command(words[0])
         raise ConfigurationError(
             f"{shortened(words[0])!r} is not a command, and {words[1]!r} is not SQL",
@@ -192,21 +194,36 @@ def _interpreter(
     )
 
 
-def _check_that_it_is_meant(session: Session) -> None:
-    """Raise ConfigurationError if the database does not exist and its name probably means something else."""
-    from ..framework.unknown_words import mistaken_database
-
-    if (error := mistaken_database(session.database)) and not _exists(session):
+def _check_for_a_command(call: Call, words: Sequence[str]) -> None:
+    """Raise ConfigurationError if the words cannot be a database and SQL, and probably mean something else."""
+    error = mistaken_words(words, call.values.get("typed", words)) if words[1:] else None
+    if error is None and not words[1:] and call.chosen["servers"] is None:
+        error = mistaken_database(words[0])
+    if error is not None:
         raise error
 
 
-def _exists(session: Session) -> bool:
-    """Whether the cluster has the session's database, as far as this can be checked. Does not create it."""
+def _check_that_it_is_meant(call: Call, session: Session, is_told: bool) -> None:
+    """Raise ConfigurationError if the database does not exist and its name probably means something else.
+
+    `is_told`: otherwise say that it does not exist.
+    """
+    name, databases = session.database, call.known_databases()
+    error = mistaken_database(name)
+    if error is None and (not is_told or databases.has_anywhere(name)):
+        return
     try:
-        with Search(session.addresses, session.network).run(session.limits.wait) as leader:
-            return exists(session.database, leader.address, leader.cluster(), session.network)
+        with Search(session.addresses, session.network).run(session.limits.wait if error else _GLANCE) as leader:
+            members = leader.cluster()
+            if databases.has(name, members) or exists(name, leader.address, members, session.network):
+                return
     except Error:
-        return False
+        if error is None:
+            return
+        raise error from None
+    if error := mistaken_database(name, databases.names(members)):
+        raise error
+    call.console.notice(f"there is no database {name!r} yet; the first CREATE makes it")
 
 
 def feed(interpreter: Interpreter, call: Call, statements: Sequence[str]) -> int:
