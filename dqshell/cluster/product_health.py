@@ -72,7 +72,7 @@ def _compare_with_dqlite(found: Findings, product: Product, view: View) -> None:
         cure = product.cure_for_missing(member, len(nodes))
         if member.is_pending:
             if node is not None:
-                remove = product.remove_command(member.name, member.address, is_lost=not node.is_online)
+                remove = product.forget_command(member, is_lost=not node.is_online)
                 cure = f"If that lasts longer than a minute, run: {remove}"
             found.problems.append(f"{_named(member)} is pending: it has not finished joining. {cure}")
         elif node is None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass
 
@@ -38,6 +38,7 @@ class Inspection:
     alone      the first and last entry that the newest directory does not have
     notes      facts that are not damage
     start      what libdqlite makes of the files
+    names      the product's names for the members, by address
     strange    it has no member in common with the newest directory
     """
 
@@ -50,6 +51,7 @@ class Inspection:
     damage: list[Diagnosis]
     notes: list[Diagnosis]
     start: Start
+    names: Mapping[str, str]
     newest: bool = False
     alone: tuple[int, int] | None = None
     strange: bool = False
@@ -99,7 +101,7 @@ def inspect(
         if not reason and member and not os.path.exists(os.path.join(place.path, LOCK)):
             reason = why_running(place.path, [member.address])  # older nodes have no lock
             running = None if reason else False
-    return Inspection(place, found, member, running, reason, sizes.bytes, damage, notes, start)
+    return Inspection(place, found, member, running, reason, sizes.bytes, damage, notes, start, owner.names)
 
 
 def read_and_check(files: Folder, copies: Copies, progress: Progress) -> DataDirectory:

@@ -134,7 +134,13 @@ class _Family(Product):
         return f"Run: {self.tool} config set cluster.max_voters=N"
 
     def cure_for_missing(self, member: Listed, nodes: int) -> str:
+        if member.is_pending:
+            return f"If it is not joining right now, run: {self.forget_command(member, is_lost=True)}"
         return f"{self.title} adds it again within seconds. {super().cure_for_missing(member, nodes)}"
+
+    def forget_command(self, member: Listed, is_lost: bool) -> str:
+        """`cluster remove` answers that there is no such member."""
+        return self.dqshell(self.database, f"DELETE FROM nodes WHERE id = {member.row} AND state = {_PENDING}")
 
     def cure_for_unlisted(self, address: str) -> str:
         return f"Run: {self.admin} cluster remove-raft-node {shell_command(address)}"

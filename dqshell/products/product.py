@@ -208,6 +208,10 @@ class Product:
         """What to do about a member that only the product lists. `nodes`: the number of dqlite's members."""
         return f"If it is gone for good, run: {self.remove_command(member.name, member.address, is_lost=True)}"
 
+    def forget_command(self, member: Listed, is_lost: bool) -> str:
+        """Removes a member that is pending."""
+        return self.remove_command(member.name, member.address, is_lost)
+
     def cure_for_unlisted(self, address: str) -> str:
         """What to do about a member that only dqlite lists."""
         return f"Run: {self.dqshell('remove', '--yes', address)}"

@@ -170,6 +170,7 @@ def microceph(root: Path) -> Path:
 
 def test_lost_members_stay_as_spares_until_microceph_removes_them(tmp_path: Path) -> None:
     directory = microceph(tmp_path) / "database"
+    assert "192.0.2.2:9  voter  2  m2\n" in within("inspect", str(directory)).stdout
     done = within("recover", str(directory), "--keep", "m1", "--force", "--yes")
     assert "Run: microceph cluster remove --force m2\n" in done.stdout
     assert "Run: microceph cluster remove --force m3\n" in done.stdout

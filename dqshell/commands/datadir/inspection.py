@@ -130,7 +130,10 @@ def _lines(one: Inspection, reach: Reach | None) -> Iterator[str]:
     yield _fact("node", _node(one))
     unconfirmed = "; the last ones may be unconfirmed" if has_several_voters(found) else ""
     yield _fact("last entry", f"{found.last.index}, in term {found.last.term}{unconfirmed}")
-    yield from _facts("members", [(each.address, ROLE_NAMES[each.role], f"{each.id:x}") for each in one.found.members])
+    members = [
+        (each.address, ROLE_NAMES[each.role], f"{each.id:x}", one.names.get(each.address, "")) for each in found.members
+    ]
+    yield from _facts("members", members)
     yield from _facts("databases", [(name, readable_size(size)) for name, size in sorted(one.databases.items())])
     yield from _facts("snapshots", _snapshots(one))
     yield _fact("log", _log(one))
