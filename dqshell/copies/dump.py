@@ -148,7 +148,7 @@ def _not_leading(connection: Connection, doubt: str) -> NotLeader:
     return NotLeader(
         f"a copy might lack the latest changes, so none was made: {doubt}",
         node=connection.address,
-        advice="Run it again, or use --node to copy from any node.",
+        advice="Run it again, or name the node to copy from, as dqshell backup --node does.",
     )
 
 
@@ -176,7 +176,7 @@ class _Copy:
         self._progress = progress
         self._begun = begun
         self._told = 0.0
-        self._silence = 3 * connection.timeout + 6  # seconds during a copy; enough to tell whether it is the network
+        self._silence = 3 * connection.timeout + 10  # seconds during a copy; enough to tell whether it is the network
 
     def run(self, must_lead: bool, unsafe: bool, rows_to: str) -> tuple[int, int]:
         """`must_lead`: the node's log has everything; make sure that its database has it, too."""

@@ -248,7 +248,7 @@ class Exchange:
     def _watch(self, reply_timeout: Patience | None, silent: float, is_sent: bool) -> float:
         """Check the network after `silent` seconds without data. Returns how many of them count, since a slow link is
         not a silent node. Raises ConnectionDropped."""
-        silence = self._silence = self._silence or Silence(self._stream.tcp, self._step)
+        silence = self._silence = self._silence or Silence(self._stream.tcp, self._step, min(silent, LOOK_AGAIN))
         try:
             if silence.has_moved():
                 return silent if reply_timeout is None else 0.0

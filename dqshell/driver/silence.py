@@ -37,12 +37,12 @@ class Awaited:
 
 
 class Silence:
-    """One period in which a connection has made no progress. `step`: the seconds after which that is suspicious."""
+    """One period without progress on a connection. It has lasted `seconds`, and is suspicious after `step`."""
 
-    def __init__(self, tcp: Tcp | None, step: float) -> None:
+    def __init__(self, tcp: Tcp | None, step: float, seconds: float) -> None:
         self._tcp = tcp
         self._step = step
-        self._begun = monotonic()
+        self._begun = monotonic() - seconds
         self._findings: Inbox | None = None  # of the inquiry that is under way
 
     def has_moved(self) -> bool:

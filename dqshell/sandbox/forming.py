@@ -29,7 +29,7 @@ class PortTaken(SandboxError):
     def __init__(self, port: int) -> None:
         super().__init__(
             f"port {port} of {HOST} is taken by another program",
-            advice=f"See which with `ss -ltnp 'sport = :{port}'`; a new sandbox goes elsewhere with --port.",
+            advice=f"See which with `ss -ltnp 'sport = :{port}'`; dqshell sandbox up --port starts one elsewhere.",
         )
 
 

@@ -45,7 +45,7 @@ class Doubts:
         if self._journal is None:
             return (
                 "Do not run it again until you know: this session finds out as soon as it finds a leader. If it has "
-                "ended, check the effect with a SELECT after another write has succeeded."
+                "ended, run dqshell transfer, then check the effect with a SELECT after another write has succeeded."
             )
         return (
             "Do not run it again until you know: 'dqshell settle' finds out as soon as the cluster has a leader; so "

@@ -135,7 +135,7 @@ def _check_known(log: Log, step: Step) -> None:
             advice = f"Entries from {log.certain_from} on can."
             raise InterfaceError(f"{what}: the node has removed what its rows were before", advice=advice)
         if lost := _lost(change):
-            advice = f"The old values are there: open the database with --at {index - 1}."
+            advice = f"The old values are there: open the database with dqshell sql --at {index - 1}."
             raise InterfaceError(f"{what}: it has dropped or renamed {lost}", advice=advice)
 
 

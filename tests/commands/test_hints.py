@@ -1,0 +1,73 @@
+"""Every option that a hint, or any other message, names exists for the command that shows it."""
+
+from __future__ import annotations
+
+import ast
+
+import pytest
+
+from dqshell.commands.framework.catalog import COMMANDS
+from tests.commands.hints import Definition, Mention, read, shown_by
+
+OPTIONS = {
+    name: {flag for option in entry.load().params for flag in option.opts} | {"--help"}
+    for name, entry in COMMANDS.items()
+}
+
+# The beginnings of the names of definitions that the search finds for too many commands.
+NOT_OPTIONS_OF_COMMANDS = (
+    "commands.framework.catalog._ENTRIES",  # the list of commands
+    "commands.framework.options.sqlite3_options",  # belongs to the parser of SQL commands
+    "commands.kube.exporting._to_etcd",  # of etcd and the API server
+    "commands.prompt.",  # of dot-commands
+    "config.sandbox.sandbox_command",  # of the sandbox's command that it writes
+    "kube.verdict._compaction",  # of k8s-dqlite
+    "products.",  # of their own commands
+    "render.settings.",  # of .mode and -f
+    "sql.other_dialects._ADVICE",  # of the import that it writes
+)
+ONLY_WHILE_CONNECTING = ("driver.", "commands.framework.call.Call.", "commands.framework.security.")
+ONLY_IF_THE_COMMAND_HAS_IT = {
+    ("output.console.Console.confirm", "--yes"),  # see the test below
+    ("output.console.Console.stuck", "--statement-timeout"),  # likewise
+    ("output.report.explain", "--resume-from"),  # only a script has a place to resume from
+    ("commands.framework.operator.Operator.check", "--force"),  # `transfer` does not call it
+}
+
+
+def may_name(command: str, definition: str, mention: Mention) -> bool:
+    if definition.startswith(NOT_OPTIONS_OF_COMMANDS) or (definition, mention.option) in ONLY_IF_THE_COMMAND_HAS_IT:
+        return True
+    if definition.startswith(ONLY_WHILE_CONNECTING) and "--servers" not in OPTIONS[command] and not mention.command:
+        return True
+    options = OPTIONS[mention.command or command]
+    if command.startswith("sandbox"):  # its shell is that of `sql`, and its other commands start that shell's nodes
+        options = options | OPTIONS["sql"]
+    return mention.option in options
+
+
+@pytest.mark.slow
+def test_every_option_that_a_message_names_exists() -> None:
+    found = [(command, definition, mention) for command in COMMANDS for definition, mention in shown_by(command)]
+    assert ("import", "--skip") in {(command, mention.option) for command, _, mention in found}
+    wrong = [
+        f"{mention.command or command} has no {mention.option}, but {definition} says: {mention.text}"
+        for command, definition, mention in found
+        if not may_name(command, definition, mention)
+    ]
+    assert not wrong, "\n".join([*wrong, "Name the command that has it, as in `dqshell sql --unsafe`."])
+
+
+@pytest.mark.parametrize(
+    ("source", "expected"),
+    [
+        ('Error("no", advice=f"Raise --timeout to {x}.")', [("--timeout", "")]),
+        ('"Run dqshell kube top with --watch. Or use --wait."', [("--watch", "kube top"), ("--wait", "")]),
+        ('shell_command("add", address, "--id", id)', [("--id", "add")]),
+        ('"Try kubectl apply --server-side here"', []),
+    ],
+)
+def test_the_search_finds_options_and_their_commands(source: str, expected: list[tuple[str, str]]) -> None:
+    definition = Definition("")
+    read(ast.parse(source, mode="eval"), definition)
+    assert [(mention.option, mention.command) for mention in definition.mentions] == expected
