@@ -234,11 +234,11 @@ def outdated(members: Sequence[ServerInfo], listed: Mapping[int, str]) -> list[s
     found = []
     for id, address in listed.items() if now else ():
         if now.get(id, address) != address:
-            found.append(f"cluster.yaml says that node {id} is at {address}, the cluster {now[id]}")
+            found.append(f"cluster.yaml says that node {id:x} is at {address}, the cluster {now[id]}")
         elif id not in now and address in ids:
-            found.append(f"cluster.yaml says that {address} has the id {id}, the cluster {ids[address]}")
+            found.append(f"cluster.yaml says that {address} has the id {id:x}, the cluster {ids[address]:x}")
         elif id not in now:
-            found.append(f"cluster.yaml lists node {id} at {address}, which is no member of the cluster")
+            found.append(f"cluster.yaml lists node {id:x} at {address}, which is no member of the cluster")
     return found
 
 
@@ -249,7 +249,9 @@ def _about_the_address(node: Node, old: str) -> str:
     if len(node.members) == 1:
         mend = shell_command("dqshell", "recover", "DIR", "--keep", old, "--move", f"{old}={node.address}")
         return f"{text}. Stop it; {mend}; start it"
-    return f"{text}: {shell_command('remove', old)}, then {shell_command('add', node.address, '--id', str(node.id))}"
+    return (
+        f"{text}: {shell_command('remove', old)}, then {shell_command('add', node.address, '--id', hex(node.id or 0))}"
+    )
 
 
 def _about_the_members(node: Node, authority: Node, view: View) -> str:

@@ -211,7 +211,7 @@ class View:
             return found[0]
         members = [node for node in self.nodes if node.id is not None]
         known = ", ".join(
-            node.address if node.id is None else f"{node.address} (id {node.id})"
+            node.address if node.id is None else f"{node.address} (id {node.id:x})"
             for node in found or members or self.nodes
         )
         what = "fits more than one node" if found else "is no node of this cluster"

@@ -79,7 +79,7 @@ class AddStep:
     online: bool = True
 
     def __str__(self) -> str:
-        return f"add {self.address} as a spare, with the id {self.id}"
+        return f"add {self.address} as a spare, with the id {self.id:x}"
 
     def is_done(self, roles: Mapping[int, int]) -> bool:
         return self.id in roles

@@ -55,7 +55,7 @@ def _stored(path: str) -> GivenServers:
         if number == 0:
             servers.flaws.append(f"{path}: {address} has the id 0, as after a join that failed")
         elif isinstance(number, int) and number in servers.listed:
-            servers.flaws.append(f"{path}: {servers.listed[number]} and {address} have the same id {number}")
+            servers.flaws.append(f"{path}: {servers.listed[number]} and {address} have the same id {number:x}")
         elif isinstance(number, int):
             servers.listed[number] = address
     if len(servers.addresses) < len(entries):

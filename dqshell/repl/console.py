@@ -69,6 +69,7 @@ class PromptConsole(Console):
         ):
             self._pager = Pager(self.environment, command)
         if self._pager is not None:
+            self.progress("")
             self._pager.write(text)
         else:
             super().write(text)

@@ -18,6 +18,7 @@ from ..errors import (
 from ..interrupts import note
 from ..output.console import Console
 from ..output.report import Place
+from .near_names import meant
 from .reading import ask_aside
 
 # Exit codes after which running the rest of the input may help.
@@ -37,8 +38,12 @@ def advise(error: Error, session: Session, console: Console, script: str) -> Non
     try:
         if is_about_sql and error.message.startswith("no such table") and session.is_new():
             error.advice = console.no_such_database(session.database)
+        elif is_about_sql and not error.advice and (name := meant(error.message, error.statement or "", session)):
+            error.advice = f"Did you mean {name}?"
     except Cancelled:  # it takes effect after the error was reported
         note()
+    except Error:  # the next statement meets that
+        pass
     if cause := _foreign_keys(error, session, bool(script)):
         error.advice = cause
     if script and (is_about_sql or type(error) is InterfaceError):

@@ -62,7 +62,9 @@ def test_an_address_that_cluster_yaml_has_otherwise_is_a_warning(cluster: Sandbo
     path.write_text("".join(f"- {{ID: {id}, Address: '{address}', Role: 0}}\n" for id, address in nodes))
     done = within("-s", f"file://{path}", "--timeout", "2", "health")
     here = cluster.nodes[0]
-    assert f"warning: cluster.yaml says that node {here.id} is at 10.9.8.7:1, the cluster {here.address}" in done.stdout
+    assert (
+        f"warning: cluster.yaml says that node {here.id:x} is at 10.9.8.7:1, the cluster {here.address}" in done.stdout
+    )
     assert done.code == 0
 
 

@@ -218,3 +218,8 @@ def test_a_command_that_is_too_long_does_not_end_in_sql(letter: str) -> None:
     data = f" .print {letter * script_file.PIECE}; DROP TABLE t;\n".encode()
     with pytest.raises(UnreadableScript):
         list(every_item(pieces(BytesIO(data))))
+
+
+def test_pasted_input_that_ends_with_a_command_is_complete() -> None:
+    assert is_complete("select 1;\n.tables\n")
+    assert not is_complete(".tables\nselect 1")

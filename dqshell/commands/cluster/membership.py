@@ -108,7 +108,7 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> None:
     there = next((found for found in members if address == found.address or number == found.id), None)
     if there is not None and (there.address, there.id) != (address, number):
         raise Refused(
-            f"{there.address} is already a member, with the id {there.id}",
+            f"{there.address} is already a member, with the id {there.id:x}",
             advice=f"If that node is gone for good, remove {there.address} first.",
         )
     if there is not None:
@@ -116,7 +116,7 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> None:
         return
     _check_that_it_is_free(newcomer, view)
     plan = plans.add(members, number, address, new, newcomer.is_online)
-    if operator.carry_out(plan, f"Add {address} as a {ROLE_NAMES[new]}, with the id {number}"):
+    if operator.carry_out(plan, f"Add {address} as a {ROLE_NAMES[new]}, with the id {number:x}"):
         _forget_drain(operator, Member(number, address, new, weight=newcomer.weight, online=newcomer.is_online))
         operator.conclude(f"{address} is a {ROLE_NAMES[new]}")
 

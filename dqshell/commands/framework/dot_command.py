@@ -16,6 +16,7 @@ from ...output.console import Console
 from ...output.recent import Recent
 from ...sql.executor import RunOptions
 from ...sql.parameters import Parameters
+from .catalog import COMMANDS as PROGRAM_COMMANDS
 from .options import dot_option
 from .parsing import Values, given_options, long
 from .words import split_words
@@ -189,6 +190,9 @@ def named(commands: Mapping[str, Command], name: str) -> Command:
     if name in _ELSEWHERE:
         raise InterfaceError(f".{name} is not a command", advice=_ELSEWHERE[name])
     found = [known for known in commands if known == name] or [known for known in commands if known.startswith(name)]
+    if not found and name in PROGRAM_COMMANDS:
+        advice = f"Type it in a shell; dqshell {name} --help explains it.{_NEARER.get(name, '')}"
+        raise InterfaceError(f".{name} is not a command of the prompt, but `dqshell {name}` is one", advice=advice)
     if len(found) != 1:
         near = found or difflib.get_close_matches(name, commands, n=3)
         hint = f"Did you mean {' or '.join('.' + known for known in near)}? " if near else ""
@@ -199,6 +203,11 @@ def named(commands: Mapping[str, Command], name: str) -> Command:
 
 # The same as in sqlite3.
 _SHORT = {"ex": "exit", "h": "headers", "indices": "indexes", "m": "mode", "q": "quit", "t": "tables"}
+
+_NEARER = {
+    "export": " Or send the next result to a file with .once FILE.",
+    "history": " For what you typed: .last, or Ctrl-R.",
+}
 
 _ELSEWHERE = {
     "open": "The databases belong to the cluster: .use switches to another one.",

@@ -50,7 +50,8 @@ def _guesses(command: Command, words: list[str]) -> Iterator[list[str]]:
     elif equals:
         behind = [value, *behind]
     if behind and not behind[0].startswith("-"):
-        if _is_file(behind[0]) and "FILE" in command.arguments and _has_room(command, left):
+        is_file = _is_file(behind[0]) or name in ("o", "output", "file")
+        if is_file and "FILE" in command.arguments and _has_room(command, left):
             yield [*before, *behind]
         yield from ([*before, flag, *behind] for flag in _flags_for(command, behind[0]))
 

@@ -77,6 +77,7 @@ class Interpreter(Executor):
         self._where: tuple[str | None, int, int, bool] | None = None  # the same as a Place, which only errors need
         self._began = 0  # number of the item that began the transaction which is open or lost
         self._failures = 0
+        self._was_stopped = False  # whether an error has ended a script before its end
         self._progress: Progress | None = None
         self._input: BinaryIO | Iterable[bytes] = ()  # the script that is being read
         self._beginning = ""  # of the input, to recognize scripts for other databases
@@ -352,7 +353,9 @@ class Interpreter(Executor):
         self._where = None  # a later interrupt must not name this item, or resume at it
         if self.exit_code is ExitCode.OK:
             self.exit_code = error.exit_code
-        return self.options.keeps_going and not is_interrupt
+        goes_on = self.options.keeps_going and not is_interrupt
+        self._was_stopped = self._in_script and not goes_on
+        return goes_on
 
     # The end.
 
@@ -398,7 +401,10 @@ class Interpreter(Executor):
                 self._failed(error, whole.failed_at)
 
     def _sum_up(self) -> None:
-        if self.session.transaction.is_open:
+        if self.session.transaction.is_open and self._was_stopped:
+            told = "the open transaction is rolled back: none of its statements was applied"
+            self.console.tell("notice", told, shown=True)  # even with --quiet
+        elif self.session.transaction.is_open:
             self._failures += 1
             self.console.error(Error("the input ended inside a transaction, which is rolled back: not applied"))
             if self.exit_code is ExitCode.OK:

@@ -196,7 +196,7 @@ def _interpreter(
 
 def _check_for_a_command(call: Call, words: Sequence[str]) -> None:
     """Raise ConfigurationError if the words cannot be a database and SQL, and probably mean something else."""
-    error = mistaken_words(words, call.values.get("typed", words)) if words[1:] else None
+    error = mistaken_words(words, call.values["typed"]) if words[1:] else None
     if error is None and not words[1:] and call.chosen["servers"] is None:
         error = mistaken_database(words[0])
     if error is not None:

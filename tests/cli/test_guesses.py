@@ -1,0 +1,84 @@
+"""What people guess names the line to type, and that line works."""
+
+from __future__ import annotations
+
+import shlex
+
+import pytest
+
+from tests.cli.program import within
+
+
+@pytest.fixture
+def run(cluster, database, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "mig.sql").write_text("INSERT INTO books VALUES ('Emma');\n")
+    (tmp_path / "books.csv").write_text("Emma\n")
+
+    def run(line, stdin=""):
+        words = shlex.split(line.replace("DB", database).replace("NODE", cluster.addresses[0]))
+        return within(*words, stdin=stdin, DQSHELL_SERVERS=cluster.addresses[0], XDG_STATE_HOME=str(tmp_path))
+
+    assert run("DB 'CREATE TABLE books (title)'").code == 0
+    return run
+
+
+@pytest.mark.parametrize(
+    ("guess", "line"),
+    [
+        ("nodes --json", "nodes -f json"),
+        ("nodes -o json", "nodes -f json"),
+        ("nodes --endpoints=NODE --csv", "nodes -s NODE -f csv"),
+        ("DB --file mig.sql", "DB --read mig.sql"),
+        ("-q DB mig.sql", "-q DB --read mig.sql"),
+        ("get nodes", "nodes"),
+        ("help recovery", "recover --help"),
+        ("cordon 2 --timeout 9", "--timeout 9 drain 2"),
+        ("DB backup copy.db", "backup DB copy.db"),
+        ("backup DB -o copy", "backup DB copy"),
+        ("import DB books.csv books", "import DB books.csv --table books"),
+        ("export DB books out.csv", "export DB books -o out.csv"),
+    ],
+)
+def test_the_line_that_is_named_works(guess, line, run, cluster, database):
+    done = run(guess)
+    line = line.replace("DB", database).replace("NODE", cluster.addresses[0])
+    assert (done.code, done.stderr.splitlines()[-1]) == (2, f"hint: Type: dqshell {line}")
+    assert run(f"{line} --dry-run" if "drain" in line else line).code == 0
+
+
+@pytest.mark.parametrize(("word", "meant"), [("version", "--version"), ("databases", ".databases"), ("xDB", "test")])
+def test_a_word_that_is_no_database_is_an_error_without_any_input(word, meant, run):
+    assert run("DB 'SELECT * FROM books'").code == 0  # from now on, its name is known here
+    done = run(word)
+    assert done.code == 2
+    assert meant in done.stderr.partition("Did you mean")[2]
+
+
+def test_a_new_database_without_any_input_is_said_to_be_new(run):
+    done = run("quite_another")
+    assert (done.code, "no database 'quite_another' yet" in done.stderr) == (0, True)
+
+
+@pytest.mark.parametrize(
+    ("sql", "name"),
+    [
+        ("SELECT titel FROM books", "title"),
+        ("SELECT b.titel FROM Books b", "title"),
+        ("SELECT 1 FROM book", "books"),
+        ("INSERT INTO books (titel) VALUES (1)", "title"),
+    ],
+)
+def test_a_mistyped_name_gets_the_nearest_one(sql, name, run):
+    assert run(f"DB '{sql}'").stderr.endswith(f"hint: Did you mean {name}?\n")
+
+
+def test_a_command_of_the_command_line_is_known_at_the_prompt(run):
+    assert "`dqshell export` is one" in run("DB .export").stderr
+
+
+def test_a_script_that_fails_in_a_transaction_has_one_error(run):
+    done = run("-q DB", "BEGIN;\nINSERT INTO books VALUES (1);\nINSERT INTO nope VALUES (1);\nCOMMIT;\n")
+    assert (done.code, done.stderr.count("error:")) == (1, 1)
+    assert "rolled back" in done.stderr
+    assert run("DB 'SELECT count(*) FROM books'").stdout == "0\n"
