@@ -98,6 +98,16 @@ def test_a_migration_may_write_first_and_set_the_pragma_itself(projects, caplog)
     assert "no effect" in caplog.text
 
 
+def test_a_revision_that_fails_leaves_nothing_and_the_one_before_it_stays(projects):
+    project = projects[0]
+    for steps in 'op.drop_table("bills")', 'op.drop_table("orders"); op.execute("nonsense")':
+        with open(command.revision(project.config).path, "a") as script:
+            script.write(f"\ndef upgrade(): {steps}")
+    with pytest.raises(sa.exc.DBAPIError):
+        command.upgrade(project.config, "head")
+    assert list(project.rows()) == ["orders", "users"]
+
+
 def alter(connection):
     with Operations(MigrationContext.configure(connection)).batch_alter_table("users") as batch:
         batch.alter_column("name", nullable=False)

@@ -125,7 +125,8 @@ def test_a_commit_that_fails_leaves_nothing_for_the_next_user_of_the_pool(engine
 def test_with_autocommit_a_failed_insert_counts_the_rows_that_stay(engine_with, returns):
     engine = engine_with("autocommit=true")
     insert = sa.insert(Account).returning(Account.made) if returns else sa.insert(Account)
+    insert = insert.execution_options(insertmanyvalues_page_size=40)
     with engine.connect() as connection, pytest.raises(sa.exc.IntegrityError) as raised:
-        connection.execute(insert, [{"number": number % 1500} for number in range(1501)])
+        connection.execute(insert, [{"number": number % 100} for number in range(101)])
     assert f"{len(balances(engine)):,} rows" in str(raised.value.orig)
     assert raised.value.orig.outcome is Outcome.APPLIED

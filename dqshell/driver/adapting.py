@@ -13,7 +13,7 @@ from ..errors import ProgrammingError
 from ..wire.values import Value
 from .statement import bound
 
-_PLAIN = frozenset((int, float, str, bytes, bool, type(None)))
+_PLAIN: frozenset[type] = frozenset((int, float, str, bytes, bool, type(None)))
 
 
 def sql_parameters(sql: str, given: Any) -> list[Value]:
@@ -38,11 +38,16 @@ def sql_values(objects: Iterable[Any]) -> list[Value]:
     values = list(objects)
     if not values:
         return values
-    adapters = _adapters()
-    plain = _PLAIN.difference(adapters) if adapters else _PLAIN
+    plain = plain_types()
     if plain.issuperset(map(type, values)):
         return values
+    adapters = _adapters()
     return [value if type(value) in plain else _converted(_adapted(value, adapters)) for value in values]
+
+
+def plain_types() -> frozenset[type]:
+    """The types whose objects are SQL values as they are."""
+    return _PLAIN.difference(_adapters())
 
 
 def _adapters() -> Mapping[type, Any]:

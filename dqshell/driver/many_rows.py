@@ -10,7 +10,7 @@ from typing import Any
 
 from ..errors import Error, LocalProtocolError, NotApplied, Outcome, PartlyDone, ProgrammingError, counted
 from ..wire.values import MAX_PARAMS, Value
-from .adapting import is_sequence, sql_parameters, sql_values
+from .adapting import is_sequence, plain_types, sql_parameters, sql_values
 from .bulk import Bulk, most_rows
 from .pack import Pack
 from .servers import OURS
@@ -134,8 +134,11 @@ class ManyRows:
     def _take(self, rows: Iterator[Any]) -> None:
         """Copy each row when it is given, because an iterator may reuse it."""
         sql, full = self.statement.sql, self._most * self._width
+        are_plain = plain_types().issuperset
         for row in rows:
-            self._taken += bound(sql, sql_parameters(sql, row))  # type: ignore[arg-type]
+            if not (type(row) is tuple and len(row) == self._width and are_plain(map(type, row))):
+                row = bound(sql, sql_parameters(sql, row))
+            self._taken += row
             if len(self._taken) == full or self._failure is not None:
                 self._send()
 

@@ -52,10 +52,8 @@ def with_outcome(raised: BaseException, verdict: Error) -> BaseException:
     facts = {name: getattr(verdict, name) for name in ("outcome", "message", "advice", "node", "statement", "stays")}
     facts |= vars(verdict)
     vars(both).update({name: fact for name, fact in facts.items() if not hasattr(raised, name)})
-    vars(both)["__notes__"] = [
-        *getattr(raised, "__notes__", ()),
-        f"{verdict.message}; outcome: {verdict.outcome.value}",
-    ]
+    note = f"outcome of the statement: {verdict.outcome.value}"
+    vars(both)["__notes__"] = [*getattr(raised, "__notes__", ()), note]
     return both
 
 

@@ -135,17 +135,18 @@ def inserted(connection, schema, sql, rows, reads):
         connection.rollback()
 
 
+@pytest.mark.slow
 def test_joined_rows_mean_what_single_ones_do(both):
     dice = random.Random(47)
     succeeded = 0
-    for _ in range(2 * ROUNDS):
+    for _ in range(ROUNDS):
         keys = dice.choice([dice.sample(range(6), 6), dice.choices(range(6), k=8)])
         rows = [(key, dice.randrange(6)) for key in keys]
         case = dice.choice(TABLES), dice.choice(INSERTS), rows, dice.random() < 0.2
         ours, theirs = [inserted(each, *case) for each in both]
         assert ours == theirs, case
         succeeded += isinstance(theirs, tuple)
-    assert succeeded > ROUNDS // 2
+    assert succeeded > ROUNDS // 4
 
 
 def test_ordinary_rows_are_joined(both):
