@@ -7,6 +7,7 @@ names itself with its id.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from ..driver import ROLE_NAMES, SPARE, VOTER, ServerInfo
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
 BLANK = "another node runs at its address, without data"
 
 
+@dataclass(eq=False)
 class Node:
     """One node: what the cluster knows about it, and what it says itself.
 
@@ -36,21 +38,20 @@ class Node:
     certificate_days  how long its certificate is valid; None without one
     """
 
-    def __init__(self, address: str, id: int | None = None, error: Error | None = None) -> None:
-        self.address = address
-        self.id = id
-        self.role: int | None = None
-        self.is_leader = False
-        self.is_replaced = False
-        self.latency: float | None = None
-        self.failure_domain: int | None = None
-        self.weight: int | None = None
-        self.named_leader: str | None = None
-        self.named_id: int | None = None
-        self.listed_as: str | None = None
-        self.members: list[ServerInfo] = []
-        self.certificate_days: float | None = None
-        self.error = error
+    address: str
+    id: int | None = None
+    error: Error | None = None
+    role: int | None = None
+    is_leader: bool = False
+    is_replaced: bool = False
+    latency: float | None = None
+    failure_domain: int | None = None
+    weight: int | None = None
+    named_leader: str | None = None
+    named_id: int | None = None
+    listed_as: str | None = None
+    members: list[ServerInfo] = field(default_factory=list)
+    certificate_days: float | None = None
 
     @property
     def claims_to_lead(self) -> bool:

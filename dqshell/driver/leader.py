@@ -7,6 +7,7 @@ search ends only with a connection to a node that says that it leads itself.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from time import monotonic
 
 from ..errors import DatabaseError, Error, NoLeader, Unavailable
@@ -52,15 +53,15 @@ class Verdict:
         return f"{self.address}: {self.said} ({self.milliseconds:.0f} ms)"
 
 
+@dataclass(eq=False)
 class _Candidate:
     """One node of the search: when to ask it again, and its last answer."""
 
-    def __init__(self, address: str) -> None:
-        self.address = address
-        self.asking = False
-        self.due = 0.0
-        self.pause = _FIRST_PAUSE
-        self.verdict: Verdict | None = None
+    address: str
+    asking: bool = False
+    due: float = 0.0
+    pause: float = _FIRST_PAUSE
+    verdict: Verdict | None = None
 
     def postpone(self) -> None:
         """Wait longer before the next attempt, up to a limit and with jitter, so that clients do not ask in step."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from ..errors import Error, Outcome, TransactionLost, Unavailable
 
@@ -19,6 +20,7 @@ _PRIVATE_KEY = (
 )
 
 
+@dataclass(eq=False)
 class Place:
     """A position in a script.
 
@@ -29,12 +31,11 @@ class Place:
     resume          the number from which the input can be resumed; 0 if it cannot
     """
 
-    def __init__(self, file: str | None, line: int, number: int, is_one_of_many: bool = False) -> None:
-        self.file = file
-        self.line = line
-        self.number = number
-        self.resume = 0
-        self.is_one_of_many = is_one_of_many
+    file: str | None
+    line: int
+    number: int
+    is_one_of_many: bool = False
+    resume: int = 0
 
     def __str__(self) -> str:
         return f"{self.file}: line {self.line}" if self.file else f"line {self.line}"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection, Iterator, Sequence
+from dataclasses import dataclass
 from itertools import chain, islice
 from math import inf
 from typing import Any
@@ -22,14 +23,14 @@ _DIGITS = 18  # that an integer can have for certain
 _QUOTES = "; if some fields are quoted, use --quote '\"'"
 
 
+@dataclass(eq=False)
 class Chunk:
     """`count` records, converted to a `pack` of rows if none is bad. `record` returns one, by its position."""
 
-    def __init__(self, pack: Pack | None, count: int, record: Callable[[int], Any]) -> None:
-        self.pack = pack
-        self.count = count
-        self.record = record
-        self.size = 0  # size of everything read so far, in bytes
+    pack: Pack | None
+    count: int
+    record: Callable[[int], Any]
+    size: int = 0  # size of everything read so far, in bytes
 
 
 class RowMaker:
