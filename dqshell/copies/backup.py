@@ -12,25 +12,25 @@ from contextlib import closing
 from dataclasses import asdict, dataclass
 from hashlib import sha256
 from time import gmtime, strftime, time
-from typing import BinaryIO
+from typing import TYPE_CHECKING, BinaryIO
 
 from .. import __version__, small_files
 from ..cluster.progress import Progress
 from ..cluster.target import Target
-from ..datadir.data_owner import owner_of, steady
-from ..datadir.data_places import DataPlace
-from ..datadir.inspect import own_member
 from ..datadir.page_file import PageFile, check, check_integrity
 from ..draft import Draft, close, explained
 from ..driver import Connection
 from ..errors import Error, Interrupted, ProgrammingError, Refused
 from ..interrupts import look
 from ..shell_command import shell_command
-from ..storage.directory import DataDirectory, read_directory
 from ..storage.header import SCHEMA_VERSION
 from ..storage.pages import Sizes
 from ..storage.source import PIECE
 from .dump import fetch, no_database
+
+if TYPE_CHECKING:
+    from ..datadir.data_places import DataPlace
+    from ..storage.directory import DataDirectory
 
 
 @dataclass(frozen=True)
@@ -152,6 +152,11 @@ def extract(place: DataPlace, database: str, path: str, progress: Progress) -> t
     have the database. If the database is damaged, the readable part is written without a manifest, and Error is raised,
     too.
     """
+    # A backup from a node needs none of these, which take as long to import as 20 MB take to copy.
+    from ..datadir.data_owner import owner_of, steady
+    from ..datadir.inspect import own_member
+    from ..storage.directory import read_directory
+
     begun = time()
     with Draft(path) as main, Draft(path + ".json") as note:
         pages = _Extraction(database, main.file)

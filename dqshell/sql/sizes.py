@@ -17,9 +17,9 @@ _PAGE_HEADER = 8  # bytes
 _OBJECTS = """SELECT name, type, tbl_name, EXISTS (SELECT 1 FROM pragma_index_info(o.name, 'main'))
     FROM main.sqlite_master AS o WHERE rootpage"""
 _FILE = "SELECT page_count, freelist_count, page_size FROM pragma_page_count, pragma_freelist_count, pragma_page_size"
-# GROUP BY might sort in a temporary file, which crashes old servers.
+# GROUP BY might sort in a temporary file, which crashes old servers. On a node, the column pgsize has garbage.
 _PAGES = """SELECT count(*), total(pagetype = 'leaf'), total(pagetype = 'internal'), total(ncell),
-    total(ncell * (pagetype = 'leaf')), total((pgsize - unused) * (pagetype = 'leaf'))
+    total(ncell * (pagetype = 'leaf')), total(unused * (pagetype = 'leaf'))
     FROM dbstat WHERE name IN ({})"""
 
 
@@ -61,8 +61,9 @@ def measure(ask: Ask) -> Sizes:
         some = objects[begin : begin + _AT_ONCE]
         sql = " UNION ALL ".join(_PAGES.format(_names(name)) for name, *_ in some)
         for (name, kind, table, is_index), figures in zip(some, ask(sql), strict=True):
-            used, leaves, inner, cells, in_leaves, filled = map(int, figures)
-            needed = _leaves_needed(in_leaves, filled - _PAGE_HEADER * leaves, page_size - _PAGE_HEADER)
+            used, leaves, inner, cells, in_leaves, unused = map(int, figures)
+            room = page_size - _PAGE_HEADER
+            needed = _leaves_needed(in_leaves, room * leaves - unused, room)
             saved = max(leaves - needed, 0)
             gain += saved + inner * saved // max(leaves, 1)
             # The inner pages of an index have entries, too. A table WITHOUT ROWID is stored as an index.

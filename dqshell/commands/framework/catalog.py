@@ -60,6 +60,7 @@ _ENTRIES = (
     Entry("Data", "restore", "data.copies", "put a SQLite file into a database of the cluster"),
     Entry("Data", "sessions", "data.sessions", "show or remove what --exactly-once keeps in a database"),
     Entry("Data", "settle", "data.sessions", "find out what became of transactions in doubt"),
+    Entry("Data", "size", "data.size", "show what fills a database: tables, indexes and free pages"),
     Entry("Kubernetes", "kube", "kube.choosing", "find out why it is slow, see its objects, and get them back"),
     Entry("Kubernetes", "kube delete", "kube.changing", "delete an object that is stuck or damaged"),
     Entry("Kubernetes", "kube export", "kube.exporting", "write manifests, or copy all keys into etcd"),

@@ -231,7 +231,7 @@ def given_options(
     one is how often it was given. `before`: no options follow the first word. `notice` hears of overridden values.
     """
     flags = {flag for option in options for flag in option.opts}
-    changed = [f"-{word}" if f"-{word.partition('=')[0]}" in flags else word for word in words]
+    changed = [f"-{word}" if word[:1] == "-" and f"-{word.partition('=')[0]}" in flags else word for word in words]
     has_number = any(word[:1] == "-" and word[1:2].isdigit() for word in words)
     ctx = read(options, changed, command, allow_interspersed_args=not before, ignore_unknown_options=has_number)
     for text in ctx.meta[OVERRIDDEN]:

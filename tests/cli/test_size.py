@@ -1,0 +1,131 @@
+"""size, .size and .references, with SQLite itself as the referee."""
+
+from __future__ import annotations
+
+import json
+import random
+import sqlite3
+from contextlib import closing
+from functools import partial
+
+import pytest
+
+from dqshell.commands.data import measuring
+from dqshell.copies import dump
+from tests.cli.program import within
+from tests.conftest import server_version
+from tests.driver.nodes import leader_of
+from tests.facts import Facts
+
+FILLED = """
+CREATE TABLE big (id INTEGER PRIMARY KEY, data);
+CREATE TABLE keyed (k TEXT PRIMARY KEY, v) WITHOUT ROWID;
+CREATE INDEX "by data" ON big (data);
+CREATE VIEW seen AS SELECT 1;
+WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 6000)
+INSERT INTO big SELECT i, printf('%0*d', 20 + i * 37 % 200, i * 7919 % 6007) FROM s;
+INSERT INTO keyed SELECT id, zeroblob(IIF(id = 1, 50000, 30)) FROM big WHERE id <= 900;
+DELETE FROM big WHERE id % 3 OR id > 4500;
+"""
+
+LINKED = """
+CREATE TABLE project (id INTEGER PRIMARY KEY, name TEXT COLLATE NOCASE UNIQUE);
+CREATE TABLE host (id INTEGER PRIMARY KEY, project REFERENCES Project ON DELETE CASCADE,
+    parent REFERENCES host ON DELETE CASCADE);
+CREATE TABLE disk (host REFERENCES host ON DELETE CASCADE, slot, PRIMARY KEY (slot, host)) WITHOUT ROWID;
+CREATE TABLE part (s, h, FOREIGN KEY (s, h) REFERENCES disk ON DELETE CASCADE);
+CREATE TABLE note (id INTEGER PRIMARY KEY, about REFERENCES project (name) ON DELETE SET NULL);
+CREATE TABLE reply (note REFERENCES note);
+CREATE TABLE lost (x REFERENCES nowhere);
+INSERT INTO project VALUES (1, 'web'), (2, 'db'), (3, 'idle');
+INSERT INTO note VALUES (1, 'WEB'), (2, 'db');
+INSERT INTO reply VALUES (1);
+"""
+
+
+@pytest.fixture
+def run(cluster):
+    return partial(within, "-s", ",".join(cluster.addresses))
+
+
+def by_name(done) -> dict:
+    assert done.code == 0, done
+    return {row["name"]: row for row in json.loads(done.stdout)}
+
+
+def test_sizes_are_those_that_sqlite_finds(run, cluster, database, tmp_path, monkeypatch) -> None:
+    assert run(database, FILLED).code == 0
+    found = by_name(run("size", database, "-f", "json"))
+    assert [found[name]["rows"] for name in ("big", "by data", "keyed", "sqlite_schema")] == [1500, 1500, 900, 4]
+    assert (found["by data"]["type"], found["by data"]["table"]) == ("index", "big")
+    total = found["(total)"]["pages"]
+    assert sum(row["pages"] for row in found.values() if row["type"] in ("table", "index", "free")) == total
+
+    assert run("backup", database, f"{tmp_path}/copy.db").code == 0
+    assert found["(total)"]["bytes"] == (tmp_path / "copy.db").stat().st_size
+    assert by_name(run("-f", "json", database, ".size")) == found
+    assert by_name(within("size", "--directory", f"{tmp_path}/copy.db", "-f", "json")) == found
+    home = cluster.nodes[leader_of(cluster) - 1].home
+    assert by_name(within("size", database, "--directory", str(home), "-f", "json")) == found
+    monkeypatch.setattr(measuring, "can_measure", lambda _: False)
+    assert by_name(run("size", database, "-f", "json")) == found
+
+    with closing(sqlite3.connect(tmp_path / "copy.db")) as copy:
+        assert copy.execute("PRAGMA freelist_count").fetchone() == (found["(free pages)"]["pages"],)
+        copy.execute("VACUUM")
+        gain = total - copy.execute("PRAGMA page_count").fetchone()[0]
+    assert gain > 1.5 * found["(free pages)"]["pages"]
+    assert found["(VACUUM frees)"]["pages"] == pytest.approx(gain, rel=0.1)
+
+    if server_version() >= (1, 18, 3):
+        monkeypatch.setattr(dump, "sends_pages", lambda _: False)
+        assert run(database, "CREATE TABLE gone (a); DROP TABLE gone").code == 0
+        done = run("size", database, "-f", "json")
+        assert (by_name(done)["(total)"]["pages"], done.stderr) == (total, Facts("as after a VACUUM"))
+        assert by_name(done)["(VACUUM frees)"]["pages"] == pytest.approx(gain, rel=0.1)
+
+
+@pytest.mark.parametrize("create", ["", "true"])
+def test_a_mistyped_database_has_no_size(create, run, database) -> None:
+    done = run("size", database, DQSHELL_CREATE=create)
+    assert (done.code, done.stdout, done.first) == (1, "", Facts("no database"))
+
+
+def test_references_are_the_rows_that_a_delete_would_touch(run, database) -> None:
+    chance = random.Random(1)
+    hosts = [(n, chance.choice([1, 2, 2, 2]), chance.randint(1, n)) for n in range(1, 1500)]
+    script = f"""{LINKED} INSERT INTO host VALUES {", ".join(map(str, hosts))};
+        INSERT INTO disk SELECT id, 'it''s ' || id FROM host WHERE id % 2;
+        INSERT INTO part SELECT slot, host FROM disk;"""
+    assert run(database, script).code == 0
+    with closing(sqlite3.connect(":memory:")) as referee:
+        referee.executescript(f"PRAGMA foreign_keys=ON; {script}")
+        counts = "SELECT (SELECT count(*) FROM disk), (SELECT count(*) FROM part)"
+        before = referee.execute(counts).fetchone()
+        referee.execute("DELETE FROM project WHERE id = 1")
+        disks, parts = (old - new for old, new in zip(before, referee.execute(counts).fetchone(), strict=True))
+    done = run("-f", "json", database, ".references project 1")
+    rows = {(row["table"], row["columns"], row["direct"]): row["rows"] for row in json.loads(done.stdout)}
+    assert rows.pop(("host", "parent", False)) > 400
+    assert rows == {
+        ("host", "project", True): sum(project == 1 for _, project, _ in hosts),
+        ("note", "about", True): 1,
+        ("disk", "host", False): disks,
+        ("part", "s, h", False): parts,
+    }
+    assert run("-f", "json", database, ".references PROJECT name=Web").stdout == done.stdout
+    assert run(database, '.references disk "it\'s 7" 7').stdout == "part|s, h|disk|yes|1|CASCADE\n"
+
+
+def test_a_row_without_references_or_a_wrong_key_is_explained(run, database) -> None:
+    assert run(database, LINKED).code == 0
+    done = run(database, "BEGIN", ".references project 3", "ROLLBACK")
+    assert (done.code, done.stdout, done.stderr) == (0, "", Facts("no row refers"))
+    for words, facts in {
+        "project 4": Facts("has no row", 4),
+        "project '1 OR 1'": Facts("has no row"),
+        "nowhere 1": Facts("no table nowhere"),
+        "disk 1": Facts("slot, host"),
+    }.items():
+        done = run(database, f".references {words}")
+        assert (done.code, done.first) == (1, facts)
