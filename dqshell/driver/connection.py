@@ -311,7 +311,10 @@ class Connection(Exchange, ABC):
         if isinstance(frame, FilesStart):
             self._discard_files(frame)
             return messages.Files([])
-        return self._decode(frame)
+        response = self._decode(frame)
+        if isinstance(request, messages.Open) and isinstance(response, messages.Db):
+            self._database = request.name
+        return response
 
     def foresee(self, *requests: tuple[messages.Request, int]) -> None:
         """Send requests, with their schema bytes, that will be made next in this order.

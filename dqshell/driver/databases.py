@@ -13,6 +13,7 @@ from __future__ import annotations
 from binascii import crc32
 from collections.abc import Sequence
 from contextlib import closing
+from time import monotonic
 
 from ..errors import ConnectionLost, DatabaseError, NotSent, ProgrammingError
 from ..wire.messages import SPARE, STANDBY, Failure, Open, QuerySql, ServerInfo
@@ -23,6 +24,7 @@ from .servers import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, KINDS, Releases, iden
 from .servers.shrinking import Shape
 
 _LARGE = 1 << 24  # bytes; larger databases are compared only by their size
+_SLOW = 3.0  # seconds; a copy that takes longer to arrive counts as large
 _IN_NAMES = list(map(chr, range(0x21, 0x7F)))
 _ROUNDS = 9
 _PATIENCE = 1.0  # seconds; a node that answers LEADER but then stays silent for this long is copying a database
@@ -82,6 +84,7 @@ class _Copies:
         self._address = address
         self._network = network
         self._connection: Connection | None = None
+        self._large = _LARGE
 
     def connect(self) -> Connection:
         """The connection, or a new one if it was closed while a large database arrived."""
@@ -112,14 +115,19 @@ class _Copies:
 
         Servers up to 1.18.2 answer with empty files if there is none.
         """
-        content = size = 0
+        content = size = main = 0
+        end = 0.0
         try:
             for event in self.connect().dump(database):
                 if isinstance(event, bytes):
                     content = crc32(event, content)
+                    if monotonic() > end:
+                        self._large = 0  # so that later copies are described in the same way
+                        return -main
                 elif hasattr(event, "size"):
-                    if size + event.size > _LARGE:
-                        return -(size or event.size)  # of the main file, which seldom changes
+                    main, end = main or event.size, end or monotonic() + _SLOW
+                    if size + event.size > self._large:
+                        return -main  # the size of the main file seldom changes
                     size += event.size
         except ProgrammingError as error:
             if error.code != 1002:

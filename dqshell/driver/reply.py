@@ -82,7 +82,8 @@ class ReplyTimeout:
             what = f"no answer for {silent:.1f} s, and {other} took over in the meantime"
             raise NoAnswer(what, node=node, advice=OutcomeUnknown.advice)
         self._listener.waiting(f"waiting for the answer of {node} ({silent:.0f} s)")
-        if silent >= _LONG and not self._is_told:
+        # By then, the connection has noticed if the network is the cause.
+        if silent >= max(_LONG, 3 * link.limits.step) and not self._is_told:
             self._is_told = True
             self._listener.stuck(f"{node} has not answered for {silent:.0f} s, and no other node leads")
         self._looks += min(monotonic() - begun, _LOOK_AGAIN)  # longer only if this process was stopped

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 import stat
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from time import monotonic, strftime
 from typing import TYPE_CHECKING
 
@@ -63,7 +63,7 @@ class Console(Listener):
         self.cluster = ""  # the name with which it was chosen
         self.prompt_color = "none"
         self.must_be_fresh = False  # whether reads must be current: see check_reads
-        self.has_statement_timeout = False  # whether the command has that option
+        self.lacks: Container[str] = ()  # options that the command does not have, so that no hint names them
         self.listed: Mapping[int, str] = {}  # addresses by id from a cluster.yaml, until they were compared
         self._status = ""  # what the line shows that the next message replaces: "waiting", "progress" or nothing
         self._last_detail = ""
@@ -271,7 +271,7 @@ class Console(Listener):
 
     def stuck(self, message: str) -> None:
         if not self.shows_progress:  # otherwise `waiting` shows it
-            limit = ", and --statement-timeout SECONDS limits it" if self.has_statement_timeout else ""
+            limit = "" if "statement_timeout" in self.lacks else ", and --statement-timeout SECONDS limits it"
             self.notice(f"{message}. Ctrl-C or SIGTERM ends the wait{limit}")
 
     def progress(self, message: str) -> None:
@@ -297,10 +297,9 @@ class Console(Listener):
         if self._assume_yes:
             return
         if not self.environment.interactive:
-            raise Refused(
-                f"not done without confirmation: {question}",
-                advice="Use --yes. For a dot-command, start dqshell with it.",
-            )
+            advice = "Use --yes. For a dot-command, start dqshell with it."
+            advice = "Run it on a terminal." if "yes" in self.lacks else advice
+            raise Refused(f"not done without confirmation: {question}", advice=advice)
         self.say(f"{question}. Go on? [y/N] ", end="")
         answer = b""
         asked = monotonic()

@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import ast
+from io import BytesIO, StringIO
 
 import pytest
 
+from dqshell.commands.framework.call import open_console
 from dqshell.commands.framework.catalog import COMMANDS
+from dqshell.environment import Environment
+from dqshell.errors import Refused
 from tests.commands.hints import Definition, Mention, read, shown_by
 
 OPTIONS = {
@@ -47,6 +51,7 @@ def may_name(command: str, definition: str, mention: Mention) -> bool:
 
 
 @pytest.mark.slow
+@pytest.mark.slow
 def test_every_option_that_a_message_names_exists() -> None:
     found = [(command, definition, mention) for command in COMMANDS for definition, mention in shown_by(command)]
     assert ("import", "--skip") in {(command, mention.option) for command, _, mention in found}
@@ -71,3 +76,15 @@ def test_the_search_finds_options_and_their_commands(source: str, expected: list
     definition = Definition("")
     read(ast.parse(source, mode="eval"), definition)
     assert [(mention.option, mention.command) for mention in definition.mentions] == expected
+
+
+@pytest.mark.parametrize("command", ["sql", "import"])
+def test_the_console_names_only_options_of_its_command(command: str) -> None:
+    stderr = StringIO()
+    values = {str(option.name): None for option in COMMANDS[command].load().options}
+    console = open_console(Environment(BytesIO(), StringIO(), stderr, {}), values)
+    console.stuck("no answer")
+    with pytest.raises(Refused) as caught:
+        console.confirm("Create it")
+    assert ("--statement-timeout" in stderr.getvalue()) == ("--statement-timeout" in OPTIONS[command])
+    assert ("--yes" in caught.value.advice) == ("--yes" in OPTIONS[command])

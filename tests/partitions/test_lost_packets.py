@@ -210,6 +210,14 @@ def test_a_slow_link_works(one: Site) -> None:
         assert session.run("SELECT substr(n, 1, 20000) FROM t").fetchall() == [(value[:20000],)]
 
 
+def test_the_first_look_at_a_database_does_not_copy_it_over_a_slow_link(one: Site, tmp_path: Path) -> None:
+    judged(one, "INSERT INTO t VALUES (randomblob(2000000))")
+    one.slow_client()
+    with soon():
+        done = dqshell("-s", one.servers, DB, "SELECT count(*) FROM t", DQSHELL_CREATE="", XDG_STATE_HOME=str(tmp_path))
+    assert done.stdout == "1\n", done
+
+
 @pytest.mark.usefixtures("trusting")
 @pytest.mark.parametrize("tls", [False, True])
 def test_a_node_that_is_frozen_is_waited_for(new_site: NewSite, tls: bool) -> None:

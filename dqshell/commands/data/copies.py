@@ -96,13 +96,14 @@ def is_node_address(text: str) -> bool:
 
 
 def _from_leader(console: Console, target: Target, copy: Callable[[Connection], Copied]) -> Copied:
-    """Copy from the leader, and again if the leadership moves during that, or the network drops the connection."""
+    """Copy from the leader, again if the leadership moves during that, and once more if the network loses it."""
     for attempt in range(_ATTEMPTS, 0, -1):
         with connect_to_leader(console, target, patient=attempt < _ATTEMPTS) as connection:
             try:
                 return copy(connection)
             except (NotLeader, ReadCutOff) as error:
-                if attempt == 1 or not (isinstance(error, NotLeader) or isinstance(error.__cause__, ConnectionDropped)):
+                is_first_drop = attempt == _ATTEMPTS and isinstance(error.__cause__, ConnectionDropped)
+                if attempt == 1 or not (isinstance(error, NotLeader) or is_first_drop):
                     raise
                 console.notice(f"{error.node}: {error.message}; copying again")
     raise AssertionError("the last attempt ends")

@@ -252,7 +252,6 @@ class Call:
         """A session for these options. `asks`: ask before creating a table for commit tokens."""
         cluster, console, values = self.target, self.console, self.values
         console.listed = cluster.listed
-        console.has_statement_timeout = "statement_timeout" in values
         console.must_be_fresh = self.must_be_fresh
         session = Session(
             cluster.addresses,
@@ -346,6 +345,7 @@ def open_console(
     """
     result = Settings()
     output = (kind or Console)(environment, result, assume_yes=bool(values.get("yes")), verbosity=verbosity(values))
+    output.lacks = {"yes", "statement_timeout"} - values.keys()
     usual, mode = "list", values.get("format")
     if environment.stdout_is_terminal:
         result.for_terminal = True
