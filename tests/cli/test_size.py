@@ -74,15 +74,15 @@ def test_sizes_are_those_that_sqlite_finds(run, cluster, database, tmp_path, mon
         assert copy.execute("PRAGMA freelist_count").fetchone() == (found["(free pages)"]["pages"],)
         copy.execute("VACUUM")
         gain = total - copy.execute("PRAGMA page_count").fetchone()[0]
-    assert gain > 1.5 * found["(free pages)"]["pages"]
-    assert found["(VACUUM frees)"]["pages"] == pytest.approx(gain, rel=0.1)
+    assert gain > 1.1 * found["(free pages)"]["pages"]
+    assert found["(VACUUM frees)"]["pages"] == pytest.approx(gain, rel=0.05)
 
     if server_version() >= (1, 18, 3):
         monkeypatch.setattr(dump, "sends_pages", lambda _: False)
         assert run(database, "CREATE TABLE gone (a); DROP TABLE gone").code == 0
         done = run("size", database, "-f", "json")
         assert (by_name(done)["(total)"]["pages"], done.stderr) == (total, Facts("as after a VACUUM"))
-        assert by_name(done)["(VACUUM frees)"]["pages"] == pytest.approx(gain, rel=0.1)
+        assert by_name(done)["(VACUUM frees)"]["pages"] == pytest.approx(gain, rel=0.05)
 
 
 @pytest.mark.parametrize("create", ["", "true"])

@@ -1,0 +1,25 @@
+"""Warn if a statement has made it dangerous for other programs to copy the database."""
+
+from __future__ import annotations
+
+from ..driver import Session
+from ..driver.servers import CRASHES_ON_DUMP
+from ..driver.servers.shrinking import SHAPE, Shape
+from ..driver.statement import Statement
+from ..output.console import Console
+from .reading import ask_aside
+
+
+def warn_of_copies(statement: Statement, session: Session, console: Console) -> None:
+    """Call it after a VACUUM, or PRAGMA auto_vacuum."""
+    is_question = statement.pragma is not None and statement.pragma[1] is None
+    if is_question or not session.kind.may(CRASHES_ON_DUMP):
+        return
+    for shape in map(Shape.from_row, ask_aside(session, SHAPE)):
+        if shape.auto_vacuum or (statement.verb == "VACUUM" and shape.danger):
+            when = "With auto_vacuum" if shape.auto_vacuum else "Until 1,000 pages have been written"
+            message = (
+                f"dqlite 1.18.3 and later crash when they copy a database that has shrunk. {when}, a node may die if "
+                f"another program dumps {session.database!r}; dqshell's backup is safe. {shape.cure(session.database)}"
+            )
+            console.tell("warning", message, shown=True)

@@ -1,0 +1,253 @@
+"""No command sends a DUMP that may crash a node, and none takes a request to the next node after one has died."""
+
+from __future__ import annotations
+
+import sqlite3
+import subprocess
+from collections.abc import Iterator
+from contextlib import closing
+from itertools import count
+from pathlib import Path
+
+import pytest
+
+from dqshell.copies import dump
+from dqshell.driver import Connection, Session
+from dqshell.driver.exchange import Exchange
+from dqshell.driver.servers.shrinking import GROW
+from dqshell.errors import Cancelled
+from dqshell.sandbox.local import Sandbox
+from dqshell.wire import messages
+from tests.cli.program import Finished, Running, command, surroundings, within
+from tests.conftest import STEADY_LATENCY_MS, UNHURRIED_MS, ClusterFactory, running_sandbox
+from tests.driver.nodes import leader_of, wait_until
+from tests.facts import Facts
+
+crashing = pytest.mark.servers(since="1.18.3")
+
+FILL = """CREATE TABLE t (b);
+WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 3000)
+INSERT INTO t SELECT zeroblob(4000) FROM s;"""
+
+ODD = """
+CREATE TABLE "a b" (id INTEGER PRIMARY KEY AUTOINCREMENT, at DATETIME, yes BOOLEAN, v, twice AS (id * 2) STORED);
+INSERT INTO "a b" (id, at, yes, v) VALUES (3, NULL, NULL, 'a' || char(0) || 'b'), (5, 7, 5, CAST(x'ff41' AS TEXT)),
+    (8, '2020', 0, x''), (9, 1, 1, ''), (10, 1, 1, 0.1), (11, 1, 1, -9223372036854775808), (12, 1, 1, '4142'),
+    (99, 1, 1, 1);
+DELETE FROM "a b" WHERE id = 99;
+CREATE TABLE keyed (k TEXT PRIMARY KEY, n CHECK (n > 0)) WITHOUT ROWID;
+INSERT INTO keyed VALUES ('x', 1);
+CREATE TABLE gaps (rowid, u UNIQUE);
+INSERT INTO gaps (_rowid_, rowid, u) VALUES (70, 'r', 1);
+CREATE INDEX by_v ON "a b" (v);
+CREATE VIEW seen AS SELECT id FROM "a b";
+CREATE TRIGGER noted AFTER INSERT ON gaps BEGIN DELETE FROM keyed; END;
+CREATE VIRTUAL TABLE words USING fts5(text);
+INSERT INTO words VALUES ('solaris');
+ANALYZE;
+PRAGMA user_version = 7;
+"""
+
+
+@pytest.fixture(scope="module")
+def nodes(launcher: list[str]) -> Iterator[Sandbox]:
+    """Not the shared cluster, because a fault here kills nodes."""
+    with running_sandbox(3, STEADY_LATENCY_MS, launcher) as sandbox:
+        yield sandbox
+        assert [node.state for node in sandbox.status(5)] == ["running"] * 3
+
+
+@pytest.fixture
+def dumps(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """The nodes that are asked for a copy. One that survives a harmful request may still have damaged memory."""
+    asked: list[str] = []
+    ask = Connection.dump
+    monkeypatch.setattr(Connection, "dump", lambda self, name: asked.append(self.address) or ask(self, name))
+    return asked
+
+
+def run(cluster: Sandbox, *words: str, **variables: str) -> Finished:
+    return within("-s", ",".join(cluster.addresses), *words, **variables)
+
+
+def shrink(cluster: Sandbox, database: str, rows: int = 300) -> Finished:
+    done = run(cluster, "-y", database, f"{FILL} DELETE FROM t WHERE rowid > {rows}; VACUUM")
+    assert done.code == 0, done
+    return done
+
+
+def follow(cluster: Sandbox, advice: str) -> None:
+    """Type the command at the end of the advice."""
+    line = advice.splitlines()[-1].strip().replace("dqshell", " ".join(command()), 1)
+    subprocess.run(line, shell=True, check=True, env=surroundings(DQSHELL_SERVERS=",".join(cluster.addresses)))
+
+
+def follower(cluster: Sandbox) -> str:
+    return cluster.addresses[leader_of(cluster) % 3]
+
+
+def rows(path: Path, sql: str = "SELECT count(*) FROM t") -> list:
+    with closing(sqlite3.connect(path)) as file:
+        file.text_factory = lambda data: ("text", data)
+        return file.execute(sql).fetchall()
+
+
+@crashing
+@pytest.mark.parametrize("by_pages", [True, False])
+def test_a_backup_after_vacuum_needs_no_dump(by_pages, nodes, database, dumps, tmp_path, monkeypatch) -> None:
+    if not by_pages:
+        monkeypatch.setattr(dump, "sends_pages", lambda _: False)
+    shrink(nodes, database)
+    done = run(nodes, "backup", database, f"{tmp_path}/copy.db")
+    assert (done.code, dumps, rows(tmp_path / "copy.db")) == (0, [], [(300,)]), done
+    assert run(nodes, "backup", "--verify", f"{tmp_path}/copy.db").code == 0
+    done = run(nodes, "dump", "--leader", database, "-o", str(tmp_path))
+    assert (done.code, dumps) == (0 if by_pages else 7, []), done
+
+
+@crashing
+def test_a_reader_that_held_the_checkpoint_up_does_no_harm(nodes, database, dumps, tmp_path) -> None:
+    assert run(nodes, database, f"{FILL} DELETE FROM t WHERE rowid > 2100").code == 0
+    with Session(nodes.addresses, database) as reader:
+        reader.run("BEGIN")
+        reader.run("SELECT count(*) FROM t").fetchall()
+        assert run(nodes, database, "VACUUM").code == 0
+    done = run(nodes, "backup", database, f"{tmp_path}/copy.db")
+    assert (done.code, dumps, rows(tmp_path / "copy.db")) == (0, [], [(2100,)]), done
+
+
+@crashing
+@pytest.mark.slow
+def test_backups_are_whole_while_the_database_shrinks_and_grows(nodes, database, tmp_path) -> None:
+    shrink(nodes, database)
+    grow = FILL.partition(";")[2].replace("3000", "900")
+    script = f"{grow} DELETE FROM t WHERE rowid > 300; VACUUM;\n" * 8
+    with Running("-s", ",".join(nodes.addresses), "--yes", database) as writer:
+        writer.say(script)
+        writer.stdin.close()
+        for number in count():
+            done = run(nodes, "backup", database, f"{tmp_path}/{number}.db")
+            assert done.code == 0, done
+            assert rows(tmp_path / f"{number}.db") in ([(300,)], [(1200,)])
+            if writer.process.poll() is not None:
+                break
+        writer.process.stdin = None
+    assert writer.process.returncode == 0
+
+
+@crashing
+def test_an_interrupted_copy_leaves_no_reader_behind(nodes, database, tmp_path, monkeypatch) -> None:
+    """One that stayed would hold up all checkpoints, so that the node's WAL grows for ever."""
+    assert run(nodes, database, f"{FILL} CREATE TABLE gone (a); DROP TABLE gone").code == 0
+
+    def interrupt(*_: object) -> None:
+        raise Cancelled
+
+    with monkeypatch.context() as patch:
+        patch.setattr(dump._Copy, "_tell", interrupt)
+        assert run(nodes, "backup", database, f"{tmp_path}/copy.db").code == 130
+    assert list(tmp_path.iterdir()) == []
+    # Only a checkpoint lets the leader survive this.
+    assert run(nodes, "-y", database, f"DELETE FROM t; VACUUM; {GROW}").code == 0
+    assert run(nodes, "dump", "--unsafe", "--leader", database, "-o", str(tmp_path)).code == 0
+
+
+@crashing
+def test_a_copy_by_rows_has_everything_that_one_by_pages_has(nodes, database, tmp_path, monkeypatch) -> None:
+    assert run(nodes, database, ODD).code == 0
+    assert run(nodes, "backup", database, f"{tmp_path}/pages.db").code == 0
+    monkeypatch.setattr(dump, "sends_pages", lambda _: False)
+    done = run(nodes, "backup", database, f"{tmp_path}/rows.db")
+    assert done.code == 0, done
+    assert (tmp_path / "rows.db").read_bytes() != (tmp_path / "pages.db").read_bytes()
+    tables = [name.decode() for ((_, name),) in rows(tmp_path / "pages.db", "SELECT name FROM pragma_table_list")]
+    for sql in [
+        *(f'SELECT * FROM "{name}"' for name in tables if not name.endswith("_schema")),
+        "SELECT type, name, tbl_name, sql FROM sqlite_master ORDER BY name",
+        "SELECT _rowid_ FROM gaps",
+        "SELECT * FROM words('solaris')",
+        "PRAGMA user_version",
+    ]:
+        assert rows(tmp_path / "rows.db", sql) == rows(tmp_path / "pages.db", sql), sql
+
+
+@crashing
+@pytest.mark.parametrize("is_automatic", [False, True])
+def test_followers_are_not_copied_until_the_advice_is_followed(is_automatic, nodes, database, dumps, tmp_path) -> None:
+    if is_automatic:
+        script = f"CREATE TABLE x (a); PRAGMA auto_vacuum=FULL; VACUUM; {FILL} DELETE FROM t WHERE rowid > 1500"
+        assert run(nodes, "-y", database, script).stderr == Facts("warning", "auto_vacuum")
+    else:
+        shrink(nodes, database)
+    node = follower(nodes)
+    commands = [
+        ["compare", database],
+        ["dump", node, database, "-o", str(tmp_path)],
+        ["backup", "--node", node, database, f"{tmp_path}/copy.db"],
+    ]
+    for words in commands:
+        done = run(nodes, *words)
+        assert (done.code, dumps, list(tmp_path.iterdir())) == (7, [], []), done
+    follow(nodes, done.stderr)
+    for words in commands:
+        assert run(nodes, *words).code == 0
+
+
+@crashing
+def test_our_own_vacuum_says_how_to_end_the_danger_for_other_programs(nodes, database) -> None:
+    done = shrink(nodes, database)
+    assert done.stderr == Facts("warning", "another program")
+    follow(nodes, done.stderr)
+    for address in nodes.addresses:
+        with nodes.network.connect(address) as connection:
+            assert list(connection.dump(database))
+
+
+@crashing
+def test_a_name_is_checked_without_a_copy(nodes, database, dumps, tmp_path) -> None:
+    shrink(nodes, database)
+    new_user = {"DQSHELL_CREATE": "", "XDG_STATE_HOME": str(tmp_path)}
+    assert run(nodes, database, "SELECT count(*) FROM t", **new_user).stdout == "300\n"
+    for _ in range(2):
+        assert run(nodes, f"{database}y", "SELECT * FROM t", **new_user).first == Facts("there is no database")
+    assert dumps == []
+
+
+@crashing
+def test_a_node_without_a_leader_is_copied_only_if_that_is_demanded(fresh_cluster, database, tmp_path) -> None:
+    cluster = fresh_cluster(2)
+    assert run(cluster, database, "CREATE TABLE t (a)").code == 0
+    leader = leader_of(cluster)
+    node = cluster.addresses[2 - leader]
+    wait_until(lambda: run(cluster, "dump", node, database, "-o", f"{tmp_path}/first").code == 0, "it has no copy")
+    cluster.kill(leader)
+    done = run(cluster, "dump", node, database, "-o", str(tmp_path))
+    assert (done.code, done.stderr) == (7, Facts("--directory", "--unsafe"))
+    assert run(cluster, "dump", "--unsafe", node, database, "-o", str(tmp_path)).code == 0
+
+
+@pytest.mark.parametrize("words", [["backup", "DB", "FILE"], ["compare", "DB"], ["DB", "SELECT 1"]], ids=" ".join)
+def test_a_request_that_kills_a_node_reaches_no_other(
+    words, fresh_cluster: ClusterFactory, database, tmp_path, monkeypatch
+) -> None:
+    """Here, each node dies that is asked for a copy, or for the database's size."""
+    cluster = fresh_cluster(3, UNHURRIED_MS)
+    assert run(cluster, database, "CREATE TABLE t (a)").code == 0
+    deadly = [messages.encode(messages.Dump(database)), b"sqlite_dbpage" if "compare" in words else b"page_count"]
+    killed: list[str] = []
+    send = Exchange._send
+
+    def kill(self: Exchange, request: bytes, reply_timeout: None) -> None:
+        if not any(part in request for part in deadly):
+            return send(self, request, reply_timeout)
+        number = cluster.addresses.index(self.address) + 1
+        killed.append(self.address)
+        cluster.pause(number)
+        send(self, request, reply_timeout)
+        return cluster.kill(number)
+
+    monkeypatch.setattr(Exchange, "_send", kill)
+    words = [{"DB": database, "FILE": f"{tmp_path}/copy.db"}.get(word, word) for word in words]
+    done = run(cluster, *words, DQSHELL_CREATE="", XDG_STATE_HOME=str(tmp_path))
+    assert (done.code, len(killed)) == (4, 1), done
+    assert done.stderr == Facts(killed[0], "may have crashed the node")
