@@ -24,9 +24,9 @@ def page_count(first_page: bytes) -> int:
 
 def is_older(first_page: bytes, other: bytes) -> bool:
     """Whether a first page cannot have followed the other one: the database is smaller, and no VACUUM explains it."""
-    schemas = [page[SCHEMA_VERSION : SCHEMA_VERSION + 4] for page in (first_page, other)]
-    shrinks_by_itself = any(other[AUTO_VACUUM : AUTO_VACUUM + 4])
-    return 0 < page_count(first_page) < page_count(other) and schemas[0] <= schemas[1] and not shrinks_by_itself
+    if not 0 < page_count(first_page) < page_count(other) or any(other[AUTO_VACUUM : AUTO_VACUUM + 4]):
+        return False
+    return first_page[SCHEMA_VERSION : SCHEMA_VERSION + 4] <= other[SCHEMA_VERSION : SCHEMA_VERSION + 4]
 
 
 def database_size(first_page: bytes) -> int:
