@@ -16,6 +16,7 @@ from .parsing import is_among, long, options_of
 
 _WIDEST = 100  # columns; longer lines are hard to read
 _NARROWEST = 40
+_SELDOM = "Also"  # the group of commands that are only named
 _UNBREAKABLE = "\N{NON-BREAKING HYPHEN}"
 
 _BEGIN = """\
@@ -27,6 +28,7 @@ Usage: dqshell [OPTIONS] [COMMAND] ...
   dqshell -s HOST:PORT DATABASE "SELECT 1"   run SQL and exit
   generate | dqshell -s HOST:PORT DATABASE   run a script
   dqshell -s HOST:PORT nodes                 show the cluster
+  sudo dqshell -C microk8s health            check that of a product
   dqshell sandbox                            a cluster to play with
   dqshell --version                          the versions
 """
@@ -72,14 +74,14 @@ def overview(width: int) -> str:
     """The help for the whole program."""
     page = _Page(width)
     page.write(_BEGIN)
-    for group in dict.fromkeys(entry.group for entry in COMMANDS.values()):
+    for group in dict.fromkeys(entry.group for entry in COMMANDS.values() if entry.group != _SELDOM):
         _section(
             page,
             group,
             [(one.name, one.help) for one in COMMANDS.values() if one.group == group and " " not in one.name],
         )
     page.write_paragraph()
-    page.write_text(_END)
+    page.write_text(f"{_SELDOM}: {', '.join(one.name for one in COMMANDS.values() if one.group == _SELDOM)}. {_END}")
     _section(page, "Exit codes", [(f"{int(code):>3}", what) for code, what in EXIT_CODE_MEANINGS.items()])
     return page.getvalue()
 
@@ -108,7 +110,7 @@ def dot_overview(commands: Mapping[str, Command], width: int) -> list[str]:
     """All dot-commands, in groups."""
     page = _Page(width)
     for group in dict.fromkeys(command.group for command in commands.values()):
-        inside = sorted((one for one in commands.values() if one.group == group), key=lambda one: one.name)
+        inside = [one for one in commands.values() if one.group == group]
         _section(page, group, [(f".{one.name} {one.arguments}".rstrip(), one.help) for one in inside])
     return page.getvalue().splitlines()
 

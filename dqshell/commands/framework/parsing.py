@@ -93,7 +93,9 @@ class Command(click.Command):
 
     def _unknown(self, flag: str, command: str) -> InterfaceError:
         known = [flag for option in self.options for flag in option.opts]
-        near = get_close_matches(flag, known, 3) or [one for one in known if len(flag) > 2 and one.startswith(flag)]
+        near = get_close_matches(flag, known, 3, 0.75) or [
+            one for one in known if len(flag) > 2 and one.startswith(flag)
+        ]
         if near:
             advice = f"Did you mean {' or '.join(near)}?"
         elif command.startswith("."):

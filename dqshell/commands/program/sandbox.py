@@ -77,7 +77,7 @@ def _words_that_connect(cluster: Sandbox) -> str:
 def playground(directory: str) -> dict[str, DotCommand]:
     """The commands for the nodes of the sandbox in this directory, as dot-commands."""
     declared = {name: DECLARED[f"sandbox {name}"] for name in (*_DONE, "status")}
-    return {name: ClusterCommand(one, "Sandbox", dir=directory, address=None) for name, one in declared.items()}
+    return {name: ClusterCommand(one, dir=directory, address=None) for name, one in declared.items()}
 
 
 @click.command(cls=Command)

@@ -15,7 +15,8 @@ from ..framework.options import connection_options, output_options, yes_option
 from ..framework.parsing import options_of, together
 from . import data, program, session  # noqa: F401  they declare commands
 
-_GROUPS = ("Database", "Session", "Data", "Output", "Program")  # in the order of help, after "Cluster"
+# In the order of help.
+_GROUPS = ("Database", "Look", "Maintain", "Data", "Output", "Session", "Products", "Program", "Also")
 
 # Settings of the session, and options for scripts. Only --wait is offered.
 _LEFT_OUT = {option.name for option in options_of(together(connection_options, output_options, yes_option))} - {"wait"}
@@ -29,9 +30,9 @@ class ClusterCommand(Command):
 
     offline, sets = True, False
 
-    def __init__(self, entry: Entry, group: str = "Cluster", **fixed: object) -> None:
+    def __init__(self, entry: Entry, **fixed: object) -> None:
         self._entry, self._fixed = entry, fixed
-        self.name, self.group, self.action = entry.name.rpartition(" ")[2], group, self._call
+        self.name, self.group, self.action = entry.name.rpartition(" ")[2], entry.group, self._call
 
     arguments = property(lambda self: self._entry.load().arguments)
     changes = property(lambda self: self._entry.load().changes)
@@ -58,7 +59,5 @@ class ClusterCommand(Command):
             raise error
 
 
-COMMANDS: dict[str, Command] = {
-    **{name: ClusterCommand(declared) for name, declared in EVERYWHERE.items() if declared.at_prompt},
-    **{name: command for group in _GROUPS for name, command in DECLARED.items() if command.group == group},
-}
+_ALL = [*DECLARED.values(), *(ClusterCommand(entry) for entry in EVERYWHERE.values() if entry.at_prompt)]
+COMMANDS: dict[str, Command] = {one.name: one for one in sorted(_ALL, key=lambda one: _GROUPS.index(one.group))}

@@ -19,7 +19,7 @@ from ...past.opened import FileNode, is_sqlite_file, open_file, open_moment
 from ...past.selection import ESTIMATE, during, entry_of
 from ..framework.dot_command import Command, Shell
 from ..past.lines import lines_of
-from ..prompt.catalog import COMMANDS
+from ..prompt.catalog import COMMANDS, ClusterCommand
 
 _SHOWN = 20  # changed rows
 _SHRUNK = "dqlite before 1.18.2 (except 1.17.3) never makes a snapshot of a database that has become smaller"
@@ -41,7 +41,9 @@ class _NeedsCluster(Command):
 
 
 OFFLINE_COMMANDS = {
-    name: _NeedsCluster(one) if one.group == "Cluster" or name in ("cluster", "connect", "restore", "use") else one
+    name: _NeedsCluster(one)
+    if isinstance(one, ClusterCommand) or name in ("cluster", "connect", "restore", "use")
+    else one
     for name, one in COMMANDS.items()
 }
 
