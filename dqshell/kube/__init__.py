@@ -12,6 +12,7 @@ rows, so that is all that we ever write.
     verdict     what to do about that
     changes     what happened to objects
     sources     opens a node's directory, an archive or a backup
+    dbctl       reads the backups of MicroK8s
     guards      warns of SQL that Kubernetes would not notice
 
     compaction  whether it has fallen behind
@@ -21,6 +22,7 @@ rows, so that is all that we ever write.
     printing    YAML and JSON as kubectl writes them
     kine        queries on the table, each of them short
     resources   keys, and the names of built-in resources
+    soundness   tells quickly that a value is not damaged
     values      a stored value as an object
     protobuf    decodes by the table of types in types.json.gz
     cbor        decodes custom resources that are stored as CBOR

@@ -27,7 +27,7 @@ _PLAIN = re.compile(r"[\w-]+|\[.*\]")
 
 @dataclass(frozen=True)
 class Difference:
-    """A field with another value. None stands for a missing one."""
+    """A field with another value. None stands for null, or a missing field."""
 
     path: Path
     old: Any
@@ -55,20 +55,26 @@ class ObjectChange:
 
 def differences(old: Any, new: Any, path: Path = ()) -> Iterator[Difference]:
     """Yield the innermost fields that differ, except the record of who manages which."""
-    if path == _BOOKKEEPING or old is new or (old == new and json.dumps(old) == json.dumps(new)):  # True == 1
+    if path == _BOOKKEEPING or old is new or (old == new and _text(old) == _text(new)):  # True == 1
         return
     if isinstance(old, (dict, type(None))) and isinstance(new, (dict, type(None))) and (old or new):
         old, new = old or {}, new or {}
         for name in sorted(old.keys() | new.keys()):
+            if old.get(name) is new.get(name) is None and (name in old) != (name in new):  # a null came or went
+                yield Difference((*path, name), None, None)
             yield from differences(old.get(name), new.get(name), (*path, name))
     elif isinstance(old, list) and isinstance(new, list) and (paired := _paired(old, new)):
         for name, (before, after) in paired.items():
             if before is None or after is None:
-                yield from [Difference((*path, f"[{name}]"), before, after)] * (before is not after)
+                yield Difference((*path, f"[{name}]"), before, after)
             else:
                 yield from differences(before, after, (*path, f"[{name}]"))
     else:
         yield Difference(path, old, new)
+
+
+def _text(value: Any) -> str:
+    return json.dumps(value, sort_keys=True)
 
 
 def _paired(old: list[Any], new: list[Any]) -> dict[str, tuple[Any, Any]]:

@@ -6,8 +6,7 @@ No transaction spans the queries. On a running cluster, each key is as it was at
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from ..driver import Session, Value
 from ..errors import ProgrammingError
@@ -24,8 +23,7 @@ END = "\U0010ffff"  # after the last key with any prefix
 _Item = TypeVar("_Item")
 
 
-@dataclass(frozen=True, slots=True)
-class Head:
+class Head(NamedTuple):
     """The newest row of a key, without its value of `size` bytes; and the number and bytes of all rows of the key."""
 
     name: str
@@ -37,8 +35,7 @@ class Head:
     bytes: int
 
 
-@dataclass(frozen=True, slots=True)
-class Row:
+class Row(NamedTuple):
     id: int
     name: str
     created: bool
@@ -114,8 +111,7 @@ class Kine:
             among = f"FROM kine WHERE name {comparison} ? AND name < ?"
             beyond = self.query(f"SELECT name {among} ORDER BY name LIMIT 1 OFFSET {_ROWS}", after, end)
             edge = beyond[0][0] if beyond else end
-            for row in self.query(f"SELECT {_HEAD} {among} GROUP BY name ORDER BY name", after, edge):
-                yield Head(*row)
+            yield from map(Head._make, self.query(f"SELECT {_HEAD} {among} GROUP BY name ORDER BY name", after, edge))
             if not beyond:
                 return
             if head := self.head(edge):  # it may have any number of rows
@@ -132,7 +128,7 @@ class Kine:
             if row[5]:
                 newest, rows, size = newest or Head(*row), rows + row[5], size + row[6]
             if not beyond:
-                return newest and replace(newest, rows=rows, bytes=size)
+                return newest and newest._replace(rows=rows, bytes=size)
             below = least
 
     def latest(self, name: str) -> Row | None:
@@ -154,7 +150,7 @@ class Kine:
                 if head.id in values:
                     yield head, values[head.id]
                 elif row := self.living(head.name):  # it was replaced and compacted in the meantime
-                    yield replace(head, id=row.id, lease=row.lease, size=len(row.value)), row.value
+                    yield head._replace(id=row.id, lease=row.lease, size=len(row.value)), row.value
 
     def rows(self, ids: Iterable[tuple[int, int]]) -> Iterator[Row]:
         """Yield the rows with these ids and sizes, in this order. Skips those that were compacted in the meantime."""

@@ -38,6 +38,8 @@ class Undecodable(ValueError):
 
 def varint(data: bytes, at: int) -> tuple[int, int]:
     """The number that begins at a position, and the position after it. Raises Undecodable."""
+    if at + 1 < len(data) and data[at] > 127 >= data[at + 1]:  # most lengths
+        return data[at] - 128 + (data[at + 1] << 7), at + 2
     number = 0
     for shift, byte in enumerate(data[at : at + 10]):
         number |= (byte & 127) << 7 * shift
@@ -165,7 +167,7 @@ _SCALARS: dict[str, Callable[[Any], Any]] = {
     "bytes": lambda data: b64encode(data).decode(),
     "[]string": lambda data: [_text(*parts(encode_field(1, one), 1)) for _, one in fields(data)],  # in a map
 }
-_SPECIAL: dict[str, Callable[[Any], Any]] = {  # messages that have a JSON form of their own
+SPECIAL: dict[str, Callable[[Any], Any]] = {  # messages that have a JSON form of their own
     "api.resource.Quantity": lambda data: _text(*parts(data, 1)) or "0",
     "meta.v1.Time": _time,
     "meta.v1.MicroTime": lambda data: _time(data, "microseconds"),
@@ -176,7 +178,7 @@ _SPECIAL: dict[str, Callable[[Any], Any]] = {  # messages that have a JSON form 
 
 
 @dataclass(frozen=True, slots=True)
-class _Field:
+class Field:
     """`shape`: "", "*", "[]" or "{}". `convert`: reads a scalar. `drops_zero`: JSON omits false, 0, "" and null."""
 
     name: str
@@ -200,7 +202,7 @@ def is_known(type: str) -> bool:
 
 
 @cache
-def _fields_of(type: str) -> tuple[dict[int, _Field], list[_Field]]:
+def fields_of(type: str) -> tuple[dict[int, Field], list[Field]]:
     """The fields of a type by number, and those that JSON shows even if they are missing. Of an unknown kind, only the
     metadata is known."""
     found = {}
@@ -209,7 +211,7 @@ def _fields_of(type: str) -> tuple[dict[int, _Field], list[_Field]]:
         inner = full.removeprefix(shape)
         can_be_empty = bool(shape) or inner in _SCALARS  # a struct is never empty for "omitempty"
         is_omitted = omit == "omitzero" or (omit == "omitempty" and can_be_empty)
-        found[int(number)] = _Field(
+        found[int(number)] = Field(
             name, shape, inner, _SCALARS.get(inner), inner in _NUMBERS, is_omitted and not shape, not is_omitted
         )
     return found, [field for field in found.values() if field.is_always_shown]
@@ -235,20 +237,21 @@ class Decoder:
         self._left -= 1
         if self._left < 0:
             raise Undecodable(f"it has more than {_MOST_MESSAGES:,} parts")
-        found = _SPECIAL[type](data) if type in _SPECIAL else self._struct(type, data)
+        found = SPECIAL[type](data) if type in SPECIAL else self._struct(type, data)
         if seen is not None:
             seen[type, data] = found
         return found
 
     def _struct(self, type: str, data: bytes) -> Object:
-        known, always_shown = _fields_of(type)
+        known, always_shown = fields_of(type)
         found: Object = {}
         for number, content in fields(data):
             field = known.get(number)
             if field is None:
                 self.unknown[f"{type.rpartition('.')[2]} {number}"] = None
             elif field.is_number != isinstance(content, int):
-                found.setdefault(field.name, []).extend(_packed(field, content))
+                numbers = _packed(field, content)
+                found.setdefault(field.name, []).extend(numbers)
             elif field.shape == "{}":
                 key, content = parts(content, 1, 2)
                 value = field.convert(content) if field.convert else self.message(field.type, content)
@@ -266,13 +269,13 @@ class Decoder:
                 found[field.name] = self._zero(field)
         return found
 
-    def _zero(self, field: _Field) -> Any:
+    def _zero(self, field: Field) -> Any:
         if field.shape or field.type == "bytes":
             return None
         return field.convert(0 if field.is_number else b"") if field.convert else self.message(field.type, b"")
 
 
-def _packed(field: _Field, content: bytes | int) -> list[Any]:
+def _packed(field: Field, content: bytes | int) -> list[Any]:
     """Read a list of numbers that shares one field. Any other mismatch of the wire type is damage."""
     if isinstance(content, int) or field.shape != "[]" or field.convert is None:
         raise Undecodable(f"its field {field.name or field.type} has the wrong type")

@@ -7,7 +7,8 @@ GROUP/PLURAL for custom ones, whose group always has a dot.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from functools import cache
+from functools import cache, cached_property
+from typing import NamedTuple
 
 ROOT = "/registry/"
 
@@ -30,7 +31,7 @@ class Resource:
     def prefix(self) -> str:
         return f"{ROOT}{self.path}/"
 
-    @property
+    @cached_property
     def name(self) -> str:
         """Its name for people and for kubectl. Custom resources have their group."""
         return self.plural if self.path in BUILT_IN else self.full_name
@@ -116,8 +117,7 @@ def resource_at(path: str) -> Resource:
     return BUILT_IN.get(path) or Resource(path, plural, group=group)
 
 
-@dataclass(frozen=True, slots=True)
-class Key:
+class Key(NamedTuple):
     """The parts of a key. `namespace` is "" for an object of the whole cluster."""
 
     path: str

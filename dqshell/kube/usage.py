@@ -5,7 +5,7 @@ from __future__ import annotations
 import heapq
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from itertools import islice
 from operator import attrgetter
 from time import monotonic, time
@@ -17,7 +17,8 @@ from .compaction import Compaction, compaction_of
 from .kine import Head, Kine, Row
 from .protobuf import Undecodable
 from .resources import Key, split
-from .values import LARGEST, Encrypted, Reader, too_large
+from .soundness import Soundness
+from .values import LARGEST, Encrypted, Reader, decode, too_large
 
 SHOWN = 10  # keys, by rows and by bytes
 UNNAMED, DELETIONS = "(not recorded)", "(deletions)"
@@ -93,11 +94,12 @@ def survey(kine: Kine, is_running: bool, progress: Callable[[str], None], has_re
     """
     begun = monotonic()
     usage = Usage(compaction_of(kine.query) if has_revisions else Compaction(0, 0, None), *page_bytes(kine))
-    reader = Reader()
+    soundness = Soundness()
     for number, (head, value) in enumerate(kine.with_values(_counted(usage, kine.heads()))):
         if number % 1000 == 0:
             progress(f"read {usage.total.rows:,} rows")
-        _check(usage, reader, head, value)
+        if not soundness.is_sound(value):
+            _check(usage, head, value)
     if has_revisions:
         usage.activity.add(kine.rows(newest(kine, usage.compaction.mark)))
         usage.rate = _rate_by_leases(kine, usage.compaction.revision, is_running)
@@ -113,7 +115,7 @@ def _counted(usage: Usage, heads: Iterable[Head]) -> Iterator[Head]:
     some: list[Head] = []
     for head in heads:
         key = split(head.name)
-        usage.total.add(head if key else replace(head, deleted=True))
+        usage.total.add(head if key else head._replace(deleted=True))
         if key is None:
             usage.gap_rows += head.rows * head.name.startswith("gap-")
             continue
@@ -134,11 +136,11 @@ def _rank(usage: Usage, heads: list[Head]) -> None:
     usage.largest = heapq.nlargest(SHOWN, usage.largest + heads, key=attrgetter("bytes"))
 
 
-def _check(usage: Usage, reader: Reader, head: Head, value: bytes) -> None:
+def _check(usage: Usage, head: Head, value: bytes) -> None:
     try:
         if head.size > LARGEST:
             raise too_large(head.size)
-        if not reader.decode(value).lacks:
+        if not decode(value).lacks:
             return
         problem = None
     except Undecodable as error:

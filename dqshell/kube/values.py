@@ -9,7 +9,7 @@ from datetime import datetime
 from typing import Any
 
 from . import cbor
-from .protobuf import Decoder, Object, Undecodable, encode_field, fields, is_known, parse_json, parts
+from .protobuf import SPECIAL, Decoder, Object, Undecodable, encode_field, fields, is_known, parse_json, parts
 
 LARGEST = 8_000_000  # bytes; the API server accepts no request of more than 3 MB
 PROTOBUF = b"k8s\0"
@@ -47,6 +47,12 @@ def too_large(size: int) -> Undecodable:
     return Undecodable(f"it has {in_bytes(size)}, and the limit is {in_bytes(LARGEST)}")
 
 
+def type_name(version: str, kind: str) -> str:
+    """The name of a kind in the table of types."""
+    group, _, release = version.rpartition("/")
+    return f"{group.partition('.')[0] or 'core'}.{release}.{kind}"
+
+
 def decode(value: bytes, seen: dict[tuple[str, bytes], Any] | None = None) -> Decoded:
     """Decode a whole object. `seen`: see Decoder. Raises Undecodable, or Encrypted."""
     if len(value) > LARGEST:
@@ -54,8 +60,9 @@ def decode(value: bytes, seen: dict[tuple[str, bytes], Any] | None = None) -> De
     if not value.startswith(PROTOBUF):
         return Decoded(_self_described(value))
     version, kind, body = _envelope(value)
-    group, _, release = version.rpartition("/")
-    type = f"{group.partition('.')[0] or 'core'}.{release}.{kind}"
+    type = type_name(version, kind)
+    if type in SPECIAL:
+        raise Undecodable("it has no metadata")
     decoder = Decoder(seen)
     found = {"apiVersion": version, "kind": kind, **decoder.message(type, body)}
     if not isinstance(found.get("metadata"), dict):
@@ -113,7 +120,7 @@ def _self_described(value: bytes) -> Object:
         found = parse_json(value)
     else:
         raise Undecodable("it is neither protobuf, JSON nor CBOR" if value else "it is empty")
-    if not (dig(found, "kind", of=str) and dig(found, "apiVersion", of=str) and dig(found, "metadata", of=dict)):
+    if not (dig(found, "kind", of=str) and dig(found, "apiVersion", of=str) and type(found.get("metadata")) is dict):
         raise Undecodable("it lacks apiVersion, kind or metadata")
     return dict(found)
 

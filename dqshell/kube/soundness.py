@@ -1,0 +1,98 @@
+"""Tell quickly that a protobuf value is sound, without decoding it. `kube top` asks this of every object.
+
+The answer is one-sided: yes means that `values.decode` would succeed, and know every field. After a no, ask that.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from .protobuf import METADATA, SIZED, SPECIAL, VARINT, Undecodable, fields_of, is_known, parts, varint
+from .values import PROTOBUF, type_name
+
+_SMALL = 400_000  # bytes; such a value cannot have too many parts
+_REMEMBERED = 8_000_000  # bytes of sound parts
+_PER_PART = 100  # bytes that Python needs besides
+_OBJECT = 2 << 3 | SIZED  # the tag of the object in the envelope
+_ENDINGS = (b"", b"\x1a\0\x22\0")  # after the object: an empty encoding and content type
+
+
+class _Message:
+    """A type. `tags`: the type of each field that is a message, else None. `read`: decodes a special type instead."""
+
+    def __init__(self, read: Callable[[bytes], object] | None = None) -> None:
+        self.read = read
+        self.tags: dict[int, _Message | None] = {}
+        self.sound: set[bytes] = set()
+
+
+class Soundness:
+    """Remembers sound parts, because objects have many in common."""
+
+    def __init__(self) -> None:
+        self._types: dict[str, _Message] = {}
+        self._kinds: dict[bytes, _Message] = {}  # by the header of their values
+        self._size = 0
+
+    def is_sound(self, value: bytes) -> bool:
+        if not value.startswith(PROTOBUF) or len(value) > _SMALL:
+            return False
+        if self._size > _REMEMBERED:
+            self._size = 0
+            for one in self._types.values():
+                one.sound.clear()
+        try:
+            header = value[: len(PROTOBUF) + 2 + value[len(PROTOBUF) + 1]]  # with apiVersion and kind
+            if header not in self._kinds:
+                self._kinds[header] = self._kind(header)
+            size, at = varint(value, len(header) + 1)
+            self._walk(self._kinds[header], value[at : at + size])
+        except (ValueError, LookupError):
+            return False
+        return value[len(header)] == _OBJECT and 0 < size <= len(value) - at and value[at + size :] in _ENDINGS
+
+    def _kind(self, header: bytes) -> _Message:
+        """The type that a header names. Raises ValueError, or LookupError if it is not a known kind."""
+        [names] = parts(header[len(PROTOBUF) :], 1)
+        name = type_name(*(one.decode() for one in parts(names, 1, 2)))
+        if not is_known(name) or fields_of(name)[0][1].type != METADATA:
+            raise LookupError(name)
+        return self._type(name)
+
+    def _type(self, name: str) -> _Message:
+        if name not in self._types:
+            self._types[name] = message = _Message(SPECIAL.get(name))
+            for number, field in fields_of(name)[0].items() if name not in SPECIAL else ():
+                if field.type == "[]string":  # rare, and wrapped in a way of its own
+                    continue
+                inner = None if field.convert else self._type(field.type)
+                if field.shape == "{}":
+                    entry = self._types.setdefault(f"{{}}{field.type}", _Message())
+                    entry.tags, inner = {1 << 3 | SIZED: None, 2 << 3 | SIZED: inner}, entry
+                message.tags[number << 3 | (VARINT if field.is_number else SIZED)] = inner
+        return self._types[name]
+
+    def _walk(self, message: _Message, data: bytes) -> None:
+        """Raises Undecodable, or LookupError for an unknown field or a missing byte."""
+        tags, at, end = message.tags, 0, len(data)
+        while at < end:
+            tag = data[at]
+            if tag > 127:
+                at += 1
+                tag += data[at] - 1 << 7
+            inner, size = tags[tag], data[at + 1]
+            at += 2
+            if size > 127:
+                size, at = varint(data, at - 1)
+            if tag & 7 == VARINT:
+                continue
+            at += size
+            if inner is not None and (part := data[at - size : at]) not in inner.sound:
+                if inner.read:
+                    inner.read(part)
+                else:
+                    self._walk(inner, part)
+                inner.sound.add(part)
+                self._size += size + _PER_PART
+        if at != end:
+            raise Undecodable("it is cut off")

@@ -1,0 +1,95 @@
+"""`kube top` and `kube get` on 200,000 rows and 500 MB, and on a tenth of that:  ./dev bench kube [ROWS]
+
+In the table "backlog", each Pod has 20 rows, as when compaction has failed. In "objects", each row is another Pod, and
+`top` decodes them all. Pods of one Deployment have the same spec, but their own metadata and status. "Longest query" is
+the longest time for which the node did not answer another client.
+"""
+
+from __future__ import annotations
+
+import sys
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from dqshell.driver import Session
+from dqshell.sandbox.local import Sandbox
+from tests.bench.big import PROGRAM, Run
+from tests.kube.table import BEGUN, Table, encode, managed, owned_by, stamp, thing
+
+_CHUNK = 2000  # rows
+
+# @@@@@@ becomes the number of the Pod, and #### that of its Deployment.
+_FILL = """
+    WITH RECURSIVE n(i) AS (SELECT ?1 UNION ALL SELECT i + 1 FROM n WHERE i + 1 < ?2),
+    pods(i, name, value) AS (SELECT i, printf('/registry/pods/shop/web-%06d', i % ?3),
+        CAST(replace(replace(?4, '@@@@@@', printf('%06d', i % ?3)), '####', printf('%04d', i % ?3 / 20 % 10000)) AS BLOB)
+        FROM n)
+    INSERT INTO kine SELECT i + 3, name, i < ?3, 0, 0, max(i + 3 - ?3, 0), 0, value, iif(i < ?3, NULL, value) FROM pods
+"""
+
+
+def pod(size: int) -> bytes:
+    """A Pod of about this size."""
+    container = {"name": "web", "image": "web.invalid/web:####", "resources": {"limits": {"cpu": "1", "memory": "1Gi"}}}
+    container["env"] = [{"name": f"SETTING_{number}", "value": "value-####"} for number in range(size // 120)]
+    conditions = [
+        {"type": name, "status": "True", "lastTransitionTime": stamp(BEGUN)}
+        for name in ("Initialized", "Ready", "ContainersReady", "PodScheduled")
+    ]
+    state = {"name": "web", "ready": True, "containerID": "containerd://@@@@@@", "image": container["image"]}
+    status = {"phase": "Running", "podIP": "@@@@@@", "conditions": conditions, "containerStatuses": [state]}
+    fields = {"f:spec": {f"f:field{number}": {} for number in range(size // 85)}}
+    metadata = owned_by(thing("apps/v1/ReplicaSet", "shop/web-####")) | {"labels": {"app": "web", "hash": "####"}}
+    metadata["managedFields"] = [managed(name, BEGUN, fields) for name in ("kube-controller-manager", "kubelet")]
+    return encode(thing("Pod", "shop/web-@@@@@@", metadata, spec={"containers": [container]}, status=status))
+
+
+@contextmanager
+def longest_wait(address: str) -> Iterator[list[float]]:
+    """The seconds that each small query of another client takes meanwhile."""
+    waits, stop = [0.0], threading.Event()
+
+    def ask() -> None:
+        with Session([address], "k8s") as session:
+            while not stop.wait(0.02):
+                begun = time.monotonic()
+                session.run("SELECT 1").fetchall()
+                waits.append(time.monotonic() - begun)
+
+    thread = threading.Thread(target=ask)
+    thread.start()
+    try:
+        yield waits
+    finally:
+        stop.set()
+        thread.join()
+
+
+def measure(shape: str, rows: int) -> Run:
+    keys, value = (rows // 20, pod(1250)) if shape == "backlog" else (rows, pod(3250))
+    with Sandbox.private(1, latency_ms=1000) as sandbox, Session(sandbox.addresses, "k8s", create=True) as session:
+        table = Table(lambda sql, params: session.run(sql, params).fetchall())
+        for start in range(0, rows, _CHUNK):
+            session.run(_FILL, (start, min(start + _CHUNK, rows), keys, value))
+        [(size,)] = table.run("SELECT sum(length(value)) + total(length(old_value)) FROM kine", ())
+        kube = [PROGRAM, "-s", sandbox.addresses[0], "kube"]
+        with longest_wait(sandbox.addresses[0]) as waits:
+            top = Run([*kube, "top"])
+            get = Run([*kube, "get", "pod", "web-000017", "-n", "shop", "-o", "yaml"])
+    print(f"{shape}, {rows:,} rows, {size / 1e6:.0f} MB: longest query {max(waits):.2f} s")
+    for name, run in (("top", top), ("get", get)):
+        print(f"  {name} {run.wall:5.2f} s, {run.cpu:5.2f} s of CPU time, {run.memory:3.0f} MiB", flush=True)
+    return top
+
+
+def main() -> None:
+    rows = int(sys.argv[1]) if sys.argv[1:] else 200_000
+    for shape in ("backlog", "objects"):
+        small, large = measure(shape, rows // 10), measure(shape, rows)
+        print(f"ten times the rows take {large.cpu / small.cpu:.1f} times the CPU time")
+
+
+if __name__ == "__main__":
+    main()
