@@ -151,6 +151,12 @@ def undeletion(kine: Kine, source: Kine, name: str, complete_after: Callable[[],
         raise Error(f"no deletion of {key} was found", advice=advice)
     formers = [former]
     if key.path == NAMESPACES.path:
+        if former.since and not peek(former.value):
+            restore = shell_command("dqshell", "kube", "restore", "FILE", "-n", key.name)
+            raise Refused(
+                f"{key} is encrypted or damaged, so nothing tells when its deletion began",
+                advice=f"Take it from a backup, or from a directory with --at: {restore}",
+            )
         formers += _contents(source, key.name, former.since)
         if former.since and (former.since <= complete_after() or is_being_deleted(peek(former.value))):
             raise Refused(f"compaction has removed a part of what was in the namespace {key.name}", advice=advice)

@@ -192,9 +192,8 @@ class Field:
 
 @cache
 def _table() -> dict[str, dict[str, list[str]]]:
-    types: dict[str, dict[str, list[str]]]
-    types = json.loads(gzip.decompress(pkgutil.get_data(__package__, "types.json.gz") or b""))["types"]
-    return types
+    packed = pkgutil.get_data(__name__, "types.json.gz") or b""
+    return dict(json.loads(gzip.decompress(packed))["types"])
 
 
 def is_known(type: str) -> bool:

@@ -178,7 +178,7 @@ def without_deletion(value: bytes) -> bytes:
             found["metadata"].pop(name, None)
         return json.dumps(found, ensure_ascii=False, separators=(",", ":")).encode()  # the server reads both forms
     _, kind, body = _envelope(value)
-    changes = {1: _edited(*parts(body, 1), dict.fromkeys(_DELETION))}
+    changes = {1: _edited(parts(body, 1)[0], dict.fromkeys(_DELETION))}
     if kind == "Namespace":  # its finalizer, without which the next deletion would leave its contents; and its phase
         changes |= {2: encode_field(1, b"kubernetes"), 3: encode_field(1, b"Active")}
     return PROTOBUF + _edited(value[len(PROTOBUF) :], {2: _edited(body, changes)})

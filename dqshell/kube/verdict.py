@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import islice
 
 from ..errors import counted
 from ..shell_command import shell_command
 from .resources import split
 from .usage import DELETIONS, UNNAMED, Usage
 from .values import in_bytes
+
+NAMED = 3  # undecodable values that get a finding each
 
 _BUSY = 20.0  # writes a second; an idle control plane makes about one
 _LARGE = 50_000_000  # bytes; each node holds the database in memory, and writes all of it with each snapshot
@@ -34,11 +37,13 @@ def _kube(*words: str) -> str:
 
 
 def _damage(usage: Usage) -> Iterator[Finding]:
-    for key, why in usage.undecodable.items():
+    for key, why in islice(usage.undecodable.items(), NAMED):
         yield Finding(
             f"{key} cannot be decoded: {why}. One damaged value makes every list of {key.resource.name} fail.",
             f"If kubectl cannot read it either: {_kube('delete', *key.words)}",
         )
+    if len(usage.undecodable) > NAMED:
+        yield Finding(f"{len(usage.undecodable):,} values cannot be decoded in all.")
 
 
 def _compaction(usage: Usage) -> Iterator[Finding]:
@@ -79,8 +84,8 @@ def _size(usage: Usage) -> Iterator[Finding]:
         yield Finding(
             f"{in_bytes(usage.free)} of {in_bytes(usage.size)} are free pages. New rows use them, but until then each "
             "node holds them in memory and writes them with each snapshot.",
-            "VACUUM gives them back, but blocks Kubernetes' writes while it runs, and harms some releases of dqlite. "
-            "Read the MicroK8s page of the manual first.",
+            "VACUUM gives them back, but blocks Kubernetes' writes while it runs. "
+            "Stop the API servers first. dqshell refuses it on releases before 1.18.2.",
         )
     if usage.total.bytes >= _LARGE:
         name, share = max(usage.resources.items(), key=lambda one: one[1].bytes)

@@ -7,11 +7,14 @@ the longest time for which the node did not answer another client.
 
 from __future__ import annotations
 
+import sqlite3
+import subprocess
 import sys
+import tempfile
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 
 from dqshell.driver import Session
 from dqshell.sandbox.local import Sandbox
@@ -24,7 +27,8 @@ _CHUNK = 2000  # rows
 _FILL = """
     WITH RECURSIVE n(i) AS (SELECT ?1 UNION ALL SELECT i + 1 FROM n WHERE i + 1 < ?2),
     pods(i, name, value) AS (SELECT i, printf('/registry/pods/shop/web-%06d', i % ?3),
-        CAST(replace(replace(?4, '@@@@@@', printf('%06d', i % ?3)), '####', printf('%04d', i % ?3 / 20 % 10000)) AS BLOB)
+        CAST(replace(replace(?4, '@@@@@@', printf('%06d', i % ?3)),
+            '####', printf('%04d', i % ?3 / 20 % 10000)) AS BLOB)
         FROM n)
     INSERT INTO kine SELECT i + 3, name, i < ?3, 0, 0, max(i + 3 - ?3, 0), 0, value, iif(i < ?3, NULL, value) FROM pods
 """
@@ -84,11 +88,26 @@ def measure(shape: str, rows: int) -> Run:
     return top
 
 
+def longest_write(objects: int) -> str:
+    """Restore so many Pods into three nodes, and return what the program says of its slowest statement."""
+    with tempfile.TemporaryDirectory() as directory, Sandbox.private(3, latency_ms=1000) as sandbox:
+        with closing(sqlite3.connect(f"{directory}/backup.db", isolation_level=None)) as connection:
+            Table(lambda sql, params: connection.execute(sql, params).fetchall())
+            connection.execute(_FILL, (0, objects, objects, pod(3250)))
+        with Session(sandbox.addresses, "k8s", create=True) as session:
+            Table(lambda sql, params: session.run(sql, params).fetchall())
+        words = [PROGRAM, "-s", sandbox.addresses[0], "kube", "restore", f"{directory}/backup.db", "--yes", "-v"]
+        return (
+            subprocess.run(words, capture_output=True, text=True, check=True).stderr.rpartition("detail: ")[2].strip()
+        )
+
+
 def main() -> None:
     rows = int(sys.argv[1]) if sys.argv[1:] else 200_000
     for shape in ("backlog", "objects"):
         small, large = measure(shape, rows // 10), measure(shape, rows)
         print(f"ten times the rows take {large.cpu / small.cpu:.1f} times the CPU time")
+    print(f"restore of {rows // 100:,} Pods into three nodes: {longest_write(rows // 100)}")
 
 
 if __name__ == "__main__":

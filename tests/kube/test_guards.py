@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 
 from dqshell.driver import Session
@@ -9,8 +11,10 @@ from dqshell.driver.statement import Statement
 from dqshell.kube import guards
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import Finished, within
+from tests.conftest import STEADY_LATENCY_MS, ClusterFactory
 from tests.kube.conftest import File, Running
-from tests.kube.table import thing
+from tests.kube.table import encode, thing
+from tests.repl.terminal import ENTER, Terminal
 
 
 def _sql(live: Running, *words: str, stdin: str = "") -> Finished:
@@ -80,4 +84,51 @@ def test_restore_over_kubernetes_warns_before_it_asks(live: Running, file: File)
     assert done.code == 7
     assert "frozen" in done.first
     assert "dqshell kube restore" in done.stderr
+    assert live.revision() == 3
+
+
+def test_an_import_is_warned_of(live: Running) -> None:
+    words = ["import", live.session.database, "-", "--table", "kine", "-f", "csv", "-H"]
+    assert guards.LOCKS.what in within(*live.servers, *words, stdin="name,create_revision\nx,0\n").stderr
+
+
+@pytest.mark.slow
+def test_undo_is_refused(fresh_cluster: ClusterFactory) -> None:
+    node = fresh_cluster(1, STEADY_LATENCY_MS)
+    with Session(node.addresses, "other", create=True) as session:
+        Running(session).put(thing("Pod", "shop/a"))
+    words = ["history", "other", "--directory", node.directory]
+    entry = within(*words, "--last", "1", "-f", "list").stdout.partition("|")[0]
+    done = within(*words, "--undo", entry)
+    assert (done.code, done.stdout) == (7, "")
+    assert "dqshell kube undelete" in done.stderr
+
+
+def test_health_is_not_green_with_a_backlog(live: Running) -> None:
+    words = [*live.servers, "health", live.session.database]
+    assert within(*words).code == 0
+    live.run("UPDATE sqlite_sequence SET seq = 31646", ())
+    live.put(thing("Pod", "shop/a"))
+    done = within(*words)
+    assert done.code == 6
+    assert "31,647 revisions behind" in done.stdout
+
+
+@pytest.mark.slow
+def test_the_prompt_names_values_and_asks(live: Running, tmp_path: Path) -> None:
+    value = encode(thing("Pod", "shop/web-1"))
+    live.write("/registry/pods/shop/web-1", value)
+    with Terminal(*live.servers, live.session.database, home=tmp_path) as terminal:
+        select = "SELECT value FROM kine WHERE id = 3;"
+        assert f"| <Pod shop/web-1, {len(value)} B> |" in terminal.run(select)
+        terminal.run(f".once {tmp_path}/out")
+        terminal.run(select)
+        assert "<Pod" not in (tmp_path / "out").read_text("latin-1")
+        for sql in ("DELETE FROM kine WHERE id = 3;", "BEGIN IMMEDIATE;"):
+            terminal.clear()
+            terminal.type(sql + ENTER)
+            terminal.expect("Go on?")
+            terminal.type("n" + ENTER)
+            terminal.expect("cancelled")
+            terminal.prompt()
     assert live.revision() == 3

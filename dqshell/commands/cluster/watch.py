@@ -8,7 +8,7 @@ import signal
 import termios
 import tty
 from collections import deque
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import ExitStack
 from select import POLLIN
 from time import gmtime, localtime, monotonic, strftime, time
@@ -55,7 +55,8 @@ def watch(console: Console, target: Target, interval: float, command: str | None
             output = None if is_screen else environment.stderr.fileno()
             on_event = stack.enter_context(OnEvent(command, cluster, notice, output))
         watcher = stack.enter_context(Watcher(target, interval))
-        screen = stack.enter_context(Screen(console, interval)) if is_screen else None
+        picture = Picture(f"dqshell nodes, every {interval:g} s", not environment.variables.get("NO_COLOR"))
+        screen = stack.enter_context(Screen(console, picture.lines)) if is_screen else None
         while True:
             begun = monotonic()
             view = watcher.look()
@@ -64,7 +65,7 @@ def watch(console: Console, target: Target, interval: float, command: str | None
             events = list(seen.see(view, begun))
             if screen is not None:
                 state = str(Health(view, {}, None, seen.leaderless(begun)))
-                screen.picture.add(view, state, [*map(str, events), *notices], time())
+                picture.add(view, state, [*map(str, events), *notices], time())
                 notices.clear()
                 is_over = screen.show_until(begun + interval)
             else:
@@ -151,14 +152,17 @@ def sparkline(latencies: Sequence[float | None]) -> str:
 
 
 class Screen:
-    """Takes over the whole terminal. A context manager, which restores the terminal however we end."""
+    """Takes over the whole terminal. A context manager, which restores the terminal however we end.
+
+    `lines` returns what to show, for a width, a height, and the time.
+    """
 
     _ENTER = b"\x1b[?1049h\x1b[?25l\x1b[2J"  # alternate screen, no cursor, cleared
     _LEAVE = b"\x1b[?25h\x1b[?1049l"
 
-    def __init__(self, console: Console, interval: float) -> None:
+    def __init__(self, console: Console, lines: Callable[[int, int, float], list[str]]) -> None:
         self._environment = environment = console.environment
-        self.picture = Picture(f"dqshell nodes, every {interval:g} s", not environment.variables.get("NO_COLOR"))
+        self._lines = lines
         self._output = environment.stdout.fileno()
         self._input = environment.stdin.fileno() if environment.stdin_is_terminal else None
         self._modes: list[object] | None = None
@@ -176,7 +180,7 @@ class Screen:
     def show_until(self, end: float) -> bool:
         """Show the picture until this time. Returns whether the user wants to leave before. Raises Cancelled."""
         while True:
-            lines = self.picture.lines(*self._environment.size, time())
+            lines = self._lines(*self._environment.size, time())
             if lines != self._shown:
                 self._shown = lines
                 text = "\x1b[H" + "\r\n".join(f"{line}\x1b[K" for line in lines) + "\x1b[J"

@@ -28,6 +28,7 @@ from ..framework.options import (
     statement_timeout_option,
 )
 from ..framework.parsing import Command, Kind
+from ..sql.kubernetes import warn_of_import
 from .copies import check_order
 
 # Names that results must not get, because the files would be something else. A format can be chosen for the last ones.
@@ -147,8 +148,10 @@ def import_(
     )
     call.values.update(format=None, headers=None)  # they are about the file, not about results
     source = ImportSource("standard input", call.environment.stdin) if file == "-" else ImportSource.open(file)
-    with source, call.session(database, asks=False) as session, Tokens(session):
-        return run.Import(session, call.console, plan).run(source)
+    with source, call.session(database, asks=False) as session:
+        warn_of_import(call.console, session, table)
+        with Tokens(session):
+            return run.Import(session, call.console, plan).run(source)
 
 
 def settings_for(path: str, mode: str = "") -> Settings:

@@ -26,7 +26,7 @@ _DONE = {DELETE: "deleted", CHANGE: "changed", CREATE: "created"}
 
 
 @click.command(cls=Command, changes=True)
-@click.argument("resource", type=Kind("RESOURCE"))
+@choosing.resource_argument(required=True)
 @click.argument("name", type=Kind("NAME"), required=False, metavar="NAME")
 @choosing.namespace_option
 @choosing.database_option
@@ -46,7 +46,7 @@ def delete(call: Call, *words: str) -> ExitCode:
 
 
 @click.command(cls=Command, changes=True)
-@click.argument("resource", type=Kind("RESOURCE"))
+@choosing.resource_argument(required=True)
 @click.argument("name", type=Kind("NAME"), required=False, metavar="NAME")
 @choosing.namespace_option
 @click.option("--directory", type=Kind("FILE"), help="take it from a node's data directory, an archive or a backup")
@@ -55,7 +55,7 @@ def delete(call: Call, *words: str) -> ExitCode:
 @yes_option
 @dry_run_option
 @connection_options
-def undelete(call: Call, *words: str, directory: str | None) -> ExitCode:
+def undelete(call: Call, *words: str) -> ExitCode:
     """Bring back a deleted object, or a namespace with all that was in it. This passes by admission.
 
     The cluster keeps a deleted object until its next compaction, for some minutes. After that, use --directory. Objects
@@ -65,9 +65,9 @@ def undelete(call: Call, *words: str, directory: str | None) -> ExitCode:
       sudo dqshell -C microk8s kube undelete configmap settings -n shop
       sudo dqshell -C microk8s kube undelete namespace shop --directory /backup/microk8s
     """
+    directory = choosing.chosen_path(call)
     with choosing.cluster_table(call) as kine:
         if directory is None:
-            choosing.check_no_moment(call)
             plan = plans.undeletion(kine, kine, _key(call, kine, words), kine.mark)
         else:
             with choosing.file_source(call, directory, with_past=True) as source:

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 
 import click
 
-from ...errors import ConfigurationError, InterfaceError
+from ...errors import ConfigurationError, InterfaceError, NoLeader
 from ...kube.catalog import Catalog
 from ...kube.kine import Kine
-from ...kube.resources import Resource
+from ...kube.resources import BUILT_IN, Resource
 from ...kube.sources import Source, open_source
 from ...output.console import Console
 from ...sql.executor import check_reads
@@ -32,6 +32,13 @@ at_option = click.option(
 namespace_option = click.option("-n", "--namespace", type=Kind("NAMESPACE"), help="this namespace")
 all_namespaces_option = click.option("-A", "--all-namespaces", is_flag=True, help="all namespaces")
 secrets_option = click.option("--show-secrets", is_flag=True, help="show the data of Secrets")
+
+
+def resource_argument(required: bool) -> Callable[[Callable[..., object]], Callable[..., object]]:
+    def complete(_context: click.Context, _parameter: click.Parameter, begun: str) -> list[str]:
+        return sorted(one.plural for one in BUILT_IN.values() if one.plural.startswith(begun))
+
+    return click.argument("resource", type=Kind("RESOURCE"), required=required, shell_complete=complete)
 
 
 @click.command(cls=Command)
@@ -59,6 +66,7 @@ def kube(call: Call, *words: str) -> None:
 def cluster_table(call: Call) -> Iterator[Kine]:
     """The table of the running cluster. Raises Error."""
     with call.session(call.database or DATABASE) as session:
+        session.exactly_once = False  # its transactions would hold the lock, and our writes test their keys themselves
         yield Kine(session)
 
 
@@ -67,30 +75,41 @@ def file_source(call: Call, path: str, with_past: bool = False, since: float | N
     """The table at a path, as of --at. See `open_source`."""
     console = call.console
     console.progress(f"reading {path}")
-    database = call.values["database"] or DATABASE
+    database = call.values["database"] or call.environment.variables.get("DQSHELL_DATABASE") or DATABASE
     with open_source(path, database, call.values["at"], with_past=with_past, since=since) as source:
         console.progress("")
         for notice in source.notices:
-            console.tell("warning", notice, shown=True) if source.is_damaged else console.notice(notice)
+            if source.is_damaged:
+                warn(console, notice)
+            else:
+                console.notice(notice)
         yield source
 
 
 @contextmanager
 def chosen_source(call: Call, with_past: bool = False, since: float | None = None) -> Iterator[Source]:
     """The table in --directory, or else that of the cluster. Raises Error."""
-    if (path := call.values["directory"]) is not None:
+    if (path := chosen_path(call)) is not None:
         with file_source(call, path, with_past, since) as source:
             yield source
         return
-    check_no_moment(call)
-    with cluster_table(call) as kine:
-        yield Source(kine, is_running=True)
-        check_reads(kine.session, call.console)
+    try:
+        with cluster_table(call) as kine:
+            yield Source(kine, is_running=True)
+            check_reads(kine.session, call.console)
+    except NoLeader as error:
+        error.advice = f"{error.advice} With --directory, it reads a node's data or a backup instead.".strip()
+        raise
 
 
-def check_no_moment(call: Call) -> None:
-    if call.values["at"] is not None:
+def chosen_path(call: Call) -> str | None:
+    """--directory; for --at alone, the directory of the product that -C names. Raises Error."""
+    path: str | None = call.values["directory"]
+    if path is not None or call.values["at"] is None:
+        return path
+    if not call.product:
         raise ConfigurationError("--at needs --directory")
+    return call.data_directories()[0]
 
 
 def warn(console: Console, message: str) -> None:

@@ -27,7 +27,7 @@ _COLUMNS = ("revision", "entry", "time", "change", "resource", "namespace", "nam
 
 
 @click.command(cls=Command)
-@click.argument("resource", type=Kind("RESOURCE"), required=False)
+@choosing.resource_argument(required=False)
 @click.argument("name", type=Kind("NAME"), required=False)
 @choosing.namespace_option
 @choosing.all_namespaces_option

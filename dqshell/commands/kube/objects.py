@@ -26,7 +26,7 @@ _COLUMNS = ("resource", "namespace", "name", "status", "created", "revision", "b
 
 
 @click.command(cls=Command)
-@click.argument("resource", type=Kind("RESOURCE"), required=False)
+@choosing.resource_argument(required=False)
 @click.argument("names", type=Kind("NAME"), nargs=-1)
 @choosing.namespace_option
 @choosing.all_namespaces_option
@@ -64,8 +64,10 @@ def get(
             found = _named(catalog, resources, namespace, names)
             if is_single and output in ("yaml", "json"):
                 _check_readable(found[0])
+        elif resources:
+            found = chain.from_iterable(catalog.objects(one, namespace) for one in resources)
         else:
-            found = chain.from_iterable(catalog.objects(one, namespace) for one in resources or [None])
+            found = catalog.objects(None, namespace)
         found = showing.watch(found)
         if output in ("yaml", "json"):
             showing.documents(found, output, is_single)

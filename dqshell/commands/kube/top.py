@@ -17,7 +17,7 @@ from ...kube.kine import Head
 from ...kube.resources import split
 from ...kube.usage import SHOWN, Share, Usage, survey
 from ...kube.values import in_bytes
-from ...kube.verdict import verdict
+from ...kube.verdict import NAMED, verdict
 from ...output.console import Cell, Console
 from ..framework.call import Call
 from ..framework.options import one_of, show_options
@@ -41,7 +41,7 @@ _LINES = 5  # in each list for people
 @choosing.directory_option
 @choosing.at_option
 @show_options
-def top(call: Call, *, watch: float | None, output: str | None, format: str | None, directory: str | None) -> ExitCode:
+def top(call: Call, *, watch: float | None, output: str | None, format: str | None) -> ExitCode:
     """Show why the database is large or busy, and what to do about it.
 
     Lists resources, namespaces and keys by rows and bytes, the programs that write most, the rate of writes, and how
@@ -55,7 +55,7 @@ def top(call: Call, *, watch: float | None, output: str | None, format: str | No
     """
     if format and output:
         raise InterfaceError("-o and -f exclude each other")
-    if watch is not None and directory is not None:
+    if watch is not None and choosing.chosen_path(call) is not None:
         raise InterfaceError("--watch needs a running cluster, not --directory")
     console = call.console
     with choosing.chosen_source(call) as source:
@@ -118,6 +118,7 @@ def _rows(usage: Usage) -> list[Sequence[Cell]]:
     for head in dict.fromkeys(usage.busiest + usage.largest):
         rows.append(("key", head.name, int(not head.deleted), head.rows, head.bytes, None))
     rows += [("writer", name, None, count, None, None) for name, count in usage.activity.writers.most_common()]
+    rows += [("undecodable", str(key), 1, None, None, why) for key, why in usage.undecodable.items()]
     return rows + [("verdict", None, None, None, None, f"{one.what} {one.advice}".strip()) for one in verdict(usage)]
 
 
@@ -155,6 +156,8 @@ def _report(console: Console, usage: Usage) -> None:
     tables.append([(f"writer, of the last {counted(writers.total(), 'write')}", "", "writes", "share"), *rows])
     for line in [*_summary(usage), *aligned([table for table in tables if table[1:]], width), ""]:
         console.line(line)
+    for key, why in usage.undecodable.items() if len(usage.undecodable) > NAMED else ():
+        console.line(f"undecodable: {key}: {why}")
     for finding in verdict(usage):
         for text, indent in ((finding.what, ""), (finding.advice, "  ")):
             sentence, mark, command = text.partition("dqshell kube ")  # a command stays on one line

@@ -100,9 +100,8 @@ def watch_writes(console: Console, kine: Kine, interval: float, is_for_a_person:
     environment = console.environment
     picture, look = Picture(interval), None
     with ExitStack() as stack:
-        screen = stack.enter_context(Screen(console, interval)) if is_for_a_person and not environment.is_dumb else None
-        if screen is not None:
-            screen.picture = picture  # type: ignore[assignment]
+        is_screen = is_for_a_person and not environment.is_dumb
+        screen = stack.enter_context(Screen(console, picture.lines)) if is_screen else None
         while True:
             begun = monotonic()
             look = _look(kine, look)

@@ -4,11 +4,15 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING
 
 from ...driver import Session, Value
 from ...driver.statement import BEGIN, Statement
 from ...errors import Error, ReadCutOff
 from ...output.console import Console
+
+if TYPE_CHECKING:
+    from ...kube.guards import Danger
 
 Page = Sequence[tuple[Value, ...]]
 
@@ -32,6 +36,25 @@ def is_kubernetes(session: Session) -> bool:
         return has_kine(session)
     finally:
         session.reads.unconfirmed = unconfirmed  # the user sees nothing of these answers
+
+
+def _warn(console: Console, dangers: Sequence[Danger]) -> bool:
+    """Warn, and on a terminal ask. Returns whether the user was asked. Raises Refused."""
+    for danger in dangers:
+        console.tell("warning", danger.what, shown=True)
+        console.tell("hint", danger.advice, shown=True)
+    asks = bool(dangers) and console.environment.interactive
+    if asks:
+        console.confirm("This can break Kubernetes")
+    return asks
+
+
+def warn_of_import(console: Console, session: Session, table: str) -> None:
+    """An import writes in transactions. Raises Error."""
+    if (session.database == _USUAL_DATABASE or _KINE.fullmatch(table)) and is_kubernetes(session):
+        from ...kube.guards import LOCKS
+
+        _warn(console, [LOCKS])
 
 
 class Guard:
@@ -69,12 +92,7 @@ class Guard:
         if (locks or (writes and (transaction.is_open or is_in_one_transaction))) and not self._was_warned:
             warnings.append(guards.LOCKS)
         new = [one for one in warnings if one is not None and (is_typed or one.what not in self._told)]
-        for warning in new:
-            self._console.tell("warning", warning.what, shown=True)
-            self._console.tell("hint", warning.advice, shown=True)
-        asks = bool(new) and self._console.environment.interactive
-        if asks:
-            self._console.confirm("This can break Kubernetes")
+        asks = _warn(self._console, new)
         self._told.update(one.what for one in new)
         self._was_warned |= guards.LOCKS in warnings
         return asks
