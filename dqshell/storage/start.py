@@ -18,6 +18,8 @@ BOOTSTRAP_ID = 0x2DC171858C3155BE
 FIRST_IDS = 1, BOOTSTRAP_ID
 """The first node of every cluster has one of these. Without metadata, it takes itself for new."""
 
+_OPEN = Closed(1 << 64, 1 << 64, "")  # stands for an open segment in a list of closed ones
+
 
 @dataclass(frozen=True)
 class Start:
@@ -95,7 +97,7 @@ class _Node:
 
     def load(self) -> dict[int, Fingerprint]:
         """The entries by their index. Raises _Fails."""
-        closed = self.select(_sort(sorted(self.closed, key=lambda one: one.file)))
+        closed = self.select(sort_as_a_node(self.closed, len(self.opened)))
         first = closed[0].first if closed and self.snapshot else self.snapshot + 1
         items: list[Item] = []
         file = ""
@@ -161,9 +163,17 @@ def _is_short(contents: Contents) -> bool:
     return isinstance(contents.error, OSError) or (isinstance(contents.error, CutOff) and contents.size > 0)
 
 
+def sort_as_a_node(closed: Collection[Closed], opened: int) -> list[Closed]:
+    """Sort closed segments as a node does, together with so many open ones.
+
+    It takes a segment for the later one unless the other begins after its end. If segments overlap, their order then
+    depends on the algorithm, and even on the number of open ones. This is the merge sort of glibc.
+    """
+    listed = [*sorted(closed, key=lambda one: one.file), *[_OPEN] * opened]
+    return _sort(listed)[: len(closed)]
+
+
 def _sort(segments: list[Closed]) -> list[Closed]:
-    """Sort as a node does. It takes a segment for the later one unless the other begins after its end. For segments
-    that overlap, the order then depends on the algorithm. This is the merge sort of glibc."""
     if len(segments) < 2:
         return segments
     left, right = _sort(segments[: len(segments) // 2])[::-1], _sort(segments[len(segments) // 2 :])[::-1]

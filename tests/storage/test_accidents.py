@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
+import ctypes
 import os
+import platform
 import shutil
 from dataclasses import replace
 from pathlib import Path
+from random import Random
+from typing import Any
 
 import pytest
 
 from dqshell.storage.directory import DataDirectory, read_directory
+from dqshell.storage.names import Closed
 from dqshell.storage.recovery import find_flaw, recover_log
 from dqshell.storage.segments import COMMAND, encode_segment
-from dqshell.storage.start import Start, predict_start
+from dqshell.storage.start import Start, predict_start, sort_as_a_node
 from tests.storage.build import Home, command, first_page, flip, page, segment
 from tests.storage.test_directory import pages
 from tests.storage.test_recovery import MEMBERS, recovered, written
@@ -57,6 +62,25 @@ def test_a_node_prefers_the_shorter_of_two_segments_that_begin_alike(home: Home)
     assert (found.last.index, found.left_out) == (20, [])
     assert predict_start(found, 1) == Start(last=11)
     assert predict_start(found, 1, [short.name]) == Start(last=20)
+
+
+@pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="the prediction is for glibc")
+def test_segments_are_sorted_as_qsort_does_it_with_the_comparison_of_nodes() -> None:
+    chance = Random(1)
+    number = ctypes.POINTER(ctypes.c_int)
+    for _ in range(200):
+        firsts = sorted(chance.choices(range(1, 30), k=chance.randrange(2, 10)))
+        closed = [Closed(first, first + chance.randrange(9), f"{at}") for at, first in enumerate(firsts)]
+        order = (ctypes.c_int * (len(closed) + 3))(*range(len(closed) + 3))  # the last three are open
+
+        def compare(one: Any, other: Any, closed: list[Closed] = closed) -> int:
+            if max(one[0], other[0]) >= len(closed):
+                return one[0] - other[0]
+            return -1 if closed[other[0]].first > closed[one[0]].last else 1
+
+        callback = ctypes.CFUNCTYPE(ctypes.c_int, number, number)(compare)
+        ctypes.CDLL(None).qsort(order, ctypes.c_size_t(len(order)), ctypes.c_size_t(4), callback)
+        assert sort_as_a_node(closed, 3) == [closed[at] for at in order[:-3]]
 
 
 def test_a_later_term_replaces_an_entry_that_was_not_committed(home: Home) -> None:
