@@ -16,8 +16,6 @@ from ...driver.transport import certificate
 from ...errors import ConfigurationError, DatabaseError, Error, Interrupted
 from ..framework.call import Call
 
-_KUBERNETES = "k8s"  # its database
-
 
 def examine(
     call: Call, view: View, network: Network, database: str | None = None, timeout: float | None = None
@@ -31,8 +29,6 @@ def examine(
         database = product.database
     if database is None and call.database in products.DATABASES:
         database = call.database
-    if database is None and view.leader and call.known_databases().has(_KUBERNETES, view.leader.members):
-        database = _KUBERNETES  # it was found earlier; looking for it would cost a copy of it
     membership, problems = (
         (Membership(product), []) if database is None else _read(call, view, network, database, timeout)
     )

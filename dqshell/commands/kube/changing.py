@@ -95,9 +95,9 @@ def restore(call: Call, file: str, *, namespace: str | None) -> ExitCode:
       sudo dqshell -C microk8s kube restore /backup/microk8s --at 02:10 -n shop
     """
     console = call.console
-    if os.path.isfile(file) and backup.has_manifest(file):
-        backup.verify(file, console.progress)
-    with choosing.file_source(call, file) as source, choosing.cluster_table(call) as kine:
+    with choosing.cluster_table(call) as kine, choosing.file_source(call, file) as source:
+        if os.path.isfile(file) and backup.has_manifest(file):
+            backup.verify(file, console.progress)
         console.progress(f"checking {file}")
         if (found := source.kine.query("PRAGMA integrity_check(1)")[0][0]) != "ok":  # a missing key would be deleted
             raise Error(f"{file} is damaged: {' '.join(found.split())}")

@@ -42,7 +42,7 @@ def resource_argument(required: bool) -> Callable[[Callable[..., object]], Calla
 
 
 @click.command(cls=Command)
-@click.argument("words", type=Kind("COMMAND"), nargs=-1, metavar="COMMAND")
+@click.argument("words", type=Kind("WORD"), nargs=-1, metavar="COMMAND")
 @namespace_option
 @database_option
 @directory_option
