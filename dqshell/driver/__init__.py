@@ -18,6 +18,7 @@ To reach nodes by anything other than plain TCP, pass a `Network`; see `dqshell.
 Every error is a class of `dqshell.errors`. Its `outcome` says what became of the statement.
 """
 
+from importlib import import_module
 from typing import TYPE_CHECKING
 
 from ..errors import (
@@ -34,46 +35,46 @@ from ..wire.messages import ROLE_NAMES, SPARE, STANDBY, VOTER, Metadata, Server,
 from ..wire.rows import Rows
 from ..wire.values import Value
 from .connection import Connection
-from .dbapi import (
-    BINARY,
-    DATETIME,
-    NUMBER,
-    ROWID,
-    STRING,
-    Binary,
-    Cursor,
-    Date,
-    DateFromTicks,
-    InternalError,
-    Time,
-    TimeFromTicks,
-    Timestamp,
-    TimestampFromTicks,
-    Warning,
-    connect,
-)
-from .dbapi import Connection as DatabaseConnection
 from .leader import Search, Verdict
 from .network import Limits, Listener, Network
 from .reply import Result
 from .session import Session
-from .transactions import run_transaction
 
 if TYPE_CHECKING:
     from sqlite3 import Row
+
+    from .dbapi import (
+        BINARY,
+        DATETIME,
+        NUMBER,
+        ROWID,
+        STRING,
+        Binary,
+        Cursor,
+        Date,
+        DateFromTicks,
+        InternalError,
+        Time,
+        TimeFromTicks,
+        Timestamp,
+        TimestampFromTicks,
+        Warning,
+        connect,
+    )
+    from .dbapi import Connection as DatabaseConnection
+    from .transactions import run_transaction
 else:
 
     def __getattr__(name: str) -> object:
-        """`Row` is that of sqlite3, which takes long to import."""
-        if name != "Row":
+        """Import the interface of PEP 249 when it is used. The program itself does without it."""
+        if name not in __all__:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        from sqlite3 import Row
+        module = {"Row": "sqlite3", "run_transaction": ".transactions"}.get(name, ".dbapi")
+        return getattr(import_module(module, __name__), "Connection" if name == "DatabaseConnection" else name)
 
-        return Row
+    def __dir__() -> list[str]:
+        return sorted({*globals(), *__all__})
 
-
-# `Connection` is one to a node. Programs for sqlite3 also test what `connect` returns against that name.
-Connection.register(DatabaseConnection)
 
 apilevel, threadsafety, paramstyle = "2.0", 1, "qmark"
 

@@ -25,6 +25,7 @@ from ..config.schema import FLAG
 from ..errors import BusySnapshot, ConfigurationError, Error, InterfaceError, ProgrammingError, Refused, counted
 from .adapting import sql_parameters
 from .configured import choose, credentials, network_of, usable
+from .connection import Connection as NodeConnection
 from .fetching import Unfetched, row_maker
 from .foreign_keys import turns_on
 from .many_rows import ManyRows, after_changes
@@ -336,6 +337,10 @@ def _statement(sql: object) -> Statement:
     if not isinstance(sql, str):
         raise TypeError(f"SQL must be a str, not {type(sql).__name__}")
     return Statement(sql)
+
+
+# Programs for sqlite3 test what `connect` returns against `driver.Connection`, which is one to a node.
+NodeConnection.register(Connection)
 
 
 class Cursor:

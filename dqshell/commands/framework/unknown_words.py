@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Sequence
 from difflib import get_close_matches
-from string import digits
 
 from ...errors import ConfigurationError, InterfaceError
 from ...output.report import shortened
 from ...shell_command import shell_command
 from .catalog import COMMANDS
-from .dot_command import Command
 from .options import VERBS, is_address, is_to_be_run
+
+_DIGITS = "0123456789"
 
 # Commands of patronictl, etcdctl and similar tools.
 _COMMANDS = {
@@ -85,7 +85,7 @@ def mistaken_database(word: str, known: Sequence[str] = ()) -> ConfigurationErro
     if is_address(word):
         advice = f"Type: {shell_command('dqshell', '-s', word, 'DATABASE')}"
         return ConfigurationError(f"{word!r} is a server, not a database", advice=advice)
-    others = [name for name in known if name.strip(digits) != word.strip(digits)]  # shop2 is no mistake for shop
+    others = [name for name in known if name.rstrip(_DIGITS) != word.rstrip(_DIGITS)]  # shop2 is no mistake for shop
     if meant := probable_command(word) or next(iter(get_close_matches(word, others, 1, 0.8)), ""):
         create = shell_command("dqshell", "sql", "--", word)
         return ConfigurationError(
@@ -95,7 +95,7 @@ def mistaken_database(word: str, known: Sequence[str] = ()) -> ConfigurationErro
     return None
 
 
-def unknown_at_prompt(word: str, commands: Mapping[str, Command]) -> InterfaceError:
+def unknown_at_prompt(word: str, commands: Collection[str]) -> InterfaceError:
     """The error for input that begins with this word, and is neither a command nor SQL."""
     name = word.lower()
     probable = name if name in commands else _COMMANDS.get(name, "")

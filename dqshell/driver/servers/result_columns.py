@@ -21,7 +21,7 @@ _ENDS = frozenset("FROM WHERE GROUP HAVING ORDER LIMIT UNION INTERSECT EXCEPT ON
 # Keywords after which an expression goes on, and those that end it and are no name.
 _OPERATORS = frozenset("AND OR NOT IS IN LIKE GLOB MATCH REGEXP ESCAPE BETWEEN COLLATE OVER FROM".split())
 _LAST_WORDS = frozenset("NULL ISNULL NOTNULL END".split())
-_is_name = re.compile(r"""[A-Za-z_'"`\[\x80-\U0010ffff]""").match
+_is_name = re.compile(r"""[A-Za-z_'"`\[]|[^\x00-\x7f]""").match
 _ends_a_value = re.compile(r"[)0-9?:@$#]|\.[0-9]").match
 
 
