@@ -15,7 +15,7 @@ from pathlib import Path
 from tests.bench import big
 
 COUNT = 10_000
-RUNS = 3
+RUNS = 7
 
 # One statement a request, one request at a time, the answer's rows walked over: as little as a client can do.
 BARE = """
@@ -63,6 +63,8 @@ def main() -> None:
     walls = {name: [run.wall for run in taken] for name, taken in runs.items()}
     for name, other in (("dqshell", "bare client"), ("dqshell", "Go shell"), ("bare client", "Go shell")):
         print(f"{name}: {1 / big.ratio(walls[name], walls[other]):5.2f} of the rate of the {other}")
+    ours, bare_client = ([run.cpu for run in runs[name]] for name in ("dqshell", "bare client"))
+    print(f"CPU time: {big.ratio(ours, bare_client):.2f} times that of the bare client")
 
 
 if __name__ == "__main__":

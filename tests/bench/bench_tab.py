@@ -19,7 +19,6 @@ from dqshell.sandbox.local import Sandbox
 
 ROOT = Path(__file__).parent.parent.parent
 ROUNDS = 25
-LIMIT = 150.0
 READY = "READY "
 
 
@@ -56,7 +55,7 @@ class Bash:
         self._child.close(force=True)
 
 
-def main() -> int:
+def main() -> None:
     with tempfile.TemporaryDirectory() as home, Sandbox.private(3, latency_ms=100) as sandbox:
         address = sandbox.addresses[2]
         words = {
@@ -87,8 +86,9 @@ def main() -> int:
     print(f"{'a bare Python':13} median {statistics.median(pythons[1:]):6.1f}, worst {max(pythons[1:]):6.1f}")
     for name, taken in times.items():
         print(f"{name:13} median {statistics.median(taken[1:]):6.1f}, worst {max(taken[1:]):6.1f}")
-    return int(any(statistics.median(taken[1:]) > LIMIT for taken in times.values()))
+    slowest = max(statistics.median(taken[1:]) for taken in times.values())
+    print(f"the slowest takes {slowest / statistics.median(pythons[1:]):.1f} times the start of Python")
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

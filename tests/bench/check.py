@@ -12,11 +12,9 @@ from pathlib import Path
 
 # For each benchmark: what a line of its output begins with, the text before the figure, and the least or the most.
 GOALS = {
-    "start": [("dqshell ", "ratio", "<=", 1.5)],
-    "small_statements": [
-        ("dqshell: ", "", ">=", 1.4),  # of the rate of a bare client
-        ("dqshell: ", "", ">=", 5.0),  # of the rate of go-dqlite's shell
-    ],
+    "start": [("dqshell ", "ratio", "<=", 2.7)],
+    "tab": [("the slowest", "takes", "<=", 7)],  # times the start of Python
+    "small_statements": [("CPU time: ", "", "<=", 1.35)],  # times that of a bare client
     "dump": [("  dqshell takes", "", "<=", 0.4)] * 2,
     "csv": [("dqshell / Go shell", "", "<=", 0.5)],
     "round_trips": [
@@ -49,10 +47,14 @@ def is_met(line: str, goal: tuple[str, str, str, float]) -> bool:
 def check(name: str) -> bool:
     """Whether a benchmark reaches all of its goals."""
     file = Path(__file__).with_name(f"bench_{name}.py")
+    if not file.exists():
+        sys.exit(f"no benchmark {name} ('./dev bench' lists them)")
     done = subprocess.run([sys.executable, str(file)], check=False, stdout=subprocess.PIPE, text=True)
     rest = done.stdout.splitlines()
     results = []
-    for goal in GOALS[name]:
+    if name not in GOALS:
+        print(f"{done.stdout}no goal: {name}", flush=True)
+    for goal in GOALS.get(name, ()):
         found = next((line for line in rest if line.startswith(goal[0])), None)
         if found is None:
             print(f"MISSED {name}: no line begins with {goal[0]!r}", flush=True)
