@@ -5,8 +5,7 @@ write whole pages. So a page is right if both copies agree, or if the node write
 odd if it stays the same, and the leader never has it: then it differs, unless the node lags behind. A node that has
 just started writes pages from its own log, which may be damaged. So we compare it again after it has applied that log.
 
-The node does not lag if it has a page that the leader wrote only after our first look. Recent releases have no other
-sign: their copies do not contain the WAL.
+Before a node is called different, it must show that it does not lag: see lag.py.
 """
 
 from __future__ import annotations
@@ -25,9 +24,9 @@ from ..cluster.target import Target
 from ..copies.dump import NotSafe, fetch
 from ..datadir.data_places import DataPlace
 from ..draft import scratch_file
-from ..driver import SPARE, Connection
+from ..driver import SPARE, Connection, Listener
 from ..driver.crashes import may_ask_another
-from ..errors import DatabaseError, Error, Interrupted, NoLeader, ProgrammingError
+from ..errors import Abandoned, DatabaseError, Error, Interrupted, NoLeader, ProgrammingError, TimedOut
 from ..interrupts import sleep
 from ..storage.damage import Damaged
 from ..storage.header import page_count, page_size
@@ -35,6 +34,7 @@ from ..storage.pages import read_wal
 from ..storage.source import ByteSource
 from .btree import free_pages
 from .changes import Change, RowChanges, rows_at
+from .lag import Signs, wait_for_mark
 from .log import Log, open_log
 from .moment import Moment, Pages
 from .schema import ROOT
@@ -44,6 +44,7 @@ SAME, DIFFERS, BEHIND, UNKNOWN = "same", "differs", "behind", "unknown"
 _PAUSE = 0.1  # seconds between two copies
 _COPIES = 3  # of the node for each of the leader, whose time is worth more
 _LOOKS = 5  # that confirm a difference; a page may alternate between two contents, and be copied at the wrong moments
+_SCHEMA_VERSION = slice(40, 44)  # in the first page
 _MOST = 1000  # pages whose rows are compared
 
 
@@ -110,9 +111,19 @@ class _NodeCopy(Pages):
 
 
 class Comparison:
-    """Compares a database on running nodes. `connect`: connects to the leader."""
+    """Compares a database on running nodes. `connect`: connects to the leader. `readonly`: never write a mark."""
 
-    def __init__(self, target: Target, database: str, connect: Callable[[], Connection], progress: Progress) -> None:
+    def __init__(
+        self,
+        target: Target,
+        database: str,
+        connect: Callable[[], Connection],
+        progress: Progress,
+        listener: Listener | None = None,
+        readonly: bool = False,
+    ) -> None:
+        self._listener = listener or Listener()
+        self._readonly = readonly
         self._target = target
         self._database = database
         self._connect = connect
@@ -165,7 +176,9 @@ class Comparison:
         first = leader.hashes
         pages = enumerate(zip_longest(node.hashes, first), 1)
         odd = _without_free({number: page for number, (page, other) in pages if page != other}, leader)
+        signs = Signs(node.hashes, first)
         confirmed, pause = 0, _PAUSE
+        has_mark, no_mark = False, ""  # the node has applied a mark; why none can be written
         while odd or not follows:
             for at in range(_COPIES):
                 sleep(pause)
@@ -176,18 +189,29 @@ class Comparison:
                     return was_ready
             odd = {number: page for number, page in odd.items() if _at(leader.hashes, number) != page}
             odd = _without_free(odd, leader)
-            lasting = [number for number in odd if _at(leader.hashes, number) == _at(first, number)]
-            copies = zip_longest(node.hashes, leader.hashes, first)
-            is_current = any(page == other != before for page, other, before in copies)
+            lasting = [number for number in odd if follows and _at(leader.hashes, number) == _at(first, number)]
+            signs.see(node.hashes, leader.hashes)
+            is_current = has_mark or signs.is_current
             confirmed += is_current
             left = end - monotonic()
             is_over = left <= 0 and not (is_current and lasting)
-            is_idle = leader.hashes == first  # then nothing can tell whether the node lags
-            if follows and lasting and (confirmed >= _LOOKS or (is_over and is_idle)):
-                if node.hashes:
-                    _describe(result, lasting, node, RowChanges(leader))
-                else:
-                    result.state, result.problem = DIFFERS, "it has no such database"
+            is_suspect = bool(lasting) and (confirmed >= _LOOKS or (is_over and not signs.is_catching_up))
+            if is_suspect and not has_mark and not no_mark:
+                is_idle = leader.hashes == first
+                try:
+                    has_mark = self._has_mark(result.node, node, may_overwrite=1 not in odd)
+                except _NoMark as error:
+                    no_mark = str(error)
+                if has_mark:  # it may have caught up only now, so look again
+                    confirmed, pause = _LOOKS - 1 if is_idle else 0, _PAUSE
+                    continue
+                is_over = is_over or not no_mark
+            if is_suspect and (has_mark or (no_mark and signs.fresh >= _LOOKS)):
+                _describe(result, lasting, node, RowChanges(leader))
+                break
+            if is_suspect and no_mark and left <= 0:
+                _describe(result, lasting, node, RowChanges(leader))
+                _doubt(result, no_mark)
                 break
             if is_over and (odd or not follows):
                 result.state = BEHIND
@@ -195,6 +219,26 @@ class Comparison:
                 break
             pause = _PAUSE if is_current else min(2 * pause, max(left / _COPIES, _PAUSE))
         return was_ready
+
+    def _has_mark(self, address: str, node: _NodeCopy, may_overwrite: bool) -> bool:
+        """Write a mark, and return whether the node applies it in time. Raises _NoMark, _NotCopied."""
+
+        def schema_version() -> int:
+            self._copy_node(address, node, None)
+            return int.from_bytes(node.read(1)[_SCHEMA_VERSION], "big") if node.hashes else 0
+
+        if self._readonly:
+            raise _NoMark("this session is read-only, and writes no mark")
+        try:
+            reader = schema_version if may_overwrite else None
+            wait_for_mark(address, self._database, self._target, self._listener, reader)
+        except TimedOut:
+            return False
+        except Error as error:
+            if isinstance(error, (Interrupted, Abandoned)) or not may_ask_another(error):
+                raise
+            raise _NoMark(error.message) from None
+        return True
 
     def _copy_node(self, address: str, node: _NodeCopy, leader: _NodeCopy | None) -> bool:
         """Copy the database from a node, and from the leader at almost the same moment. Returns whether the node knows
@@ -224,6 +268,17 @@ class _NotCopied(Exception):
     """A node did not send its copy."""
 
 
+class _NoMark(Exception):
+    """No mark could be written."""
+
+
+def _doubt(result: Compared, why: str) -> None:
+    """Turn a difference into the result for a node that may only lag."""
+    where = f" in {', '.join(result.places)}" if result.places else ""
+    result.state, result.changes = UNKNOWN, ()
+    result.problem = f"it has other data{where}, but may only lag: {why}. Compare again while others write"
+
+
 @contextmanager
 def _errors_of_node() -> Iterator[None]:
     """Tell them apart from those of the leader."""
@@ -250,6 +305,9 @@ def _without_free(odd: dict[int, int | None], leader: _NodeCopy) -> dict[int, in
 
 def _describe(result: Compared, numbers: Sequence[int], own: Pages, other: RowChanges) -> None:
     """Add to the result that these pages differ, which tables and indexes they belong to, and which rows differ."""
+    if isinstance(own, _NodeCopy) and not own.hashes:
+        result.state, result.problem = DIFFERS, "it has no such database"
+        return
     result.state, result.pages = DIFFERS, len(numbers)
     pages = {number: own.read(number) for number in numbers[:_MOST]}
     with closing(other):

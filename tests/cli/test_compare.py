@@ -106,6 +106,21 @@ def test_an_altered_page_is_found_with_its_row(fresh_cluster: ClusterFactory, da
     assert f"remove {cluster.directory}" not in stopped.stderr
 
 
+def test_a_read_only_comparison_writes_no_mark_and_blames_only_a_node_that_keeps_up(
+    fresh_cluster: ClusterFactory, database: str
+) -> None:
+    cluster = fresh_cluster()
+    servers = ",".join(cluster.addresses)
+    assert within("-s", servers, database, stdin=SCHEMA).code == 0
+    alter_one(cluster, b"the title 217", b"The title 217")
+    idle = within("-s", servers, "--wait", "1", "compare", "--readonly", database)
+    assert (idle.code, idle.stderr, "in table books, but may only lag" in idle.stdout) == (1, "", True), idle
+    assert within("-s", servers, database, "PRAGMA schema_version").stdout == "2\n"
+    with writing(cluster, database):
+        busy = within("-s", servers, "compare", "--readonly", database)
+    assert (busy.code, "DIFFERS" in busy.stdout) == (6, True), busy
+
+
 def test_a_node_that_has_not_applied_its_log_yet_is_compared_afterwards(
     fresh_cluster: ClusterFactory, database: str
 ) -> None:

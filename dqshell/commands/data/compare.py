@@ -38,6 +38,9 @@ def compare(
     Exits with 6 if a node differs, and names the first rows, with the leader's value and the node's. A node that lags
     behind has --wait seconds to catch up; if it does not, or does not answer, the exit code is 1.
 
+    Before it calls a node different, it writes a mark that changes no row and no table, and checks that the node
+    applies it. With --readonly, a difference counts only while others write.
+
     To answer, a node copies the whole database in its memory, and serves nobody meanwhile. One node after another is
     asked, and the leader once for each, unless something seems to differ. Run it when there is little to do.
 
@@ -80,7 +83,7 @@ def _compare_nodes(call: Call, database: str | None) -> Iterator[Compared]:
     if not databases:
         raise InterfaceError("name the database", advice="dqshell compare DATABASE")
     for name in databases:
-        with closing(Comparison(target, name, leader, console.progress)) as comparison:
+        with closing(Comparison(target, name, leader, console.progress, console, call.readonly)) as comparison:
             others = comparison.others()
             if not others:
                 console.notice("no other node has data")
