@@ -4,9 +4,16 @@ from __future__ import annotations
 
 import pytest
 
-from tests.bench.check import GOALS, is_met
+from tests.bench.check import GOALS, check, is_met
 
 
-@pytest.mark.parametrize(("figure", "met"), [(" 4.99", False), (" 5.00", True), ("10.57", True), ("  nan", False)])
+@pytest.mark.parametrize(("figure", "met"), [(" 1.36", False), (" 1.35", True), ("10.57", False), ("  nan", False)])
 def test_a_figure_is_held_against_its_goal(figure: str, met: bool) -> None:
-    assert is_met(f"dqshell: {figure} of the rate of the Go shell", GOALS["small_statements"][1]) is met
+    assert is_met(f"CPU time: {figure} times that of the bare client", GOALS["small_statements"][0]) is met
+
+
+def test_a_benchmark_without_a_goal_shows_its_figures(tmp_path, monkeypatch, capsys):
+    (tmp_path / "bench_new.py").write_text("print('3 rows a second')")
+    monkeypatch.setattr("tests.bench.check.__file__", str(tmp_path / "check.py"))
+    assert check("new")
+    assert capsys.readouterr().out == "3 rows a second\nno goal: new\n"
