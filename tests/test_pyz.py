@@ -41,7 +41,7 @@ def python(request: pytest.FixtureRequest) -> str:
 def archive(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Built once. Not by `./dev pyz`, which may set up the environment anew while tests run in it."""
     path = tmp_path_factory.mktemp("pyz") / "dqshell.pyz"
-    words = [sys.executable, ROOT / "pyz" / "build.py", path, *pythons()]
+    words = [sys.executable, ROOT / "packages" / "pyz" / "build.py", path, *pythons()]
     done = subprocess.run(words, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     return path

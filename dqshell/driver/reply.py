@@ -19,7 +19,7 @@ _GAP = 0.1  # seconds between two pieces of an answer; then the leadership may h
 
 
 def are_compiled() -> bool:
-    """Whether the compiled module decodes long results (see hatch_build.py)."""
+    """Whether the compiled module decodes long results (see packages/hatch_build.py)."""
     return compiled() is not None
 
 

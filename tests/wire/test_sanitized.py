@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from hatch_build import SOURCE, compile_to
+from packages.hatch_build import SOURCE, compile_to
 
 pytestmark = pytest.mark.slow
 

@@ -19,14 +19,15 @@ SOURCE = "dqshell/wire/_rows.c"
 MODULE = "dqshell/wire/_rows.abi3.so"
 
 
-class CompiledRows(BuildHookInterface[Any]):
+class CompiledRows(BuildHookInterface):  # type: ignore[type-arg]  # not generic in Debian 12
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         choice = os.environ.get("DQSHELL_COMPILE", "")
         module = Path(self.root, MODULE)
         module.unlink(missing_ok=True)
         if choice == "no":
             return
-        error = compile_to(module, Path(self.root, SOURCE))
+        flags = [flag for name in ("CPPFLAGS", "CFLAGS", "LDFLAGS") for flag in shlex.split(os.environ.get(name, ""))]
+        error = compile_to(module, Path(self.root, SOURCE), *flags)
         if not error:
             platform = sysconfig.get_platform().replace("-", "_").replace(".", "_")
             build_data["pure_python"] = False

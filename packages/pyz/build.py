@@ -1,6 +1,6 @@
 """Make dqshell.pyz: the program and its dependencies in one file, which any Python from 3.10 on runs.
 
-    python pyz/build.py FILE PYTHON...
+    python packages/pyz/build.py FILE PYTHON...
 
 The dependencies are those of the environment that this runs in, without their parts in C: each of them does without.
 Each PYTHON compiles all for its own version. The same sources make the same file.
@@ -20,7 +20,7 @@ from pathlib import Path
 from packaging.requirements import Requirement
 from packaging.specifiers import SpecifierSet
 
-ROOT = Path(__file__).parent.parent
+ROOT = Path(__file__).parents[2]
 OLDEST = "3.10"
 NOT_USED = re.compile(r"pygments/lexers/(?!_|sql\.py)")  # a third of all modules
 BEGINNING = (1980, 1, 1, 0, 0, 0)
@@ -87,7 +87,7 @@ def main(file: str, *pythons: str) -> None:
         sources, whole = Path(temporary, "sources"), Path(temporary, "whole")
         copy_sources(sources)
         shutil.copytree(sources, whole)
-        shutil.copyfile(ROOT / "pyz" / "run.py", whole / "__main__.py")
+        shutil.copyfile(Path(__file__).with_name("run.py"), whole / "__main__.py")
         for python in pythons:
             compile_sources(sources, whole, python)
         pack(whole, Path(file))

@@ -1,0 +1,37 @@
+#!/bin/sh
+# deb.sh FOLDER: build the Debian package into FOLDER, and print its path. ./dev deb installs what this needs.
+set -eu
+
+mkdir -p "$1"
+target=$(CDPATH='' cd "$1" && pwd)
+CDPATH='' cd "$(dirname "$0")/.."
+version=$(sed -n 's/^__version__ = "\(.*\)"$/\1/p' dqshell/__init__.py)
+time=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}
+
+# Debian's tools want debian/ at the top, and write into the sources and beside them. So they get a copy.
+umask 022
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+trap 'exit 1' INT TERM
+mkdir "$work/dqshell"
+tar -c --exclude=__pycache__ --exclude='*.so' \
+    dqshell completions docs man packages pyproject.toml CHANGELOG.md LICENSE README.md |
+    tar -x --no-same-owner -C "$work/dqshell"
+cd "$work/dqshell"
+mv packages/debian .
+cat >debian/changelog <<EOF
+dqshell ($version) unstable; urgency=medium
+
+  * Version $version. CHANGELOG.md lists the changes.
+
+ -- $(sed -n 's/^Maintainer: //p' debian/control)  $(date -u -R -d "@$time")
+EOF
+
+# With Debian's Python and its libraries, whatever comes first for this user.
+env -u PYTHONPATH -u PYTHONHOME PYTHONNOUSERSITE=1 PATH=/usr/sbin:/usr/bin:/sbin:/bin \
+    dpkg-buildpackage --build=binary --no-sign >&2
+cd ..
+for package in dqshell_*.deb; do
+    mv "$package" "$target"
+    echo "$target/$package"
+done

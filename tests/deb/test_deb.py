@@ -1,0 +1,150 @@
+"""The Debian package in a fresh root, with Debian's own Python and libraries: ./dev deb --test [RELEASE].
+
+DQSHELL_TEST_DEB is the package, and DQSHELL_TEST_RELEASE the release of Debian. The tests run in their order.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from dqshell import __version__
+from tests.conftest import reserved_ports
+from tests.deb.fresh_root import VARIABLES, Root, mirror
+from tests.screen import Screen
+from tests.units import UNITS, commands
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
+
+MAN = Path(__file__).parents[2] / "man"
+INSTALLED_UNITS = "/usr/lib/systemd/system"
+WANTED = "/etc/systemd/system/timers.target.wants"
+FIRST_NODE = "/".join((VARIABLES["HOME"], ".local/state/dqshell/sandbox/node1"))
+
+
+@pytest.fixture(scope="module")
+def package() -> str:
+    return os.environ.get("DQSHELL_TEST_DEB") or pytest.skip("there is no package: run ./dev deb --test")
+
+
+@pytest.fixture(scope="module")
+def root(package: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Root]:
+    if os.geteuid() != 0:
+        pytest.skip("a fresh root needs root")
+    if not shutil.which("mmdebstrap"):
+        pytest.skip("there is no mmdebstrap")
+    if subprocess.run(["unshare", "--mount", "true"], capture_output=True, check=False).returncode:
+        pytest.skip("this machine allows no mount namespace")
+    source = mirror() or pytest.skip("apt knows no mirror of Debian")
+    root = Root(tmp_path_factory.mktemp("root"))
+    # None of these brings Python: the package's own dependencies must do.
+    tools = ("systemd", "man-db", "bash-completion", "zsh")
+    made = root.make(os.environ.get("DQSHELL_TEST_RELEASE", "bookworm"), source, *tools)
+    if made.returncode:
+        pytest.skip(f"mmdebstrap cannot make a root here:\n{made.stderr[-1000:]}")
+    shutil.copy(package, root / "/tmp/dqshell.deb")
+    root.run("apt-get", "install", "--yes", "--no-install-recommends", "/tmp/dqshell.deb")
+    yield root
+    shutil.rmtree(root.path)
+
+
+@pytest.fixture(scope="module")
+def sandbox(root: Root) -> Iterator[str]:
+    """The addresses of three nodes in the root. They have the database `shop`."""
+    root.run("apt-get", "install", "--yes", "--no-install-recommends", "libdqlite0")
+    with reserved_ports() as port:
+        try:
+            servers = root.run("dqshell", "sandbox", "up", "--port", str(port)).strip()
+            sql = "CREATE TABLE books(title); INSERT INTO books VALUES ('Solaris')"
+            root.run("dqshell", "-s", servers, "--yes", "shop", sql)
+            yield servers
+        finally:
+            if (root / "/usr/bin/dqshell").exists():
+                root.run("dqshell", "sandbox", "down")
+
+
+def start(root: Root, service: str, **changed: str) -> None:
+    for words in commands(root / f"{INSTALLED_UNITS}/dqshell-{service}@.service", "sandbox", **changed):
+        root.run("env", "-u", "HOME", *words)
+
+
+@pytest.mark.skipif(not shutil.which("lintian"), reason="there is no lintian")
+def test_lintian_finds_no_error(package: str) -> None:
+    done = subprocess.run(["lintian", "--fail-on", "error", package], capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_the_program_runs_with_the_compiled_module(root: Root) -> None:
+    assert __version__ in root.run("dqshell", "--version")
+    root.run("python3", "-c", "import dqshell.wire._rows")
+
+
+def test_man_finds_every_page(root: Root) -> None:
+    for page in MAN.glob("*.[1-9]"):
+        assert page.stem.upper() in root.run("man", page.suffix[1:], page.stem)
+
+
+def test_three_shells_find_the_completion(root: Root) -> None:
+    bash = """. /usr/share/bash-completion/bash_completion; _completion_loader dqshell
+        COMP_LINE='dqshell heal' COMP_POINT=12; _dqshell dqshell; echo "${COMPREPLY[@]}" """
+    assert root.run("bash", "-c", bash) == "health\n"
+    assert root.run("zsh", "-c", "autoload -Uz compinit; compinit -u; echo $_comps[dqshell]") == "_dqshell\n"
+    root.run("apt-get", "install", "--yes", "--no-install-recommends", "fish")
+    assert root.run("fish", "-c", "complete -C 'dqshell heal'").startswith("health\t")
+
+
+def test_timers_are_off_until_they_are_switched_on(root: Root) -> None:
+    assert not list((root / WANTED).glob("dqshell*"))
+    names = [unit.name.replace("@", "@sandbox") for unit in UNITS.iterdir()]
+    assert root.run("sh", "-c", 'systemd-analyze verify "$@" 2>&1', "sh", *names) == ""
+    root.run("systemctl", "enable", "dqshell-archive@sandbox.timer", "dqshell-metrics@sandbox.timer")
+    assert len(list((root / WANTED).glob("dqshell*"))) == 2
+
+
+def test_a_cluster_is_queried_and_backed_up(root: Root, sandbox: str) -> None:
+    assert root.run("dqshell", "-s", sandbox, "health", "-q").startswith("green: 3 voters")
+    root.run("dqshell", "-s", sandbox, "backup", "shop", "/tmp/shop.db")
+    assert root.run("dqshell", "/tmp/shop.db", "SELECT title FROM books") == "Solaris\n"
+    assert "Solaris |" in root.run("dqshell", "-s", sandbox, "-f", "psql", "shop", "SELECT title FROM books")
+
+
+def test_the_prompt_completes_colours_and_answers(root: Root, sandbox: str) -> None:
+    with Screen(root.command("dqshell", "-s", sandbox, "shop"), VARIABLES, root.path, columns=80) as screen:
+        screen.wait_for(lambda: screen.before_cursor.startswith("shop@127."), "the prompt")
+        screen.type("SELECT upper(title) FROM boo")
+        screen.wait_for(lambda: screen.before_cursor.endswith("boo"), "the input")
+        screen.type("\t")
+        screen.wait_for(lambda: screen.before_cursor.rstrip().endswith("books"), "the table's name")
+        keyword, name = (screen.before_cursor.index(word) for word in ("SELECT", "title"))
+        screen.wait_for(lambda: screen.cells(screen.row)[keyword].fg != screen.cells(screen.row)[name].fg, "colour")
+        screen.type(";\r")
+        screen.wait_for(lambda: any("SOLARIS" in line for line in screen.lines), "the result")
+    assert "Traceback" not in screen.received
+    assert "Warning" not in screen.received
+
+
+def test_the_archive_service_makes_an_archive_that_has_the_rows(root: Root, sandbox: str) -> None:
+    start(root, "archive", FROM=FIRST_NODE)
+    found = root.run("dqshell", "--directory", "/var/backups/dqshell/sandbox", "shop", "SELECT title FROM books")
+    assert found == "Solaris\n"
+
+
+def test_the_metrics_service_reports_a_node_that_died(root: Root, sandbox: str) -> None:
+    metrics = root / "/var/lib/prometheus/node-exporter/sandbox-dqlite.prom"
+    start(root, "metrics")
+    assert 'dqlite_voters_online{cluster="sandbox"} 3\n' in metrics.read_text()
+    root.run("dqshell", "sandbox", "kill", "3")
+    start(root, "metrics")
+    assert 'dqlite_voters_online{cluster="sandbox"} 2\n' in metrics.read_text()
+
+
+def test_purging_leaves_nothing_but_the_archive(root: Root, sandbox: str) -> None:
+    root.run("dqshell", "sandbox", "down")
+    root.run("apt-get", "purge", "--yes", "dqshell")
+    assert root.run("find", "/etc", "/usr", "-name", "*dqshell*") == ""
+    assert list((root / "/var/backups/dqshell/sandbox").iterdir())
