@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from copy import copy
 from dataclasses import dataclass, replace
 from difflib import get_close_matches
 from functools import cached_property
@@ -155,6 +156,8 @@ def _convert(found: Object, resource: Resource) -> None:
     elif version == "apiextensions.k8s.io/v1beta1":
         found["apiVersion"] = "apiextensions.k8s.io/v1"
         _convert_definition(dig(found, "spec", of=dict))
+    elif (version, kind) == ("batch/v1", "Job") and (labels := dig(found, "spec", "template", "metadata", "labels")):
+        found["metadata"].setdefault("labels", copy(labels))  # a default that applies only after the Job was stored
     elif (version, kind) == ("apps/v1", "StatefulSet"):
         for claim in records(found, "spec", "volumeClaimTemplates"):
             claim.update(apiVersion="v1", kind="PersistentVolumeClaim")

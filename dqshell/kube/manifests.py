@@ -126,8 +126,7 @@ def make_portable(found: Object) -> None:
         case "apps/v1", "StatefulSet":
             for claim in records(spec, "volumeClaimTemplates"):
                 _remove(claim, "status")
-    if not annotations:
-        _remove(metadata, "annotations")
+    _remove(metadata, *[name for name in ("annotations", "labels") if not metadata.get(name)])
 
 
 def _remove(holder: Object, *names: str) -> None:

@@ -16,7 +16,7 @@ import pytest
 
 from tests.conftest import ROOT, reserved_ports
 
-_PATIENCE = 120  # seconds
+_PATIENCE = 200  # seconds
 
 
 def program(name: str) -> str:

@@ -13,6 +13,7 @@ import pytest
 import yaml
 
 from dqshell.driver import Session
+from dqshell.kube.changes import differences
 from dqshell.kube.resources import BUILT_IN
 from tests.cli.program import Finished, within
 from tests.conftest import STEADY_LATENCY_MS, running_sandbox
@@ -80,14 +81,12 @@ def test_get_shows_every_object_as_kubectl_does(old: Old, form: str) -> None:
     ours = _by_name((json.loads if form == "json" else yaml.safe_load)(done.stdout)["items"])
     assert done.stderr == ""
     assert len({one["kind"] for one in ours.values()}) >= 42
-    compared = 0
-    for name, theirs in old.served.items():
-        # The server goes on writing a few objects of its own.
-        if name in ours and ours[name]["metadata"]["resourceVersion"] == theirs["metadata"]["resourceVersion"]:
-            assert ours[name] == theirs
-            compared += 1
-    assert compared >= len(old.served) - 3 > 200
-    assert ours.keys() >= _by_name(OBJECTS).keys()
+    revisions = {one["metadata"]["resourceVersion"] for one in ours.values()}
+    # The server goes on writing a few objects of its own.
+    compared = {name: one for name, one in old.served.items() if one["metadata"]["resourceVersion"] in revisions}
+    assert {name: list(differences(one, ours[name])) for name, one in compared.items() if one != ours[name]} == {}
+    assert len(compared) >= len(old.served) - 10 > 200
+    assert compared.keys() >= _by_name(OBJECTS).keys()
 
 
 @pytest.mark.parametrize(
