@@ -158,6 +158,8 @@ def _convert(found: Object, resource: Resource) -> None:
         _convert_definition(dig(found, "spec", of=dict))
     elif (version, kind) == ("batch/v1", "Job") and (labels := dig(found, "spec", "template", "metadata", "labels")):
         found["metadata"].setdefault("labels", copy(labels))  # a default that applies only after the Job was stored
+    elif version == "v1" and kind in ("PersistentVolume", "PersistentVolumeClaim"):
+        dig(found, "status", of=dict).setdefault("phase", "Pending")  # the same
     elif (version, kind) == ("apps/v1", "StatefulSet"):
         for claim in records(found, "spec", "volumeClaimTemplates"):
             claim.update(apiVersion="v1", kind="PersistentVolumeClaim")

@@ -48,6 +48,7 @@ class Interpreter(Executor):
     one_transaction  run all statements in one transaction
     first            skip the items before this number, which were run earlier, except those that only set something
     in_script        nobody reads an answer before the next statement
+    is_guarded       warn of statements that would break a running Kubernetes
     interrupted      by Ctrl-C
     if_interrupted   the current command's own error for an interrupt
     left_with        the exit code that the user has chosen
@@ -70,6 +71,7 @@ class Interpreter(Executor):
         self.if_interrupted: Callable[[], Interrupted] | None = None
         self.left_with: int | None = None
         self._commands = commands
+        self.is_guarded = True
         self._guard = Guard(console)
         self._first = first
         self._depth = 0  # level of nested scripts
@@ -282,7 +284,7 @@ class Interpreter(Executor):
         self.run_statement(sql, params, place, is_typed=not self.reads_script, behind=behind)
 
     def guard(self, statement: Statement, is_typed: bool) -> bool:
-        return self._guard.check(statement, self.session, is_typed, self.whole is not None)
+        return self.is_guarded and self._guard.check(statement, self.session, is_typed, self.whole is not None)
 
     def labels(self, statement: Statement) -> Callable[[Page], Page] | None:
         return None if self.reads_script else labels(statement, self.console)

@@ -166,7 +166,9 @@ def _run_offline(call: Call, words: Sequence[str]) -> int:
         readonly = bool(data.readonly) or _is_prompt(call, statements) or call.readonly
         with session_on(data.node, database or os.path.basename(path), output, readonly=readonly) as session:
             call.environment.in_flight = session.in_flight
-            code = feed(_interpreter(call, statements, session, OFFLINE_COMMANDS), call, statements)
+            interpreter = _interpreter(call, statements, session, OFFLINE_COMMANDS)
+            interpreter.is_guarded = False  # the nodes are stopped, and Kubernetes reads all rows anew when they start
+            code = feed(interpreter, call, statements)
         if code == ExitCode.OK:
             data.write_changes(output, may_shrink=values["unsafe"])
         elif code == ExitCode.REFUSED and data.readonly:
