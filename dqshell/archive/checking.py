@@ -45,7 +45,7 @@ def check_archive(
         if len(problems) > known:
             continue
         part = part_of(files, run)
-        yield max(bases[0], 1), last, part.since, part.until
+        yield min(max(bases[0], first), last), last, part.since, part.until
 
 
 def _check_files(files: PackedFolder, run: Sequence[Closed], base: int) -> Iterator[str]:

@@ -14,7 +14,7 @@ from ..datadir.packed_file import Mark
 from ..draft import explained
 from ..errors import Error
 from ..past.log import elections, open_log
-from ..storage.chain import Chain, chain
+from ..storage.chain import chain
 from ..storage.configuration import decode_snapshot_meta
 from ..storage.damage import Damaged, Finding, entries
 from ..storage.directory import read_directory
@@ -161,7 +161,7 @@ class _Copier:
                 found[entry.index] = entry
 
         used = [one for one in self.chain.used if one.last >= first] or self.chain.used[-1:]
-        needed = Chain(0 if used else self.chain.covered, used, opened=self.chain.opened)
+        needed = replace(self.chain, covered=0 if used else self.chain.covered, used=used, older=())
         reader = LogReader(self.files, needed, self.damage.append, take)
         reader.read()
         following = self.store.files.times([one for one in self.store.files.segments() if one.first > last][:1])

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, BinaryIO
 from .. import __version__, small_files
 from ..cluster.progress import Progress
 from ..cluster.target import Target
+from ..datadir.packed import PackedFolder
 from ..datadir.page_file import PageFile, check, check_integrity
 from ..draft import Draft, close, explained
 from ..driver import Connection
@@ -162,6 +163,8 @@ def extract(place: DataPlace, database: str, path: str, progress: Progress) -> t
         pages = _Extraction(database, main.file)
         progress(f"reading {place.shown}")
         with explained("copy", place.shown):
+            if isinstance(place.files, PackedFolder):
+                place.files.check_base()
             with steady(place.files) as (files, why_running):
                 found = read_directory(files, pages)
             found.files = place.files

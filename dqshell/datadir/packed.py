@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import os
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterable, Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from typing import BinaryIO
 
-from ..errors import reason_of
+from ..errors import Error, reason_of
+from ..storage.damage import entries
 from ..storage.files import Folder
 from ..storage.names import META, Closed, SnapshotName, closed_segments, complete_snapshots, runs, snapshot_names
+from ..storage.source import ByteSource
 from .file_times import plausible
-from .packed_file import Head, Mark, read_head, unpack
+from .packed_file import Head, Mark, read_head, unpack, unpack_as_needed
 
 SUFFIX = ".packed"
 
@@ -50,6 +52,18 @@ class PackedFolder(Folder):
         at = self._choose(runs)
         return (runs[at - 1][-1].last + 1, runs[at][0].first - 1) if at else None
 
+    def check_base(self) -> None:
+        """Raise Error if these entries follow a gap, and have no snapshot."""
+        runs = self.runs()
+        run = runs[self._choose(runs)]
+        if run[0].first > 1 and not self.bases(run):
+            first, last = self.missing() or (1, run[0].first - 1)
+            before = f" --at {first - 1} has what was before the gap." if first > 1 else ""
+            raise Error(
+                f"{self.path} has a gap: without {entries(first, last)}, no later moment can be rebuilt",
+                advice=f"Run dqshell archive again: it copies what the node still has.{before}",
+            )
+
     def has_before(self, first: int) -> bool:
         """Whether there are entries before this one, without a gap between them."""
         return any(run[0].first < first <= run[-1].last + 1 for run in self.runs())
@@ -80,6 +94,12 @@ class PackedFolder(Folder):
             return super().open(name)
         with file:
             return unpack(file)
+
+    @contextmanager
+    def source_as_needed(self, name: str) -> Iterator[ByteSource]:
+        """Open a segment to read parts of it. Reading raises OSError if it is damaged."""
+        with super().open(name + SUFFIX) as file, unpack_as_needed(file) as content:
+            yield ByteSource(content)
 
     def modified(self, name: str) -> float:
         marks = self.marks(name)

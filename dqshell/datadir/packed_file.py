@@ -5,9 +5,10 @@ NAME.packed begins with lines of text, up to an empty one:
     dqshell archive 2 SIZE       the format, and the bytes of NAME
     ENTRY TIME TERM SINCE SUM    for each Mark
     outline BASE64               of a segment: what its entries write, so that a reader need not unpack it
+    parts HEX...                 of a long segment: the CRC-32 of each 128 KiB, so that a reader can stop early
     crc32 HEX                    of the lines before this one
 
-Format 1 has neither of the last two. Then the content follows, compressed as by xz, which has checksums of its own.
+Format 1 has none of the last three. Then the content follows, compressed as by xz, which has checksums of its own.
 Without dqshell, `sed '1,/^$/d' NAME.packed | xz -d` unpacks it.
 
 Each transaction writes whole pages, which hardly differ from those before. gzip looks back 32 KB, and rarely finds
@@ -18,10 +19,10 @@ from __future__ import annotations
 
 import lzma
 from base64 import b64decode, b64encode
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from io import BytesIO
-from typing import BinaryIO
+from io import SEEK_END, BufferedReader, BytesIO, RawIOBase
+from typing import Any, BinaryIO
 from zlib import crc32
 
 from ..draft import scratch_file
@@ -30,7 +31,7 @@ from ..interrupts import look
 VERSION = 2
 
 _FORMAT = b"dqshell archive "
-_OUTLINE = b"outline "
+_PART = 1 << 17
 _LONGEST_LINE = 1 << 26
 _METHOD = {
     "id": lzma.FILTER_LZMA2,
@@ -62,12 +63,13 @@ class Mark:
 
 @dataclass(frozen=True)
 class Head:
-    """The first lines of a file. `size`: the bytes of its content. `outline` is empty if it has none."""
+    """The first lines of a file. `size`: the bytes of its content. `outline` and `parts` may be empty."""
 
     version: int
     size: int
     marks: list[Mark]
     outline: bytes
+    parts: list[int]
 
 
 def pack(file: BinaryIO, size: int, pieces: Iterable[bytes], marks: Sequence[Mark], outline: bytes = b"") -> None:
@@ -75,13 +77,28 @@ def pack(file: BinaryIO, size: int, pieces: Iterable[bytes], marks: Sequence[Mar
     head = b"%b%d %d\n" % (_FORMAT, VERSION, size)
     head += "".join(f"{one.entry} {one.time:.3f} {one.term} {one.since} {one.sum}\n" for one in marks).encode()
     if outline:
-        head += _OUTLINE + b64encode(outline) + b"\n"
-    file.write(head + _checksum_line(head) + b"\n")
+        head += b"outline %b\n" % b64encode(outline)
+    parts = [0] * (-(-size // _PART) if outline and size > _PART else 0)
+    file.write(_completed(head, parts))  # as long as it will be
     compressor = lzma.LZMACompressor(check=lzma.CHECK_CRC32, filters=[_METHOD])
+    at = 0
     for piece in pieces:
         look()
         file.write(compressor.compress(piece))
+        rest = memoryview(piece)
+        while parts and rest:
+            some, rest = rest[: _PART - at % _PART], rest[_PART - at % _PART :]
+            parts[at // _PART] = crc32(some, parts[at // _PART])
+            at += len(some)
     file.write(compressor.flush())
+    file.seek(0)
+    file.write(_completed(head, parts))
+
+
+def _completed(head: bytes, parts: Sequence[int]) -> bytes:
+    if parts:
+        head += b"parts %b\n" % b" ".join([b"%08x" % one for one in parts])
+    return head + _checksum_line(head) + b"\n"
 
 
 def _checksum_line(lines: bytes) -> bytes:
@@ -90,28 +107,88 @@ def _checksum_line(lines: bytes) -> bytes:
 
 def unpack(file: BinaryIO) -> BinaryIO:
     """The content of a compressed file, in memory or on the disk. Raises OSError, also if it is damaged."""
-    size = read_head(file).size
+    return _unpack_all(file, read_head(file).size)
+
+
+def unpack_as_needed(file: BinaryIO) -> BinaryIO:
+    """The same, but unpack only as far as it is read, if the file allows that. Then `file` must stay open, and reading
+    raises OSError if it is damaged."""
+    head = read_head(file)
+    return BufferedReader(_Unpacking(file, head)) if head.parts else _unpack_all(file, head.size)
+
+
+def _unpack_all(file: BinaryIO, size: int) -> BinaryIO:
     content = scratch_file() if size > _IN_MEMORY else BytesIO()
-    decompressor = lzma.LZMADecompressor()
     try:
-        while not decompressor.eof:
-            look()
-            piece = file.read(_PIECE) if decompressor.needs_input else b""
-            if not piece and decompressor.needs_input:
-                raise OSError("it is damaged: the file ends too early")
-            data = decompressor.decompress(piece, _IN_MEMORY)
-            while data:
-                data = data[content.write(data) :]
+        for piece in _decompressed(file):
+            _append(content, piece)
         if content.tell() != size:
             raise OSError(f"it is damaged: {content.tell()} bytes instead of {size}")
-    except lzma.LZMAError as error:
-        content.close()
-        raise OSError(f"it is damaged: {error}") from None
     except BaseException:
         content.close()
         raise
     content.seek(0)
     return content
+
+
+def _append(content: BinaryIO, data: bytes) -> None:
+    content.seek(0, SEEK_END)
+    while data:
+        data = data[content.write(data) :]
+
+
+def _decompressed(file: BinaryIO) -> Iterator[bytes]:
+    """Yield the content in parts of the same size, and then its rest. Raises OSError."""
+    decompressor, part = lzma.LZMADecompressor(), b""
+    while not decompressor.eof:
+        look()
+        piece = file.read(_PIECE) if decompressor.needs_input else b""
+        if not piece and decompressor.needs_input:
+            raise OSError("it is damaged: the file ends too early")
+        try:
+            part += decompressor.decompress(piece, _PART - len(part))
+        except lzma.LZMAError as error:
+            raise OSError(f"it is damaged: {error}") from None
+        if len(part) == _PART or decompressor.eof:
+            yield part
+            part = b""
+
+
+class _Unpacking(RawIOBase):
+    """The content of a file with checksums for its parts."""
+
+    def __init__(self, file: BinaryIO, head: Head) -> None:
+        self._head = head
+        self._parts = _decompressed(file)
+        self._content = scratch_file() if head.size > _IN_MEMORY else BytesIO()
+        self._at = self._end = 0
+
+    def close(self) -> None:
+        self._content.close()
+        super().close()
+
+    def readable(self) -> bool:
+        return True
+
+    def seekable(self) -> bool:
+        return True
+
+    def seek(self, offset: int, whence: int = 0) -> int:
+        self._at = offset + (0, self._at, self._head.size)[whence]
+        return self._at
+
+    def readinto(self, buffer: Any) -> int:
+        while self._end < min(self._at + len(buffer), self._head.size):
+            part = next(self._parts, b"")
+            if not part or crc32(part) != self._head.parts[self._end // _PART]:
+                raise OSError("it is damaged: a checksum is wrong")
+            _append(self._content, part)
+            self._end += len(part)
+        self._content.seek(self._at)
+        data = self._content.read(len(buffer))
+        buffer[: len(data)] = data
+        self._at += len(data)
+        return len(data)
 
 
 def read_head(file: BinaryIO) -> Head:
@@ -124,8 +201,14 @@ def read_head(file: BinaryIO) -> Head:
         lines = list(iter(lambda: file.readline(_LONGEST_LINE) or b"\n", b"\n"))
         if version > 1 and (not lines or lines.pop() != _checksum_line(b"".join([first, *lines]))):
             raise OSError("it is damaged: the checksum of its first lines is wrong")
-        outline = b64decode(lines.pop()[len(_OUTLINE) :]) if lines and lines[-1].startswith(_OUTLINE) else b""
+        parts = [int(one, 16) for one in _take(lines, b"parts ").split()]
+        outline = b64decode(_take(lines, b"outline "))
         marks = [Mark(int(entry), float(time), *map(int, rest)) for entry, time, *rest in map(bytes.split, lines)]
     except (ValueError, TypeError):
         raise OSError("it is damaged: its first lines are wrong") from None
-    return Head(version, size, marks, outline)
+    return Head(version, size, marks, outline, parts)
+
+
+def _take(lines: list[bytes], word: bytes) -> bytes:
+    """Remove the last line if it begins with this word, and return its rest."""
+    return lines.pop()[len(word) :] if lines and lines[-1].startswith(word) else b""

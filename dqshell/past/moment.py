@@ -8,8 +8,9 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from typing import BinaryIO
 
+from ..datadir.packed import PackedFolder
 from ..datadir.page_file import PageFile
-from ..draft import cannot, scratch_file
+from ..draft import scratch_file
 from ..errors import Error, reason_of
 from ..interrupts import look
 from ..storage.damage import Damaged, finding
@@ -20,7 +21,7 @@ from .btree import cells, children, is_inner
 from .log import Log, LogEvent
 from .schema import ROOT
 
-_MOST_SEGMENTS = 50  # that are open at the same time
+_MOST_SEGMENTS = 8  # that are open at the same time; to unpack one takes 4 MB
 _TOGETHER = 64  # pages that are copied at once
 
 _Fetch = Callable[[LogEvent, int], bytes]
@@ -134,7 +135,15 @@ class Moment(Collector):
     def new_page(self, event: LogEvent, at: int) -> bytes:
         """One of the pages that a transaction has written. `at`: its place among them."""
         assert event.frames
-        return event.frames.page(self._source(event.index), at)
+        name = self.log.segments[self.log.segment_of(event.index)]
+        try:
+            return event.frames.page(self._source(name), at)
+        except OSError as error:
+            if error.errno:  # it has none if a file of an archive is damaged
+                raise
+            damaged = DamagedSegment(f"{name}: {error}", advice="Run dqshell archive --verify.")
+            damaged.last = self.log.ends[bisect_right(self.log.segments, name) - 1]
+            raise damaged from None
 
     def new_pages(self, event: LogEvent) -> dict[int, bytes]:
         """The pages that a transaction has written, by number."""
@@ -185,21 +194,14 @@ class Moment(Collector):
         if self.log.first > 1:
             yield from [one for one in usable if one.index > self.index]
 
-    def _source(self, index: int) -> ByteSource:
-        """The segment with this entry."""
-        name = self.log.segments[self.log.segment_of(index)]
+    def _source(self, name: str) -> ByteSource:
         if name not in self._open:
             if len(self._open) == _MOST_SEGMENTS:
                 self._stack.close()
                 self._open.clear()
-            try:
-                self._open[name] = self._stack.enter_context(self.log.files.source(name))
-            except OSError as error:
-                if error.errno:  # it has none if a file of an archive is damaged
-                    raise cannot("read", name, error) from None
-                damaged = DamagedSegment(f"{name}: {error}", advice="Run dqshell archive --verify.")
-                damaged.last = self.log.ends[bisect_right(self.log.segments, name) - 1]
-                raise damaged from None
+            files = self.log.files
+            source = files.source_as_needed(name) if isinstance(files, PackedFolder) else files.source(name)
+            self._open[name] = self._stack.enter_context(source)
         return self._open[name]
 
     # Receives the pages of a snapshot (storage.pages.Collector).

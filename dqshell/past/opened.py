@@ -10,6 +10,7 @@ from contextlib import closing, contextmanager
 from struct import Struct, pack
 from typing import Any, BinaryIO
 
+from ..datadir.packed import PackedFolder
 from ..datadir.page_file import open_database, scratch_database
 from ..driver import Limits, Listener, Network, Session, Value
 from ..driver.transport.stream import Stream
@@ -49,6 +50,8 @@ def write_moment(log: Log, database: str, index: int, file: BinaryIO) -> None:
         if not moment.is_complete:
             what = f"the state after entry {index} cannot be rebuilt"
             log.check_snapshots(what)
+            if isinstance(log.files, PackedFolder):
+                log.files.check_base()
             advice = f"Entries from {moment.known_from} on can be opened."
             raise InterfaceError(f"{what}: the node has removed what came before it", advice=advice)
         pages = moment.databases.get(database)

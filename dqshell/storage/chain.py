@@ -208,7 +208,8 @@ def _has_pages(files: Folder, snapshot: int, database: str, pages: dict[int, byt
     for name in [one.file for one in complete_snapshots(files.names()) if one.index == snapshot][-1:]:
         with suppress(Damaged, OSError), files.source(name) as source:
             read_snapshot(source, found)
-    return all(pages[number] == page for number, page in found.pages.items())
+    header = {1: 100}  # bytes with counters, which a copy of the same database may have anew
+    return all(pages[at].endswith(page[header.get(at, 0) :]) for at, page in found.pages.items())
 
 
 class _SomePages(Collector):

@@ -37,7 +37,7 @@ _ENTRIES = (
     Entry("Look", "nodes", "cluster.nodes", "show every node, dead ones too", True),
     Entry("Look", "leader", "cluster.nodes", "print the leader's address", True),
     Entry("Look", "size", "data.size", "show what fills a database: tables, indexes and free pages"),
-    Entry("Look", "history", "past.history", "show who changed what: rows, with their old and new values"),
+    Entry("Look", "history", "past.history", "show what changed, and when: rows, with old and new values"),
     Entry("Look", "compare", "data.compare", "check whether all nodes hold the same data", True),
     Entry("Look", "report", "cluster.report", "describe the cluster on one page, for a ticket"),
     Entry("Maintain", "drain", "cluster.maintenance", "prepare a node for being down", True),

@@ -1,0 +1,83 @@
+"""One row and one table in an archive of 100,000 transactions:  ./dev bench archived_history [TRANSACTIONS [FOLDER]]
+
+Most transactions update a random row of a large table. Each 200th changes a row of a small one. The archive is copied
+after each 1,000. FOLDER keeps it for the next run. Time is CPU time, but that of the first line is by the clock.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+import tempfile
+from concurrent.futures import ProcessPoolExecutor
+from pathlib import Path
+from time import monotonic
+
+from dqshell.archive.copying import Copied, copy_new
+from dqshell.archive.store import Store
+from dqshell.datadir.data_places import DataPlace
+from tests.bench.big import PROGRAM, Run
+from tests.past.recorded import Recorded
+from tests.storage.build import Home, snapshot_data
+
+_EACH = 1000
+_NUMBERS = "WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 20000)"
+_TEXT = "printf('%100s', hex(randomblob(50)))"
+_SCHEMA = (
+    "CREATE TABLE large(id INTEGER PRIMARY KEY, n, v)",
+    "CREATE TABLE small(id INTEGER PRIMARY KEY, n)",
+    f"{_NUMBERS} INSERT INTO large SELECT i, 1000000, printf('%100d', 0) FROM s",
+    "INSERT INTO small SELECT id, 0 FROM large WHERE id <= 10",
+)
+
+
+def build(path: Path, count: int) -> None:
+    (path / "node").mkdir()
+    home, database = Home(path / "node"), Recorded(path / "library")
+    database.connection.execute("PRAGMA synchronous=OFF")
+    home.write(1, [database.run(*_SCHEMA) or b""])
+    for first in range(2, count, _EACH):
+        statements = [
+            f"UPDATE large SET n = {10**6 + at}, v = {_TEXT} WHERE id = {1 + at * 7919 % 20000}"
+            if at % 200
+            else f"UPDATE small SET n = {at} WHERE id = {1 + at // 200 % 10}"
+            for at in range(first, first + _EACH)
+        ]
+        home.write(first, [database.run(one) or b"" for one in statements])
+        with Store(str(path / "archive")) as store:
+            copy_new(DataPlace(str(home), "node"), store, Copied())
+        for old in [*sorted(home.path.glob("0*"))[:-1], *home.path.glob("snapshot*")]:
+            old.unlink()
+        home.snapshot(1).rename(snapshot := home.path / f"snapshot-1-{first + _EACH - 1}-77")
+        (home.path / "snapshot-1-1-77.meta").rename(f"{snapshot}.meta")
+        snapshot.write_bytes(snapshot_data(library=(database.content(), b"")))
+    database.connection.close()
+    for left in path.glob("library*"):
+        left.unlink()
+
+
+def measure(path: Path, count: int) -> None:
+    if not (path / "archive").exists():
+        with ProcessPoolExecutor(1) as pool:  # a program that is measured inherits the size of its parent
+            pool.submit(build, path, count).result()
+    print(f"archive: {sum(map(os.path.getsize, (path / 'archive').iterdir())) / 1e6:.0f} MB")
+    for selection in "small --key 3", "small", "large --key 17":
+        command = [PROGRAM, "history", "-q", "--directory", str(path / "archive"), "--table", *selection.split()]
+        run, begun = Run(command), monotonic()
+        with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
+            assert process.stdout
+            assert process.stdout.readline()
+            first = monotonic() - begun
+            process.kill()
+        print(f"--table {selection}: {run.cpu:.1f} s of CPU time, {run.memory:.0f} MiB, first line after {first:.1f} s")
+
+
+def main() -> None:
+    count = int(sys.argv[1]) if sys.argv[1:] else 100_000
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as directory:
+        measure(Path(sys.argv[2] if sys.argv[2:] else directory), count)
+
+
+if __name__ == "__main__":
+    main()
