@@ -266,7 +266,7 @@ def _about_the_members(node: Node, authority: Node, view: View) -> str:
         if any(member.address == node.address for member in node.members):
             if view.product is None or not view.product.takes_in_again:
                 return f"{node.address} thinks it is a member, but was removed: stop it, and delete its data"
-            remove = view.product.remove_command("", node.address, is_lost=False)
+            remove = view.product.remove_command(view.names().get(node.address, ""), node.address, is_lost=False)
             return f"{node.address} was removed, but {view.product.title} takes it in again. For good, run: {remove}"
         if found := _about_an_unlisted_one(node, view):
             return found

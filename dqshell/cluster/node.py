@@ -211,8 +211,9 @@ class View:
         if len(found) == 1:
             return found[0]
         members = [node for node in self.nodes if node.id is not None]
+        called = {address: f"{name}, " for address, name in self.names().items() if name}
         known = ", ".join(
-            node.address if node.id is None else f"{node.address} (id {node.id:x})"
+            node.address if node.id is None else f"{node.address} ({called.get(node.address, '')}id {node.id:x})"
             for node in found or members or self.nodes
         )
         what = "fits more than one node" if found else "is no node of this cluster"

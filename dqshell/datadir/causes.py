@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 import errno
+import os
 import socket
 from collections.abc import Callable, Iterator
+from time import gmtime, strftime
 
 from ..cluster.node import View
 from ..cluster.progress import Progress
 from ..products import Product
 from ..shell_command import shell_command
-from .data_owner import owner_of, product_of, why_running
+from ..storage.names import METADATA
+from .data_owner import CLUSTER, INFO, owner_of, product_of, why_running
 from .data_places import DataPlace
 from .inspect import Inspection, inspect
 
 _SHOWN = 3  # damaged places
+_LOG = r".*/\(open\|snapshot\|[0-9]+\)-[^/]*"  # the files of a log, for find(1)
 
 
 def causes(
@@ -35,27 +39,65 @@ def causes(
         return
     product = named or product_of(owner, found.found, place.shown, None)
     who = f"the node of this machine, {address}," if address else f"the node of {place.shown}"
-    faults = [*_about_the_address(found, product, view, address), *_about_the_files(found)]
+    if view.leader_is_confirmed and address and all(one.address != address for one in view.members()):
+        join = f": {product.add_command()}" if product.add_command() else "."
+        yield f"{who} is not a member any more. Do not start it with this data; let it join as a new one{join}"
+        return
+    faults = [*_about_the_address(found, product, view, address), *_about_the_files(found, product, view, address)]
     yield from (f"{who} {fault}" for fault in faults)
     if not faults and asked:
         yield f"{who} {_about_the_process(found, product, address)}"
 
 
-def _about_the_files(found: Inspection) -> Iterator[str]:
+def _about_the_files(found: Inspection, product: Product, view: View, address: str) -> Iterator[str]:
+    directory = found.place.shown
     for note in found.notes:
         if note.finding.kind == "full":
-            yield f"has a full disk: {note.finding.what} at {found.place.shown}. {note.means} {note.advice}"
+            yield f"has a full disk: {note.finding.what} at {directory}. {note.means} {note.advice}"
+    refill = _refill(found, product, view, address)
     for one in found.damage[:_SHOWN]:
-        advice = " ".join(one.advice.split("\n"))
-        yield f"has damage in {one.finding.file}: {one.finding.what}. {one.means} {advice}".rstrip()
+        advice = "" if refill else one.advice.replace("\n", " ")
+        file = os.path.join(directory, one.finding.file)
+        yield f"has damage in {file}: {one.finding.what}. {one.means} {advice}".rstrip()
     if more := found.damage[_SHOWN:]:
-        yield f"has damage in {len(more)} more places. Run: {shell_command('dqshell', 'inspect', found.place.shown)}"
+        yield f"has damage in {len(more)} more places. Run: {shell_command('dqshell', 'inspect', directory)}"
+    if refill:
+        yield f"can get all data from the others. {refill}"
+
+
+def _refill(found: Inspection, product: Product, view: View, address: str) -> str:
+    """How a node whose log is damaged gets a new one, and stays a member of its product; "" if it cannot.
+
+    The product's own removal would also drop the member's instances or disks. dqlite must forget the node, so that it
+    neither votes with an empty log nor counts as up to date. Its metadata stay: they have its last vote, and keep the
+    first node of a cluster from founding another one.
+    """
+    member = next((one for one in view.members() if one.address == address), None)
+    metadata = found.found.metadata
+    is_only_the_log = not any(one.finding.file in (*METADATA, INFO, CLUSTER) for one in found.damage)
+    is_loss = any(one.is_loss for one in found.damage)
+    if not (view.leader_is_confirmed and member and metadata and metadata.term and is_loss and is_only_the_log):
+        return ""
+    directory, service = os.path.realpath(found.place.path), product.service(found.place.path)
+    aside = f"{directory}.damaged-{strftime('%Y%m%d-%H%M%S', gmtime())}"
+    steps = [
+        service.stop if found.running else "",
+        product.dqshell("remove", "--force", "--yes", member.address),
+        shell_command("mkdir", aside),
+        shell_command(
+            "find", directory, "-maxdepth", "1", "-type", "f", "-regex", _LOG, "-exec", "mv", "-t", aside, "{}", "+"
+        ),
+        product.dqshell("add", "--id", str(member.id), "--force", "--yes", member.address),
+        service.start,
+    ]
+    then = "" if service.start else "Keep it stopped, and start it after this. "
+    return f"{then}Run: {' && '.join(filter(None, steps))}"
 
 
 def _about_the_address(found: Inspection, product: Product, view: View, address: str) -> Iterator[str]:
     configured = product.own_address(found.place.files)
     if configured and address and configured != address:
-        yield f"is set up to listen at {configured} instead. Give {product.title} its old address back."
+        yield f"is set up to listen at {configured} instead. Write {address} into the settings of {product.title}."
     elif not is_of_this_machine(address):
         move = _move(found, product, view, address)
         yield f"has an address that this machine does not have. Give it back. {move}"

@@ -143,7 +143,7 @@ class _Family(Product):
         return self.dqshell(self.database, f"DELETE FROM nodes WHERE id = {member.row} AND state = {_PENDING}")
 
     def cure_for_unlisted(self, address: str) -> str:
-        return f"Run: {self.admin} cluster remove-raft-node {shell_command(address)}"
+        return f"Run: {self.admin} cluster remove-raft-node --quiet {shell_command(address)}"
 
     def upgrade_sql(self, tables: Tables, member: Listed, newest: Listed) -> str:
         newer = f"(SELECT schema, api_extensions FROM nodes WHERE id = {newest.row})"

@@ -71,6 +71,14 @@ def test_each_problem_is_mended_by_its_command(members, free_port):
     members.follow(members.problem("but LXD does not"))
     wait_until(members.is_green, "dqlite still lists it")
 
+    members.kill(1)  # the first member would found a cluster if its directory were empty
+    segment = min((first.home / "database/global").glob("0*-0*"), key=lambda path: path.name)
+    segment.write_bytes(segment.read_bytes()[:-16] + b"\xff" * 16)
+    wait_until(lambda: "from the others" in members.dqshell("health").stdout, "no cure for the damage")
+    members.follow(members.problem("from the others").removesuffix(" && systemctl start lxd"))
+    first = members.start(1)
+    wait_until(members.is_green, "it is no voter again")
+
     members.kill(3)
     assert "Start it: systemctl start lxd" in members.problem("of this machine", on=3)
     members.sql("UPDATE nodes SET schema = schema - 1 WHERE name = 'm3'")

@@ -4,6 +4,7 @@ import json
 import os
 import re
 import shlex
+import subprocess
 
 import pytest
 
@@ -217,9 +218,27 @@ def test_the_directory_tells_why_the_node_of_this_machine_is_down(juju):
     with open(f"{home}/{segment}", "r+b") as file:
         file.seek(8)
         file.write(b"\xff" * 8)
-    assert f"has damage in {segment}" in dqshell("health").stdout
+    assert re.search(f"has damage in .*/{segment}", dqshell("health").stdout)
     assert "has damage" not in dqshell("health", "-f", "prometheus").stdout
 
+    for step in (
+        dqshell("health").stdout.partition("from the others. ")[2].splitlines()[0].split("Run: ")[1].split(" && ")
+    ):
+        words = shlex.split(step)
+        assert (dqshell(*words[3:]).code if words[0] == "dqshell" else subprocess.call(words)) == 0
+    sandbox.start(1)
+    assert dqshell("assign", "--yes", "controller-0", "voter").code == 0
+    assert dqshell("compare").stdout.count("has the same data") == 2
+
+    sandbox.stop(1)
     open(f"{home}/cluster.yaml", "w").close()  # as a full disk leaves it
     done = dqshell("health")
-    assert (done.code, "has damage in cluster.yaml" in done.stderr) == (2, True)
+    assert (done.code, "/cluster.yaml: it is empty" in done.stderr) == (2, True)
+
+
+def test_a_node_that_was_removed_is_not_to_be_started(juju):
+    sandbox, dqshell = juju
+    assert dqshell("remove", "--yes", "controller-0").code == 0
+    sandbox.stop(1)
+    said = dqshell("health").stdout
+    assert ("is not a member any more" in said, "Start it" in said) == (True, False)
