@@ -34,5 +34,5 @@ def not_made(error: Error, sql: str, path: str, database: str) -> Error:
         error.advice = "Drop or change it in a copy of the file, and restore that."
         if sql.startswith("CREATE VIRTUAL"):
             dump, load = shell_command("sqlite3", "--", path, ".dump"), shell_command("dqshell", "sql", "--", database)
-            error.advice = f"This loads all data, and the table as one that the server cannot use:\n{dump} | {load}"
+            error.advice = f"This loads all data, and the table as one that the server cannot use:\n  {dump} | {load}"
     return error

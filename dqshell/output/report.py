@@ -12,7 +12,7 @@ from ..errors import Error, Outcome, TransactionLost, Unavailable
 Row = tuple[str | int | float, ...]
 
 _BLOB = r"(?i)\bx'[0-9a-f]{17,}'"
-_COMMANDS = ("  ssh ", "  --via ")
+_COMMANDS = ("  ssh ", "  --via ", "  dqshell sql ", "  sqlite3 ")
 _KEY_MARKS = ("PRIVATE", "MI", "MHcC", "MC4C")  # the last ones begin a base64 key
 _PRIVATE_KEY = (
     r"-----BEGIN[^-]*PRIVATE[^-]*-----[\w+/=%\s\\]*(?:-----END[^-]*-----)?|"

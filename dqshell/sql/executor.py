@@ -19,7 +19,6 @@ from ..output.recent import KEPT, Recent, RecentStatement
 from ..output.report import Place
 from ..render.renderer import Page, Renderer
 from .script import DotCommand, Item
-from .shrunk import warn_of_copies
 
 if TYPE_CHECKING:
     from .batches import Batches, CombinedStatements
@@ -167,6 +166,8 @@ class Executor:
         self.options.after(self.console, done)
         self.console.summary(done, self.session.transaction.is_open)
         if statement.verb == "VACUUM" or (statement.pragma is not None and statement.pragma[0] == "auto_vacuum"):
+            from .shrunk import warn_of_copies
+
             warn_of_copies(statement, self.session, self.console)
 
     # What the interpreter knows of products.

@@ -11,8 +11,10 @@ from pathlib import Path
 
 import pytest
 
+from dqshell.cluster.proofs import wait_until_caught_up
+from dqshell.cluster.target import Target
 from dqshell.copies import dump
-from dqshell.driver import Connection, Session
+from dqshell.driver import Connection, Listener, Session
 from dqshell.driver.exchange import Exchange
 from dqshell.driver.servers.shrinking import GROW
 from dqshell.errors import Cancelled
@@ -201,6 +203,23 @@ def test_our_own_vacuum_says_how_to_end_the_danger_for_other_programs(nodes, dat
     for address in nodes.addresses:
         with nodes.network.connect(address) as connection:
             assert list(connection.dump(database))
+
+
+@crashing
+def test_undrain_copies_only_a_database_of_its_own_and_deletes_it(nodes, database, monkeypatch) -> None:
+    shrink(nodes, database)
+    names: set[str] = set()
+    ask = Connection.dump
+    monkeypatch.setattr(Connection, "dump", lambda self, name: names.add(name) or ask(self, name))
+    wait_until_caught_up(follower(nodes), database, Target(nodes.addresses, nodes.network), Listener(), readonly=False)
+    [name] = names
+    assert name != database
+
+    def is_gone() -> bool:
+        with nodes.network.connect(follower(nodes)) as connection:
+            return isinstance(connection.ask(messages.Dump(name)), messages.Failure)
+
+    wait_until(is_gone, "the database stays")
 
 
 @crashing

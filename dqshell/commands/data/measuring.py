@@ -16,11 +16,10 @@ from ...datadir.page_file import open_database
 from ...draft import scratch_directory
 from ...driver import Session
 from ...errors import Error, ProgrammingError
-from ...output.console import Cell, Console
+from ...output.console import Console
 from ...sql.reading import one_moment
 from ...sql.sizes import Sizes, can_measure, measure
-
-_COLUMNS = ("name", "type", "table", "rows", "pages", "bytes", "percent")
+from ..datadir.inspection import readable_size
 
 
 def show_size(session: Session, console: Console) -> None:
@@ -39,14 +38,18 @@ def show_size(session: Session, console: Console) -> None:
     sizes = sizes or _of_copy(session, console, pages, free)
     console.progress("")
 
-    def row(name: str, kind: str, table: str | None, rows: int | None, pages: int) -> list[Cell]:
-        return [name, kind, table, rows, pages, pages * sizes.page_size, round(100 * pages / sizes.pages, 1)]
-
-    rows = [row(part.name, part.type, part.table, part.rows, part.pages) for part in sizes.parts]
-    rows.append(row("(free pages)", "free", None, None, sizes.free))
-    rows.append(row("(total)", "total", None, None, sizes.pages))
-    rows.append(row("(VACUUM frees)", "estimate", None, None, sizes.gain))
-    console.show(_COLUMNS, rows)
+    lines: list[tuple[str, str, str | None, int | None, int]] = [
+        *[(part.name, part.type, part.table, part.rows, part.pages) for part in sizes.parts],
+        ("(free pages)", "free", None, None, sizes.free),
+        ("(total)", "total", None, None, sizes.pages),
+        ("(VACUUM frees)", "estimate", None, None, sizes.gain),
+    ]
+    if console.is_for_a_person and console.settings.mode in ("auto", "table", "box"):  # fewer columns, to fit
+        short = [(name, kind, rows, n, readable_size(n * sizes.page_size)) for name, kind, _, rows, n in lines]
+        console.show(("name", "type", "rows", "pages", "size"), short)
+    else:
+        full = [(*line, line[-1] * sizes.page_size) for line in lines]
+        console.show(("name", "type", "table", "rows", "pages", "bytes"), full)
 
 
 def _of_copy(session: Session, console: Console, pages: int, free: int) -> Sizes:

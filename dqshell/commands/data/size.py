@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from ...errors import InterfaceError
-from ...past.opened import session_on
+from ...past.opened import is_sqlite_file, session_on
 from ...sql.executor import check_reads
 from ..framework.call import Call
 from ..framework.options import show_options
@@ -31,6 +31,9 @@ def size(call: Call, database: str | None = None, *, directory: str | None) -> N
       dqshell size library -f json | jq '.[] | select(.type == "free") | .bytes'
     """
     console = call.console
+    database = database or (None if directory is not None else call.database)
+    if database is None and not (directory is not None and is_sqlite_file(directory)):
+        raise InterfaceError("name the database", advice="dqshell size DATABASE")
     if directory is not None:
         with (
             open_offline(console, directory, database or "", None) as data,
@@ -38,9 +41,6 @@ def size(call: Call, database: str | None = None, *, directory: str | None) -> N
         ):
             show_size(session, console)
         return
-    database = database or call.database
-    if database is None:
-        raise InterfaceError("name the database", advice="dqshell size DATABASE")
     with call.session(database) as session:
         show_size(session, console)
         check_reads(session, console)

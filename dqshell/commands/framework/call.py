@@ -97,6 +97,11 @@ class Call:
         """For results, messages and questions."""
         return open_console(self.environment, self.values)
 
+    def end_progress(self) -> None:
+        """Clear the line of progress, if the command has opened its console."""
+        if "console" in vars(self):
+            self.console.progress("")
+
     @cached_property
     def chosen(self) -> ChosenSettings:
         """The settings of the selected cluster. If none was named, but one is known, ask whether to use it."""

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
 
-from ...errors import InterfaceError
+from ...errors import Cancelled, Error, InterfaceError
 
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem
@@ -121,7 +121,11 @@ class Command(click.Command):
         words = [
             call.database_named(word) if kinds[at : at + 1] == ["DATABASE"] else word for at, word in enumerate(words)
         ]
-        return self.callback(call, *words, **{name: call.values[name] for name in keywords})
+        try:
+            return self.callback(call, *words, **{name: call.values[name] for name in keywords})
+        except (Error, Cancelled):
+            call.end_progress()  # another console reports the error
+            raise
 
 
 def _in_order(params: Sequence[click.Parameter], words: Sequence[str], goes_on: bool) -> Iterator[_Given]:
