@@ -87,18 +87,20 @@ def fetch(
     *,
     unsafe: bool = False,
     rows_to: str = "",
+    has_it: bool = False,
 ) -> tuple[int, int]:
     """Write the node's copy of the database into two files. Returns their sizes. Memory use does not depend on them.
 
     `begun`: called when the node has made its copy, and before it arrives. `rows_to`: the path of `main`, if a new file
-    with the same rows will do where nothing else is safe. Raises as `dump` does.
+    with the same rows will do where nothing else is safe. `has_it`: the node has sent this database before, so
+    the name need not be checked again. Raises as `dump` does.
     """
     check_database(database)
     if leader_of is not None:
         _confirm_leader(connection, leader_of, progress)
     try:
         copy = _Copy(connection, database, (main, wal), progress, begun)
-        sizes = copy.run(leader_of is not None, unsafe, rows_to)
+        sizes = copy.run(leader_of is not None, unsafe, rows_to, has_it)
     except OutcomeUnknown as error:
         error.message += "; the copy was incomplete, and was deleted"
         if not may_ask_another(error):
@@ -178,7 +180,7 @@ class _Copy:
         self._told = 0.0
         self._silence = 3 * connection.timeout + 10  # seconds during a copy; enough to tell whether it is the network
 
-    def run(self, must_lead: bool, unsafe: bool, rows_to: str) -> tuple[int, int]:
+    def run(self, must_lead: bool, unsafe: bool, rows_to: str, has_it: bool) -> tuple[int, int]:
         """`must_lead`: the node's log has everything; make sure that its database has it, too."""
         connection, database = self._connection, self._database
         kind = identify(connection)
@@ -196,7 +198,7 @@ class _Copy:
                     self._check(self._ask_its_leader())
                 elif sizes := self._by_sql(rows_to):
                     return sizes
-            may_confuse = kind.may(COMPARES_BEGINNINGS) and not leads
+            may_confuse = kind.may(COMPARES_BEGINNINGS) and not leads and not has_it
             if may_confuse and found_by(database, connection.address, self._network) != database:
                 raise no_database(connection, database)
             return self._by_dump()

@@ -87,11 +87,12 @@ class _NodeCopy(Pages):
         begun: Callable[[], object] = bool,
     ) -> None:
         """Make a new copy. The arguments are those of `fetch`, and it raises the same."""
+        has_it = bool(self.hashes)
         self.hashes = array("q")
         self.clear()
         self.file.seek(0)
         with scratch_file() as wal:
-            fetch(connection, database, self.file, wal, progress, leader_of, begun)
+            fetch(connection, database, self.file, wal, progress, leader_of, begun, has_it=has_it)
             try:
                 self._read(ByteSource(self.file), ByteSource(wal))
             except Damaged as error:
