@@ -26,6 +26,7 @@ from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
 from dqshell.errors import Error
+from tests.addresses import NOBODY, NOBODY_ELSE
 from tests.interrupt import listening
 
 if TYPE_CHECKING:
@@ -267,3 +268,10 @@ def shell(cluster: Sandbox, database: str) -> Iterator[Shell]:
         shell = Shell(Interpreter(session, output))
         yield shell
         shell.interpreter.session.close()
+
+
+def pytest_make_parametrize_id(val: object) -> str | None:
+    """Keep the reserved ports out of the names of tests: each process has others."""
+    if isinstance(val, str) and (NOBODY in val or NOBODY_ELSE in val):
+        return ascii(val.replace(NOBODY, "NOBODY").replace(NOBODY_ELSE, "NOBODY_ELSE"))[1:-1]
+    return None

@@ -24,7 +24,7 @@ def clusters(most: int = MOST) -> Iterator[list[Member]]:
     for size in range(1, most + 1):
         for kinds in combinations_with_replacement(KINDS, size):
             yield [
-                Member(number, f"10.0.0.{number}:9001", role, online=online, domain=number, latency=float(number))
+                Member(number, f"n{number}.invalid:9001", role, online=online, domain=number, latency=float(number))
                 for number, (role, online) in enumerate(kinds, 1)
             ]
 

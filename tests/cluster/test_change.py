@@ -294,12 +294,14 @@ def test_a_node_that_is_none_any_more_is_not_taken_for_one_whose_id_begins_alike
         transfer(cluster, 1, 2)
     leader = cluster.nodes[leader_of(cluster) - 1]
     begins_alike = int(str(leader.id)[:8])
-    carry_out(Plan(members(cluster), [TransferStep(begins_alike, "gone:1", leader.id)]), target_of(cluster), Notices())
+    carry_out(
+        Plan(members(cluster), [TransferStep(begins_alike, "gone.invalid:1", leader.id)]), target_of(cluster), Notices()
+    )
     assert cluster.nodes[leader_of(cluster) - 1] != leader, "somebody else leads"
 
 
 def test_what_a_server_refuses_is_not_tried_again_and_is_said_to_have_had_no_effect(cluster: Sandbox) -> None:
-    stranger = Plan(members(cluster), [AssignStep(4711, "10.9.8.7:1", STANDBY)])
+    stranger = Plan(members(cluster), [AssignStep(4711, "gone.invalid:1", STANDBY)])
     with pytest.raises(OperationalError) as caught:
         carry_out(stranger, target_of(cluster), Notices())
     assert type(caught.value) is OperationalError
@@ -419,9 +421,9 @@ def test_a_member_that_was_recovered_alone_is_in_the_way_only_if_it_is_named(mon
     cluster = voters(3)
     cluster.recover_alone(3)
     monkeypatch.setattr(change, "look", lambda *_, **__: cluster.view)
-    assert survey(Target(["n1:1", "n2:1"], Network(STEP)), Notices()).leader is cluster.nodes[0]
+    assert survey(Target(["n1.invalid:1", "n2.invalid:1"], Network(STEP)), Notices()).leader is cluster.nodes[0]
     with pytest.raises(Refused):
-        survey(Target(["n2:1", "n3:1"], Network(STEP)), Notices())
+        survey(Target(["n2.invalid:1", "n3.invalid:1"], Network(STEP)), Notices())
 
 
 def test_an_election_is_waited_for(fresh_cluster: ClusterFactory) -> None:

@@ -28,8 +28,8 @@ def record_of(node: Member, members: list[Member], *changes: tuple[int, int, int
     record.save()
 
 
-def cluster(*ids: int, host: str = "10.0.0.") -> list[Member]:
-    return [Member(id, f"{host}{id}:9001", VOTER) for id in ids]
+def cluster(*ids: int, host: str = "n") -> list[Member]:
+    return [Member(id, f"{host}{id}.invalid:9001", VOTER) for id in ids]
 
 
 def test_a_record_is_found_again_and_forgotten() -> None:
@@ -55,7 +55,7 @@ def test_the_first_node_of_another_cluster_has_the_same_id_and_is_another_node()
     members = cluster(1, 2, 3)
     record_of(members[0], members, (1, VOTER, SPARE))
     assert drains.find(cluster(1)[0], cluster(1, 7, 8)) is None, "the same address, and other members"
-    elsewhere = cluster(1, 2, 3, host="10.9.9.")
+    elsewhere = cluster(1, 2, 3, host="other")
     assert drains.find(elsewhere[0], elsewhere) is None
 
 
@@ -88,7 +88,7 @@ def test_a_file_that_is_no_record_is_passed_over(state: Path) -> None:
     record_of(members[0], members, (1, VOTER, SPARE))
     (state / "dqshell" / "drained" / "1-damaged.json").write_text('{"id": ')
     (state / "dqshell" / "drained" / "1-strange.json").write_text('{"id": "1", "members": [], "roles": {}, "when": 1}')
-    facts = '{"id": "1", "members": {"1": "10.0.0.1:9001"}, "roles": {"1": [0, %s]}, "weight": %s, "when": %s}'
+    facts = '{"id": "1", "members": {"1": "n1.invalid:9001"}, "roles": {"1": [0, %s]}, "weight": %s, "when": %s}'
     for number, values in enumerate([(2, 0, "1e999"), (2, "1e999", 1), (7, 0, 1), ("1e999", 0, 1), (2, 1 << 70, 1)]):
         (state / "dqshell" / "drained" / f"1-{number}.json").write_text(facts % values)
     assert drains.find(members[0], members) is not None

@@ -22,7 +22,7 @@ def judge(cluster: Cluster, listed: dict[int, str] | None = None, max_latency: f
 def test_all_is_well() -> None:
     health = judge(Cluster(VOTER, VOTER, VOTER, STANDBY))
     assert (health.state, health.problems, health.warnings) == ("green", [], [])
-    assert (health.leader, health.is_confirmed) == ("n1:1", True)
+    assert (health.leader, health.is_confirmed) == ("n1.invalid:1", True)
     assert str(health) == "green: 3 voters, 3 online, quorum 2: works, tolerates 1 more failure"
 
 
@@ -32,10 +32,12 @@ def test_a_dead_voter_is_a_problem_and_so_is_a_dead_spare() -> None:
     cluster.kill(4)
     health = judge(cluster)
     assert health.state == "degraded"
-    assert health.problems == [f"n{number}:1 does not answer: cannot connect: connection refused" for number in (2, 4)]
+    assert health.problems == [
+        f"n{number}.invalid:1 does not answer: cannot connect: connection refused" for number in (2, 4)
+    ]
     assert str(health) == (
         "degraded: 3 voters, 2 online, quorum 2: works, tolerates 0 more failures; "
-        "n2:1 does not answer: cannot connect: connection refused (and 1 more)"
+        "n2.invalid:1 does not answer: cannot connect: connection refused (and 1 more)"
     )
 
 
@@ -44,8 +46,8 @@ def test_a_majority_that_is_gone_leaves_no_quorum_even_while_a_leader_claims_to_
     cluster.kill(2)
     cluster.kill(3)
     health = judge(cluster)
-    assert (health.state, health.leader, health.is_confirmed) == ("no quorum", "n1:1", False)
-    assert health.problems[0] == Facts("n1:1 says that it leads", "no majority")
+    assert (health.state, health.leader, health.is_confirmed) == ("no quorum", "n1.invalid:1", False)
+    assert health.problems[0] == Facts("n1.invalid:1 says that it leads", "no majority")
 
 
 def test_where_nobody_knows_of_a_cluster_nothing_is_reckoned() -> None:
@@ -53,9 +55,9 @@ def test_where_nobody_knows_of_a_cluster_nothing_is_reckoned() -> None:
     silent.kill(1)
     silent.nodes[0].id = silent.nodes[0].role = None
     assert str(Health(View(silent.nodes), {}, None)) == (
-        "no quorum: no node answers; n1:1 does not answer: cannot connect: connection refused"
+        "no quorum: no node answers; n1.invalid:1 does not answer: cannot connect: connection refused"
     )
-    new = voters(1).stranger("n9:1")
+    new = voters(1).stranger("n9.invalid:1")
     assert str(Health(View([new]), {}, None)) == Facts("no quorum: no node", "cluster")
 
 
@@ -85,15 +87,15 @@ def test_a_voter_that_was_never_told_so_is_no_reason_for_a_recovery_if_another_c
         node.named_leader, node.is_leader = "", False
     cluster.nodes[2].members = cluster.nodes[2].members[:2]
     problem = Health(cluster.view, {}, None, leaderless=15.2).problems[0]
-    assert problem == Facts("vote of n3:1", "Start n2:1")
+    assert problem == Facts("vote of n3.invalid:1", "Start n2.invalid:1")
     assert "recover" not in problem
 
 
 def test_a_list_that_may_be_out_of_date_is_no_reason_for_a_recovery() -> None:
-    old = [ServerInfo(1, "n1:1", VOTER), ServerInfo(2, "n2:1", VOTER)]
-    new = [ServerInfo(2, "n2:1", SPARE), ServerInfo(3, "n3:1", VOTER)]
-    assert "recover" not in nobody_elected(["n1:1", "n2:1"], {"n1:1": old, "n2:1": new})
-    assert "recover" in nobody_elected(["n1:1", "n2:1"], {"n1:1": old, "n2:1": old[:1]})
+    old = [ServerInfo(1, "n1.invalid:1", VOTER), ServerInfo(2, "n2.invalid:1", VOTER)]
+    new = [ServerInfo(2, "n2.invalid:1", SPARE), ServerInfo(3, "n3.invalid:1", VOTER)]
+    assert "recover" not in nobody_elected(["n1.invalid:1", "n2.invalid:1"], {"n1.invalid:1": old, "n2.invalid:1": new})
+    assert "recover" in nobody_elected(["n1.invalid:1", "n2.invalid:1"], {"n1.invalid:1": old, "n2.invalid:1": old[:1]})
 
 
 def test_where_voters_are_missing_they_are_to_be_started() -> None:
@@ -101,30 +103,30 @@ def test_where_voters_are_missing_they_are_to_be_started() -> None:
     cluster.kill(2)
     cluster.kill(3)
     cluster.nodes[0].named_leader, cluster.nodes[0].is_leader = "", False
-    assert judge(cluster).problems[0] == Facts("no leader", "majority", "start n2:1 and n3:1")
+    assert judge(cluster).problems[0] == Facts("no leader", "majority", "start n2.invalid:1 and n3.invalid:1")
 
 
 def test_a_leader_that_does_not_vote_is_a_problem() -> None:
     cluster = Cluster(SPARE, VOTER, VOTER)
-    assert judge(cluster).problems == [Facts("n1:1 leads", "spare", "transfer the leadership")]
+    assert judge(cluster).problems == [Facts("n1.invalid:1 leads", "spare", "transfer the leadership")]
 
 
 def test_a_voter_that_follows_nobody_is_a_problem() -> None:
     cluster = voters(3)
     cluster.nodes[2].named_leader = ""
-    assert judge(cluster).problems == [Facts("n3:1", "knows no leader")]
+    assert judge(cluster).problems == [Facts("n3.invalid:1", "knows no leader")]
 
 
 def test_a_slow_voter_is_a_problem_only_where_a_limit_is_given() -> None:
     cluster = voters(3)
     cluster.nodes[1].latency = 120.0
     assert judge(cluster).state == "green"
-    assert judge(cluster, max_latency=50).problems == [Facts("n2:1 took 120.0 ms", "more than 50")]
+    assert judge(cluster, max_latency=50).problems == [Facts("n2.invalid:1 took 120.0 ms", "more than 50")]
 
 
 def test_a_stranger_that_does_not_answer_is_not_the_cluster_s_problem() -> None:
     cluster = voters(3)
-    cluster.stranger("n9:1")
+    cluster.stranger("n9.invalid:1")
     cluster.kill(4)
     assert judge(cluster).state == "green"
 
@@ -142,13 +144,14 @@ def test_what_is_wrong_with_the_roles_is_a_warning(roles: tuple[int, ...], warni
 
 
 @pytest.mark.parametrize(
-    ("others", "advice"), [([STANDBY], "Add another node"), ([STANDBY, STANDBY], "Make voters of n2:1 and n3:1")]
+    ("others", "advice"),
+    [([STANDBY], "Add another node"), ([STANDBY, STANDBY], "Make voters of n2.invalid:1 and n3.invalid:1")],
 )
 def test_an_only_voter_is_a_warning(others: list[int], advice: str) -> None:
     """As after a recovery."""
     health = judge(Cluster(VOTER, *others))
     assert health.state == "green"
-    assert health.warnings == [Facts("n1:1", "the only voter", advice)]
+    assert health.warnings == [Facts("n1.invalid:1", "the only voter", advice)]
 
 
 def test_voters_that_would_go_down_together_are_a_warning() -> None:
@@ -159,34 +162,36 @@ def test_voters_that_would_go_down_together_are_a_warning() -> None:
 
 
 def test_an_address_that_a_file_has_otherwise_is_a_warning() -> None:
-    warnings = judge(voters(3), listed={1: "n1:1", 2: "old:1", 9: "gone:1"}).warnings
-    assert Facts("node 2 is at old:1", "the cluster n2:1") in warnings
-    assert Facts("node 9 at gone:1, which is no member") in warnings
+    warnings = judge(voters(3), listed={1: "n1.invalid:1", 2: "old.invalid:1", 9: "gone.invalid:1"}).warnings
+    assert Facts("node 2 is at old.invalid:1", "the cluster n2.invalid:1") in warnings
+    assert Facts("node 9 at gone.invalid:1, which is no member") in warnings
 
 
 def test_certificates_that_end_soon_are_a_warning_and_expired_ones_a_problem() -> None:
     cluster = voters(3)
     for node, days in zip(cluster.nodes, (400.0, 12.3, -3.0), strict=True):
         node.certificate_days = days
-    assert judge(cluster).warnings == ["the certificate of n2:1 expires in 12 days"]
+    assert judge(cluster).warnings == ["the certificate of n2.invalid:1 expires in 12 days"]
     assert (judge(cluster).state, judge(cluster).problems) == (
         "degraded",
-        ["the certificate of n3:1 expired 3 days ago"],
+        ["the certificate of n3.invalid:1 expired 3 days ago"],
     )
 
 
 def test_disagreements_are_warnings() -> None:
     cluster = voters(3)
     cluster.nodes[1].members = cluster.members[:2]
-    assert judge(cluster).warnings == [Facts("n2:1 has another list", "n3:1 as no member instead of a voter")]
+    assert judge(cluster).warnings == [
+        Facts("n2.invalid:1 has another list", "n3.invalid:1 as no member instead of a voter")
+    ]
 
 
 def test_a_second_cluster_is_a_problem_and_told_once() -> None:
     cluster = voters(3)
     cluster.recover_alone(3)
     health = judge(cluster)
-    assert (health.state, health.problems) == ("degraded", ["n1:1 and n3:1 lead a cluster each"])
-    assert "n1:1 and n3:1 lead a cluster each" not in health.warnings
+    assert (health.state, health.problems) == ("degraded", ["n1.invalid:1 and n3.invalid:1 lead a cluster each"])
+    assert "n1.invalid:1 and n3.invalid:1 lead a cluster each" not in health.warnings
 
 
 def test_two_voters_are_not_well() -> None:

@@ -36,7 +36,7 @@ def plans(members: list[Member]) -> Iterator[tuple[str, Member, Plan]]:
         yield "drain", node, drain(members, node)
         for role in ROLES:
             yield "assign", node, assign(members, node, role)
-    newcomer = Member(99, "10.0.0.99:9001", SPARE)
+    newcomer = Member(99, "n99.invalid:9001", SPARE)
     for role in ROLES:
         for online in (True, False):
             yield "add", newcomer, add(members, newcomer.id, newcomer.address, role, online)
@@ -203,22 +203,22 @@ def test_whoever_is_chosen_to_lead_or_to_vote_is_able_to() -> None:
 
 
 def test_the_leadership_goes_to_another_failure_domain_first_and_then_to_the_fastest() -> None:
-    leader = Member(1, "a:1", VOTER, leads=True, domain=7)
-    near = Member(2, "b:1", VOTER, domain=7, latency=0.1)
-    far = Member(3, "c:1", VOTER, domain=8, latency=9.0)
-    faster = Member(4, "d:1", VOTER, domain=9, latency=3.0)
+    leader = Member(1, "a.invalid:1", VOTER, leads=True, domain=7)
+    near = Member(2, "b.invalid:1", VOTER, domain=7, latency=0.1)
+    far = Member(3, "c.invalid:1", VOTER, domain=8, latency=9.0)
+    faster = Member(4, "d.invalid:1", VOTER, domain=9, latency=3.0)
     assert best_leader([leader, near, far, faster]) is faster
     assert best_leader([leader, near, far, faster], {4}) is far
     assert best_leader([leader, near]) is near
 
 
 def test_the_vote_goes_where_there_are_fewest_then_to_a_standby_then_to_a_light_one() -> None:
-    leaving = Member(1, "a:1", VOTER, domain=1)
-    members = [leaving, Member(2, "b:1", VOTER, domain=2), Member(3, "c:1", VOTER, domain=3)]
-    crowded = Member(4, "d:1", STANDBY, domain=2)
-    spare = Member(5, "e:1", SPARE, domain=1, weight=0)
-    heavy = Member(6, "f:1", STANDBY, domain=1, weight=9)
-    light = Member(7, "g:1", STANDBY, domain=1, weight=1)
+    leaving = Member(1, "a.invalid:1", VOTER, domain=1)
+    members = [leaving, Member(2, "b.invalid:1", VOTER, domain=2), Member(3, "c.invalid:1", VOTER, domain=3)]
+    crowded = Member(4, "d.invalid:1", STANDBY, domain=2)
+    spare = Member(5, "e.invalid:1", SPARE, domain=1, weight=0)
+    heavy = Member(6, "f.invalid:1", STANDBY, domain=1, weight=9)
+    light = Member(7, "g.invalid:1", STANDBY, domain=1, weight=1)
     assert substitute([*members, crowded], leaving) is crowded
     assert substitute([*members, crowded, spare], leaving) is spare
     assert substitute([*members, crowded, spare], leaving.changed()) is spare, "whose vote goes counts nowhere"
@@ -228,18 +228,18 @@ def test_the_vote_goes_where_there_are_fewest_then_to_a_standby_then_to_a_light_
 
 def three(dead: int | None = None, spares: int = 0) -> list[Member]:
     voters = [
-        Member(number, f"n{number}:1", VOTER, online=number != dead, leads=number == 1, latency=float(number))
+        Member(number, f"n{number}.invalid:1", VOTER, online=number != dead, leads=number == 1, latency=float(number))
         for number in (1, 2, 3)
     ]
-    return voters + [Member(number, f"n{number}:1", SPARE) for number in range(4, 4 + spares)]
+    return voters + [Member(number, f"n{number}.invalid:1", SPARE) for number in range(4, 4 + spares)]
 
 
 def test_a_plan_is_told_step_by_step_with_the_arithmetic() -> None:
     members = three(spares=1)
     assert drain(members, members[0]).lines() == [
-        "1. make n4:1 a voter",
-        "2. move the leadership to n2:1",
-        "3. make n1:1 a spare",
+        "1. make n4.invalid:1 a voter",
+        "2. move the leadership to n2.invalid:1",
+        "3. make n1.invalid:1 a spare",
         "before: 3 voters, 3 online, quorum 2: works, tolerates 1 more failure",
         "after:  3 voters, 3 online, quorum 2: works, tolerates 1 more failure",
         "while it is down: 3 voters, 3 online, quorum 2: works, tolerates 1 more failure",
@@ -260,25 +260,25 @@ ONE_OF_THREE = "3 voters, 1 online, quorum 2: NO QUORUM, 1 more must come back"
         (remove(three(dead=3), three()[1]), [Facts("quorum", "lost", ONE_OF_TWO)]),
         (
             assign(three(dead=3, spares=1), three(spares=1)[3], VOTER),
-            [Facts("n3:1 does not answer", "not added")],
+            [Facts("n3.invalid:1 does not answer", "not added")],
         ),
         (
             remove(three()[:1], three()[0]),
-            [Facts("n1:1 leads", "no other voter"), "n1:1 is the last voter"],
+            [Facts("n1.invalid:1 leads", "no other voter"), "n1.invalid:1 is the last voter"],
         ),
         (
-            add(three(), 9, "n9:1", VOTER, online=False),
-            ["n9:1 does not answer", Facts("n9:1", "cannot catch up")],
+            add(three(), 9, "n9.invalid:1", VOTER, online=False),
+            ["n9.invalid:1 does not answer", Facts("n9.invalid:1", "cannot catch up")],
         ),
         (drain(three(dead=3), three()[1]), [Facts("quorum", "lost", ONE_OF_THREE)]),
         (
             drain(marked(three(), 3), three()[1]),
-            [Facts("n3:1", "drained", "quorum", "lost", ONE_OF_THREE)],
+            [Facts("n3.invalid:1", "drained", "quorum", "lost", ONE_OF_THREE)],
         ),
         (remove(three(dead=3), three(dead=3)[2]), []),
         (
             remove(marked(three(), 3), three()[1]),
-            [Facts("n3:1", "drained", "quorum", "lost", ONE_OF_TWO)],
+            [Facts("n3.invalid:1", "drained", "quorum", "lost", ONE_OF_TWO)],
         ),
         (remove(marked(three(), 3), three()[2]), []),
         (assign(marked(three(), 2, 3), three()[2], STANDBY), []),
@@ -291,20 +291,20 @@ def test_what_is_dangerous_is_said_in_words(plan: Plan, dangers: list[str]) -> N
 def test_of_two_voters_one_can_be_drained_because_its_vote_is_given_up() -> None:
     members = three()[:2]
     plan = drain(members, members[1])
-    assert [str(step) for step in plan.steps] == ["make n2:1 a spare"]
+    assert [str(step) for step in plan.steps] == ["make n2.invalid:1 a spare"]
     assert (Standing(plan.meanwhile).tolerates, plan.dangers) == (0, [])
 
 
 def test_of_three_voters_none_gives_its_vote_up_for_nothing() -> None:
     members = three()
     assert drain(members, members[1]).steps == []
-    assert [str(step) for step in drain(members, members[0]).steps] == ["move the leadership to n2:1"]
+    assert [str(step) for step in drain(members, members[0]).steps] == ["move the leadership to n2.invalid:1"]
 
 
 def test_a_dead_node_is_demoted_before_another_one_is_promoted() -> None:
     members = three(dead=3, spares=1)
     plan = drain(members, members[2])
-    assert [str(step) for step in plan.steps] == ["make n3:1 a spare", "make n4:1 a voter"]
+    assert [str(step) for step in plan.steps] == ["make n3.invalid:1 a spare", "make n4.invalid:1 a voter"]
     assert plan.dangers == []
     assert Standing(plan.after).tolerates == 1
 
@@ -313,41 +313,43 @@ def test_undrain_takes_the_vote_from_a_substitute_that_died_before_it_gives_it_b
     members = three(spares=1)
     after = [one.changed(online=one.id != 4) for one in drain(members, members[2]).after]
     plan = undrain(after, after[2], {3: VOTER, 4: SPARE})
-    assert [str(step) for step in plan.steps] == ["make n4:1 a spare", "make n3:1 a voter"]
+    assert [str(step) for step in plan.steps] == ["make n4.invalid:1 a spare", "make n3.invalid:1 a voter"]
     assert plan.dangers == []
 
 
 def test_undrain_leaves_a_substitute_the_vote_that_is_needed_by_now() -> None:
     """n4 took the vote of n1; n1 was restarted, and took that of n2 when somebody on another machine drained it."""
-    members = [Member(number, f"n{number}:1", SPARE if number == 2 else VOTER) for number in (1, 2, 3, 4)]
+    members = [Member(number, f"n{number}.invalid:1", SPARE if number == 2 else VOTER) for number in (1, 2, 3, 4)]
     assert undrain(members, members[0], {4: SPARE}).steps == []
     assert [str(step) for step in undrain(members, members[1], {2: VOTER, 1: SPARE}).steps] == [
-        "make n2:1 a voter",
-        "make n1:1 a spare",
+        "make n2.invalid:1 a voter",
+        "make n1.invalid:1 a spare",
     ]
 
 
 def test_who_is_to_go_down_itself_does_not_vote_instead() -> None:
     members = three(spares=2)
-    assert str(drain(marked(members, 4), members[1]).steps[0]) == "make n5:1 a voter"
+    assert str(drain(marked(members, 4), members[1]).steps[0]) == "make n5.invalid:1 a voter"
     assert drain(marked(members, 4, 5), members[1]).steps == []
-    assert str(drain(members, members[0]).steps[1]) == "move the leadership to n2:1"
-    assert str(drain(marked(members, 2), members[0]).steps[1]) == "move the leadership to n3:1"
-    assert str(drain(marked(members, 2, 3), members[0]).steps[1]) == "move the leadership to n2:1", "else nobody leads"
+    assert str(drain(members, members[0]).steps[1]) == "move the leadership to n2.invalid:1"
+    assert str(drain(marked(members, 2), members[0]).steps[1]) == "move the leadership to n3.invalid:1"
+    assert str(drain(marked(members, 2, 3), members[0]).steps[1]) == "move the leadership to n2.invalid:1", (
+        "else nobody leads"
+    )
 
 
 def test_a_drain_that_was_stopped_half_way_promotes_nobody_else() -> None:
     members = three(spares=2)
     halfway = drain(members, members[1]).states[1]
-    assert [str(step) for step in drain(halfway, halfway[1]).steps] == ["make n2:1 a spare"]
+    assert [str(step) for step in drain(halfway, halfway[1]).steps] == ["make n2.invalid:1 a spare"]
 
 
 def test_what_is_done_is_recognised_in_a_list_of_members() -> None:
     roles = {1: VOTER, 2: SPARE}
-    assert AssignStep(2, "b:1", SPARE).is_done(roles)
-    assert not AssignStep(2, "b:1", VOTER).is_done(roles)
-    assert not AssignStep(3, "c:1", SPARE).is_done(roles)
-    assert AddStep(2, "b:1").is_done(roles)
-    assert not AddStep(3, "c:1").is_done(roles)
-    assert AssignStep(3, "c:1", None).is_done(roles)
-    assert not AssignStep(2, "b:1", None).is_done(roles)
+    assert AssignStep(2, "b.invalid:1", SPARE).is_done(roles)
+    assert not AssignStep(2, "b.invalid:1", VOTER).is_done(roles)
+    assert not AssignStep(3, "c.invalid:1", SPARE).is_done(roles)
+    assert AddStep(2, "b.invalid:1").is_done(roles)
+    assert not AddStep(3, "c.invalid:1").is_done(roles)
+    assert AssignStep(3, "c.invalid:1", None).is_done(roles)
+    assert not AssignStep(2, "b.invalid:1", None).is_done(roles)

@@ -168,7 +168,7 @@ def test_of_two_that_claim_to_lead_the_one_that_others_name_is_believed(fresh_cl
 
 
 def three_nodes() -> View:
-    nodes = [Node("10.0.0.1:9001"), Node("10.0.0.2:9001"), Node("10.0.0.21:9001"), Node("elsewhere:1")]
+    nodes = [Node("n1.invalid:9001"), Node("n2.invalid:9001"), Node("n21.invalid:9001"), Node("elsewhere.invalid:1")]
     for node, identity in zip(nodes, (1, 0x2DC171858C3155BE, 17), strict=False):
         node.id = identity
     return View(nodes)
@@ -177,16 +177,16 @@ def three_nodes() -> View:
 @pytest.mark.parametrize(
     ("wanted", "address"),
     [
-        ("10.0.0.2:9001", "10.0.0.2:9001"),
-        ("10.0.0.21", "10.0.0.21:9001"),
-        ("1", "10.0.0.1:9001"),
-        ("17", "10.0.0.21:9001"),
-        ("0x11", "10.0.0.21:9001"),
-        ("11", "10.0.0.21:9001"),
-        ("2dc171858c3155be", "10.0.0.2:9001"),
-        ("0x2DC1", "10.0.0.2:9001"),
-        (str(0x2DC171858C3155BE), "10.0.0.2:9001"),
-        ("elsew", "elsewhere:1"),
+        ("n2.invalid:9001", "n2.invalid:9001"),
+        ("n21.invalid", "n21.invalid:9001"),
+        ("1", "n1.invalid:9001"),
+        ("17", "n21.invalid:9001"),
+        ("0x11", "n21.invalid:9001"),
+        ("11", "n21.invalid:9001"),
+        ("2dc171858c3155be", "n2.invalid:9001"),
+        ("0x2DC1", "n2.invalid:9001"),
+        (str(0x2DC171858C3155BE), "n2.invalid:9001"),
+        ("elsew", "elsewhere.invalid:1"),
     ],
 )
 def test_a_node_is_found_by_address_by_id_or_by_the_beginning_of_either(wanted: str, address: str) -> None:
@@ -196,8 +196,8 @@ def test_a_node_is_found_by_address_by_id_or_by_the_beginning_of_either(wanted: 
 @pytest.mark.parametrize(
     ("wanted", "message"),
     [
-        ("10.0.0.2", Facts("more than one", "10.0.0.2:9001")),
-        ("10.0.0.3:9001", Facts("is no node", "10.0.0.1:9001 (id 1)")),
+        ("n2", Facts("more than one", "n2.invalid:9001")),
+        ("n3.invalid:9001", Facts("is no node", "n1.invalid:9001 (id 1)")),
         ("", Facts("'' is no node")),
     ],
 )
@@ -209,8 +209,8 @@ def test_a_name_that_fits_no_node_or_several_is_refused(wanted: str, message: st
 
 
 def test_where_nobody_has_a_list_of_members_the_addresses_that_were_asked_are_named() -> None:
-    with pytest.raises(InterfaceError, match=r"'x' is no node .*: elsewhere:1$"):
-        View([Node("elsewhere:1")]).find("x")
+    with pytest.raises(InterfaceError, match=r"'x' is no node .*: elsewhere\.invalid:1$"):
+        View([Node("elsewhere.invalid:1")]).find("x")
 
 
 def test_a_node_behind_tls_shows_how_long_its_certificate_is_valid(tls_cluster: Sandbox, cluster: Sandbox) -> None:

@@ -53,13 +53,15 @@ def test_each_safe_drain_is_proven_by_a_majority_that_stays_and_no_node_leads_tw
 
 
 def test_the_proof_comes_before_the_vote_goes_and_leaves_out_drained_voters() -> None:
-    members = [Member(number, f"n{number}:1", VOTER, leads=number == 1, drained=number == 2) for number in range(1, 6)]
+    members = [
+        Member(number, f"n{number}.invalid:1", VOTER, leads=number == 1, drained=number == 2) for number in range(1, 6)
+    ]
     proven = with_proof(remove(members, members[0]), members[0])
     assert proven is not None
     assert [str(step) for step in proven.steps] == [
-        "prove that n3:1, n4:1 and n5:1 can commit without n1:1: move the leadership to n3:1, then to n4:1, then to "
-        "n5:1",
-        "remove n1:1 from the cluster",
+        "prove that n3.invalid:1, n4.invalid:1 and n5.invalid:1 can commit without n1.invalid:1: "
+        "move the leadership to n3.invalid:1, then to n4.invalid:1, then to n5.invalid:1",
+        "remove n1.invalid:1 from the cluster",
     ]
 
 
@@ -69,7 +71,7 @@ def test_voters_fit_only_if_each_has_heard_each() -> None:
     assert proof.problems == [Facts("a did not hear c")]
 
 
-@pytest.mark.parametrize("named", ["", "n2:1"])
+@pytest.mark.parametrize("named", ["", "n2.invalid:1"])
 def test_a_voter_that_names_no_leader_or_another_one_is_in_no_sum(named: str) -> None:
     cluster = voters(3)
     watch = Watch()
@@ -77,11 +79,11 @@ def test_a_voter_that_names_no_leader_or_another_one_is_in_no_sum(named: str) ->
     cluster.nodes[2].named_leader = named
     health = Health(cluster.view, {}, None)
     assert (health.state, health.standing.online, health.standing.tolerates) == ("degraded", 2, 0)
-    assert (health.problems, health.warnings) == ([Facts("n3:1 answers", "does not count")], [])
-    assert "".join(part[1] for part in toolbar(cluster.view, 80)) == Facts("n3 voter is cut off")
+    assert (health.problems, health.warnings) == ([Facts("n3.invalid:1 answers", "does not count")], [])
+    assert "".join(part[1] for part in toolbar(cluster.view, 80)) == Facts("n3.invalid voter is cut off")
     events = [[(event.kind, str(event)) for event in watch.see(cluster.view, 1.0)] for _ in range(3)]
-    assert events == [[], [("node_lost", Facts("n3:1 answers, but"))], []], "one look may fall into an election"
-    cluster.nodes[2].named_leader = "n1:1"
+    assert events == [[], [("node_lost", Facts("n3.invalid:1 answers, but"))], []], "one look may fall into an election"
+    cluster.nodes[2].named_leader = "n1.invalid:1"
     assert [event.kind for event in watch.see(cluster.view, 2.0)] == ["node_back"]
 
 
@@ -91,10 +93,10 @@ def test_the_toolbar_and_the_watch_name_a_leader_that_is_out_of_reach() -> None:
     watch.see(cluster.view, 0.0)
     cluster.kill(1)
     cluster.nodes[0].is_leader = False
-    assert toolbar(cluster.view, 80)[0][1] == Facts("cannot reach leader n1:1")
-    assert str(watch.see(cluster.view, 1.0)[-1]) == Facts("n1:1 leads according to 2 of 3 voters")
+    assert toolbar(cluster.view, 80)[0][1] == Facts("cannot reach leader n1.invalid:1")
+    assert str(watch.see(cluster.view, 1.0)[-1]) == Facts("n1.invalid:1 leads according to 2 of 3 voters")
     health = Health(cluster.view, {}, None, leaderless=15.0)
-    assert (health.state, health.leader, health.named_leader) == ("degraded", None, "n1:1")
+    assert (health.state, health.leader, health.named_leader) == ("degraded", None, "n1.invalid:1")
     assert "restart" not in str(health.problems)
 
 

@@ -53,5 +53,5 @@ def test_two_majorities_always_share_a_node_and_a_smaller_one_would_not() -> Non
     ],
 )
 def test_it_is_said_in_one_line(voters: int, online: int, text: str) -> None:
-    members = [Member(number, f"n{number}:1", VOTER, online=number < online) for number in range(voters)]
-    assert str(Standing([*members, Member(99, "spare:1", SPARE)])) == text
+    members = [Member(number, f"n{number}.invalid:1", VOTER, online=number < online) for number in range(voters)]
+    assert str(Standing([*members, Member(99, "spare.invalid:1", SPARE)])) == text

@@ -30,6 +30,7 @@ from dqshell.errors import (
     Refused,
 )
 from dqshell.wire.messages import SPARE, STANDBY, VOTER
+from tests.addresses import NOBODY
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import Notices, leader_of, leads, named_leader, wait_until
 from tests.facts import Facts
@@ -157,11 +158,11 @@ def test_only_a_voter_can_be_the_target(fresh_cluster: ClusterFactory) -> None:
 
 def test_a_node_that_is_no_member_is_refused(cluster: Sandbox) -> None:
     with pytest.raises(InterfaceError) as caught:
-        plan(look(cluster.addresses), "10.9.8.7:9001")
-    assert caught.value.message == Facts("'10.9.8.7:9001' is no node")
+        plan(look(cluster.addresses), "gone.invalid:9001")
+    assert caught.value.message == Facts("'gone.invalid:9001' is no node")
     with pytest.raises(Refused) as refused:
-        plan(look([*cluster.addresses, "127.0.0.1:1"]), "127.0.0.1:1")
-    assert refused.value.message == Facts("127.0.0.1:1 is not a member", "only a voter")
+        plan(look([*cluster.addresses, NOBODY]), NOBODY)
+    assert refused.value.message == Facts(f"{NOBODY} is not a member", "only a voter")
 
 
 def test_where_nobody_leads_nothing_can_be_transferred(fresh_cluster: ClusterFactory) -> None:

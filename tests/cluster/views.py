@@ -8,16 +8,16 @@ from dqshell.errors import NodeUnreachable
 
 
 class Cluster:
-    """Members n1:1, n2:1, ... with ids 1, 2, ..., of which the first leads. All agree, until told otherwise."""
+    """Members n1.invalid:1, ... with ids 1, ..., of which the first leads. All agree, until told otherwise."""
 
     def __init__(self, *roles: int) -> None:
-        self.members = [ServerInfo(number, f"n{number}:1", role) for number, role in enumerate(roles, 1)]
+        self.members = [ServerInfo(number, f"n{number}.invalid:1", role) for number, role in enumerate(roles, 1)]
         self.nodes: list[Node] = []
         for member in self.members:
             node = self.stranger(member.address)
             node.id, node.role = member.id, member.role
             node.members = list(self.members)
-            node.named_leader = "n1:1"
+            node.named_leader = "n1.invalid:1"
             node.failure_domain, node.weight, node.latency = member.id, 0, 1.0
         self.nodes[0].is_leader = True
 

@@ -15,7 +15,7 @@ NOON = 1_800_000_000.0
 def view(leader: int, *latencies: float | None) -> View:
     nodes = []
     for number, latency in enumerate(latencies, 1):
-        node = Node(f"10.0.0.{number}:9001")
+        node = Node(f"n{number}.invalid:9001")
         node.id, node.role = number, VOTER if number < 3 else SPARE
         node.latency = latency
         node.is_leader = number == leader
@@ -37,9 +37,9 @@ def test_the_screen_shows_nodes_latencies_leaders_and_events() -> None:
     lines = picture().lines(100, 24, NOON)
     assert lines[0].startswith("the title ")
     assert lines[1] == "degraded: better"
-    assert lines[4].split() == ["1", "10.0.0.1:9001", "voter", "0.20", "▂▂▂"]
-    assert lines[5].split() == ["2", "10.0.0.2:9001", "voter", "8.00", "▁▁█"]
-    assert lines[6].split()[:5] == ["3", "10.0.0.3:9001", "spare", "lost", "█××"]
+    assert lines[4].split() == ["1", "n1.invalid:9001", "voter", "0.20", "▂▂▂"]
+    assert lines[5].split() == ["2", "n2.invalid:9001", "voter", "8.00", "▁▁█"]
+    assert lines[6].split()[:5] == ["3", "n3.invalid:9001", "spare", "lost", "█××"]
     assert lines[6].endswith("no answer\\x1b[2J within 1 s") or "\x1b" not in lines[6]
     assert lines[7].split() == ["leader", "1·2"]
     assert [line.partition("  ")[2] for line in lines[9:]][1:] == ["second", "first"]

@@ -26,38 +26,40 @@ def shown(view: View | None, width: int = 200, waiting: str = "") -> str:
     return "".join(part[1] for part in toolbar(view, width, waiting))
 
 
-ALL_WELL = View([node("10.0.0.1:9001", 0.21, leads=True), node("10.0.0.2:9001", 1.4), node("10.0.0.3:9001", 12.0)])
+ALL_WELL = View(
+    [node("n1.invalid:9001", 0.21, leads=True), node("n2.invalid:9001", 1.4), node("n3.invalid:9001", 12.0)]
+)
 
 
 def test_it_shows_the_leader_and_role_and_latency_of_every_node() -> None:
-    assert shown(ALL_WELL) == " leader 10.0.0.1:9001 0.2 ms │ 10.0.0.2 voter 1.4 ms │ 10.0.0.3 voter 12.0 ms "
-    assert shown(ALL_WELL, 80) == shown(ALL_WELL)
+    assert shown(ALL_WELL) == " leader n1.invalid:9001 0.2 ms │ n2.invalid voter 1.4 ms │ n3.invalid voter 12.0 ms "
+    assert shown(ALL_WELL, 86) == shown(ALL_WELL)
 
 
 def test_on_one_host_the_ports_are_enough() -> None:
-    view = View([node("h:1", 0.2, leads=True), node("h:2", 0.1), node("h:3", 0.1, role=None)])
-    assert shown(view) == " leader h:1 0.2 ms │ :2 voter 0.1 ms │ :3 no member 0.1 ms "
+    view = View([node("h.invalid:1", 0.2, leads=True), node("h.invalid:2", 0.1), node("h.invalid:3", 0.1, role=None)])
+    assert shown(view) == " leader h.invalid:1 0.2 ms │ :2 voter 0.1 ms │ :3 no member 0.1 ms "
 
 
 def test_nobody_leads() -> None:
-    view = View([node("h:1", 0.2, role=None)])
-    assert shown(view) == " no leader │ h:1 no member 0.2 ms "
+    view = View([node("h.invalid:1", 0.2, role=None)])
+    assert shown(view) == " no leader │ h.invalid:1 no member 0.2 ms "
     assert ("class:bottom-toolbar.bad", " no leader ") in toolbar(view, 80)
 
 
 def test_a_narrow_terminal_shows_what_fits() -> None:
-    assert shown(ALL_WELL, 60) == " leader 10.0.0.1:9001 0.2 ms │ 10.0.0.2 voter 1.4 ms …"
+    assert shown(ALL_WELL, 64) == " leader n1.invalid:9001 0.2 ms │ n2.invalid voter 1.4 ms …"
 
 
 def test_what_is_broken_comes_first() -> None:
-    nodes = [node(f"10.0.0.{number}:9001", 0.2, leads=number == 1) for number in range(1, 6)]
-    nodes.append(node("10.0.0.6:9001", None))
-    for width in (70, 80, 100):
+    nodes = [node(f"n{number}.invalid:9001", 0.2, leads=number == 1) for number in range(1, 6)]
+    nodes.append(node("n6.invalid:9001", None))
+    for width in (74, 80, 100):
         text = shown(View(nodes), width)
-        assert text.startswith(" leader 10.0.0.1:9001 0.2 ms │ 10.0.0.6 voter does not answer ")
+        assert text.startswith(" leader n1.invalid:9001 0.2 ms │ n6.invalid voter does not answer ")
         assert len(text) <= width
     assert " 1 of 6 nodes does not answer " in shown(View(nodes), 62)
-    nodes += [node("10.0.0.7:9001", None), node("10.0.0.8:9001", None)]
+    nodes += [node("n7.invalid:9001", None), node("n8.invalid:9001", None)]
     assert " 3 of 8 nodes do not answer " in shown(View(nodes), 80)
 
 
@@ -95,9 +97,9 @@ def test_a_forgotten_transaction_that_blocks_others_comes_first(cluster: Sandbox
         parts = toolbar(ALL_WELL, width, "", text)
         assert parts[0] == ("class:bottom-toolbar.bad", f" {text} "[:width])
         assert sum(len(part[1]) for part in parts) <= width
-    assert "leader 10.0.0.1:9001" in "".join(part[1] for part in toolbar(ALL_WELL, 80, "", text))
+    assert "leader n1.invalid:9001" in "".join(part[1] for part in toolbar(ALL_WELL, 80, "", text))
 
 
 def test_no_address_changes_the_order_of_what_is_shown() -> None:
-    view = View([node("a\u202eb\u200f:1", 0.2, leads=True)])
-    assert shown(view) == " leader a\\u202eb\\u200f:1 0.2 ms "
+    view = View([node("a\u202eb\u200f.invalid:1", 0.2, leads=True)])
+    assert shown(view) == " leader a\\u202eb\\u200f.invalid:1 0.2 ms "
