@@ -226,7 +226,7 @@ class Comparison:
 
         def schema_version() -> int:
             self._copy_node(address, node, None)
-            return int.from_bytes(node.read(1)[_SCHEMA_VERSION], "big") if node.hashes else 0
+            return int.from_bytes((node.read(1) or b"")[_SCHEMA_VERSION], "big")
 
         if self._readonly:
             raise _NoMark("this session is read-only, and writes no mark")

@@ -14,8 +14,6 @@ from tests.partitions.sites import until
 if TYPE_CHECKING:
     from tests.partitions.sites import Site
 
-pytestmark = pytest.mark.slow
-
 
 def states(site: Site, *options: str) -> dict[str, str]:
     done = within("-s", site.servers, "--wait", "2", "--timeout", "1", "compare", "library", "-f", "json", *options)
@@ -35,6 +33,7 @@ def test_a_node_whose_copy_grows_is_behind_and_nothing_is_written(site: Site) ->
     until(lambda: set(states(site).values()) == {"same"}, "C to catch up")
 
 
+@pytest.mark.slow
 def test_a_change_that_waits_behind_others_is_no_difference(site: Site) -> None:
     """The node's copy stands still, and has one old row. A page that alternates makes it look current."""
     _, b, c = site.by_role()
