@@ -6,6 +6,7 @@ import json
 import os
 import stat
 from collections.abc import Container, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass
 from time import monotonic, strftime
 from typing import TYPE_CHECKING
 
@@ -36,14 +37,15 @@ class SeenEnough(Exception):
     """The reader of a result needs no more of it."""
 
 
+@dataclass(eq=False)
 class Verbosity:
     """How much to write to stderr, and in which form. `log`: a file that gets all messages, even hidden ones."""
 
-    def __init__(self, *, quiet: bool = False, verbose: bool = False, as_json: bool = False, log: str = "") -> None:
-        self.quiet = quiet
-        self.verbose = verbose
-        self.as_json = as_json
-        self.log = log
+    _: KW_ONLY
+    quiet: bool = False
+    verbose: bool = False
+    as_json: bool = False
+    log: str = ""
 
 
 class Console(Listener):
