@@ -17,7 +17,7 @@ COLUMNS = ("id", "name", "created", "deleted", "create_revision", "prev_revision
 MARK_KEY = "compact_rev_key"
 
 _ROWS = 10_000  # that one query reads without their values
-_FETCHED, _FETCHED_BYTES = 500, 2_000_000  # rows and bytes of values in one result
+_FETCHED, _FETCHED_BYTES = 250, 2_000_000  # rows and bytes in one result; old servers take 255 parameters
 END = "\U0010ffff"  # after the last key with any prefix
 
 _Item = TypeVar("_Item")
@@ -144,8 +144,7 @@ class Kine:
     def with_values(self, heads: Iterable[Head]) -> Iterator[tuple[Head, bytes]]:
         """Yield the keys that are not deleted, with their values."""
         for some in _batches((head, head.size) for head in heads if not head.deleted):
-            ids = ",".join(str(head.id) for head in some)
-            values = dict(map(tuple, self.query(f"SELECT id, {_value('value')} FROM kine WHERE id IN ({ids})")))
+            values = dict(map(tuple, self._by_ids(f"id, {_value('value')}", [head.id for head in some])))
             for head in some:
                 if head.id in values:
                     yield head, values[head.id]
@@ -155,9 +154,11 @@ class Kine:
     def rows(self, ids: Iterable[tuple[int, int]]) -> Iterator[Row]:
         """Yield the rows with these ids and sizes, in this order. Skips those that were compacted in the meantime."""
         for some in _batches(ids):
-            found = self.query(f"SELECT {_ROW} FROM kine WHERE id IN ({','.join(map(str, some))})")
-            by_id = {row[0]: row for row in found}
+            by_id = {row[0]: row for row in self._by_ids(_ROW, some)}
             yield from [Row(*by_id[id]) for id in some if id in by_id]
+
+    def _by_ids(self, columns: str, ids: Sequence[int]) -> Sequence[Sequence[Any]]:
+        return self.query(f"SELECT {columns} FROM kine WHERE id IN ({','.join('?' * len(ids))})", *ids)
 
     def outline(self, backwards: bool = False, after: int = 0) -> Iterator[tuple[int, str, int]]:
         """Yield the id, the key and the size of each row after an id, up to the present revision."""

@@ -25,6 +25,14 @@ _OWN_NAMESPACE = NAMESPACES.key("", "kube-system")  # its uid stands for the clu
 _FURTHER_BACK = "A node's log, an archive or a backup reaches further back: name it with --directory."
 
 
+class NotThere(Error):
+    """The source does not have the object."""
+
+
+class PartlyThere(Refused):
+    """The source has only a part of what was in a namespace."""
+
+
 @dataclass
 class Plan:
     """`warnings`: what else will happen, or will not. `is_partial`: something that was asked for cannot be written."""
@@ -148,7 +156,7 @@ def undeletion(kine: Kine, source: Kine, name: str, complete_after: Callable[[],
     former = (present and _before_deletion(source, name)) or _former(source, name, source is not kine)
     advice = _FURTHER_BACK if source is kine else "Try an earlier moment with --at, or an older backup."
     if former is None:
-        raise Error(f"no deletion of {key} was found", advice=advice)
+        raise NotThere(f"no deletion of {key} was found", advice=advice)
     formers = [former]
     if key.path == NAMESPACES.path:
         if former.since and not peek(former.value):
@@ -159,7 +167,7 @@ def undeletion(kine: Kine, source: Kine, name: str, complete_after: Callable[[],
             )
         formers += _contents(source, key.name, former.since)
         if former.since and (former.since <= complete_after() or is_being_deleted(peek(former.value))):
-            raise Refused(f"compaction has removed a part of what was in the namespace {key.name}", advice=advice)
+            raise PartlyThere(f"compaction has removed a part of what was in the namespace {key.name}", advice=advice)
     elif key.namespace and not _is_active(kine.living(NAMESPACES.key("", key.namespace))):
         undelete = shell_command("dqshell", "kube", "undelete", "namespace", key.namespace)
         raise Refused(f"its namespace {key.namespace} is deleted", advice=f"To bring back all of it: {undelete}")

@@ -33,6 +33,7 @@ class Soundness:
         self._types: dict[str, _Message] = {}
         self._kinds: dict[bytes, _Message] = {}  # by the header of their values
         self._size = 0
+        self._metadata = self._type(METADATA)
 
     def is_sound(self, value: bytes) -> bool:
         if not value.startswith(PROTOBUF) or len(value) > _SMALL:
@@ -87,7 +88,9 @@ class Soundness:
             if tag & 7 == VARINT:
                 continue
             at += size
-            if inner is not None and (part := data[at - size : at]) not in inner.sound:
+            if inner is self._metadata:  # no two are the same
+                self._walk(inner, data[at - size : at])
+            elif inner is not None and (part := data[at - size : at]) not in inner.sound:
                 if inner.read:
                     inner.read(part)
                 else:

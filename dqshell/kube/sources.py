@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from time import localtime, strftime, time
 
 from ..datadir.data_places import DataPlace, find_data
+from ..datadir.packed import PackedFolder
 from ..datadir.page_file import scratch_database
 from ..driver import Listener
 from ..errors import ConfigurationError, Error, InterfaceError, reason_of
@@ -25,15 +26,24 @@ from .kine import COLUMNS, Kine, is_kine
 _MARGIN = 1800  # seconds by which the times in an archive may be off
 
 
+@dataclass(frozen=True)
+class Past:
+    """How much of what compaction has removed is wanted from an archive: all, or back to a time, or so many entries."""
+
+    since: float | None = None
+    entries: int | None = None
+
+
 @dataclass
 class Source:
     """`notices`: what the user should know of it. `entries`: the entry of the raft log that wrote each revision.
-    `is_damaged`: the newest entries are lost."""
+    `is_damaged`: the newest entries are lost. `has_earlier`: an archive reaches further back than it was read."""
 
     kine: Kine
     is_running: bool = False
     has_revisions: bool = True
     is_damaged: bool = False
+    has_earlier: bool = False
     notices: list[str] = field(default_factory=list)
     entries: dict[int, int] = field(default_factory=dict)
 
@@ -51,17 +61,15 @@ def moment(text: str) -> float:
 
 
 @contextmanager
-def open_source(
-    path: str, database: str, at: str | None, *, with_past: bool = False, since: float | None = None
-) -> Iterator[Source]:
+def open_source(path: str, database: str, at: str | None, past: Past | None = None) -> Iterator[Source]:
     """Open a path. `at`: an entry or a time. Raises Error.
 
-    `with_past`: add the rows that compaction has removed, as far as a raft log has them, or back to the time `since`.
+    With `past`, the rows that compaction has removed are added, as far as a raft log has them.
     """
     with ExitStack() as stack:
         is_file = is_sqlite_file(path)
         if not (is_file or dbctl.is_dbctl_backup(path)):
-            yield _from_log(stack, path, database, at, with_past, since)
+            yield _from_log(stack, path, database, at, past)
             return
         if at is not None:
             raise ConfigurationError(f"--at needs a node's data directory or an archive, and {path} is a backup")
@@ -90,10 +98,8 @@ def _from_dbctl(stack: ExitStack, path: str) -> FileNode:
     return FileNode(connection, "file", file)
 
 
-def _from_log(
-    stack: ExitStack, path: str, database: str, at: str | None, with_past: bool, since: float | None
-) -> Source:
-    places = _needed(stack.enter_context(find_data([path])), at, with_past, since)
+def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: Past | None) -> Source:
+    places = _needed(stack.enter_context(find_data([path])), at, past)
     log = stack.enter_context(open_newest(places))
     index, notice = (log.last, "") if at is None else _entry_at(log, database, at)
     node = stack.enter_context(open_moment(log, database, index, "file"))
@@ -101,19 +107,22 @@ def _from_log(
     if log.loss and at is None:
         source.is_damaged = True
         source.notices.append(f"lost because of damage: {log.loss.described(database)}")
-    if with_past:
+    if past:
+        source.has_earlier = isinstance(log.files, PackedFolder) and log.files.has_before(log.first)
         with _temporary_space():
-            source.entries = _add_compacted(node.connection, log, database, index, source.kine.revision())
+            source.entries = _add_compacted(node.connection, log, database, index)
     return source
 
 
-def _needed(places: Sequence[DataPlace], at: str | None, with_past: bool, since: float | None) -> Sequence[DataPlace]:
+def _needed(places: Sequence[DataPlace], at: str | None, past: Past | None) -> Sequence[DataPlace]:
     """The same places, but of archives only the part that must be read."""
     first = last = at
     if at is not None and not at.isdecimal():
         first, last = (f"@{max(moment(at) + margin, 0):.0f}" for margin in (-_MARGIN, _MARGIN))
-    if with_past:
-        return during(places, None if since is None else f"@{max(since - _MARGIN, 0):.0f}", last)
+    if past and past.since is not None:
+        return during(places, f"@{max(past.since - _MARGIN, 0):.0f}", last)
+    if past:
+        return during(places, None, last, past.entries if first == last else None)  # a time is no entry to count from
     return places if at is None else during(places, first, last)
 
 
@@ -155,9 +164,12 @@ def _renewals(log: Log, database: str) -> Iterator[tuple[int, float]]:
                     yield step.event.index, then
 
 
-def _add_compacted(connection: sqlite3.Connection, log: Log, database: str, last: int, revision: int) -> dict[int, int]:
+def _add_compacted(connection: sqlite3.Connection, log: Log, database: str, last: int) -> dict[int, int]:
     """Put each row that the log has written or removed back into a copy of the table. Returns the entry of each."""
     entries = {}
+    revision = 2**63  # higher ones are from before a restore of the whole table
+    if connection.execute("SELECT 1 FROM sqlite_master WHERE name = 'sqlite_sequence'").fetchall():
+        [(revision,)] = connection.execute("SELECT ifnull(max(seq), 0) FROM sqlite_sequence WHERE name = 'kine'")
     connection.execute("BEGIN")
     connection.execute("DROP INDEX IF EXISTS kine_name_prev_revision_uindex")  # only true of rows that coexist
     insert = f"INSERT OR IGNORE INTO kine({', '.join(COLUMNS)}) VALUES ({', '.join(f':{one}' for one in COLUMNS)})"

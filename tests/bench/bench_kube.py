@@ -7,6 +7,7 @@ the longest time for which the node did not answer another client.
 
 from __future__ import annotations
 
+import os
 import sqlite3
 import subprocess
 import sys
@@ -15,6 +16,7 @@ import threading
 import time
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
+from pathlib import Path
 
 from dqshell.driver import Session
 from dqshell.sandbox.local import Sandbox
@@ -71,6 +73,12 @@ def longest_wait(address: str) -> Iterator[list[float]]:
         thread.join()
 
 
+def node_seconds(sandbox: Sandbox) -> float:
+    """The CPU time of its only node."""
+    fields = Path(f"/proc/{sandbox.status()[0].pid}/stat").read_text().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
 def measure(shape: str, rows: int) -> Run:
     keys, value = (rows // 20, pod(1250)) if shape == "backlog" else (rows, pod(3250))
     with Sandbox.private(1, latency_ms=1000) as sandbox, Session(sandbox.addresses, "k8s", create=True) as session:
@@ -80,9 +88,12 @@ def measure(shape: str, rows: int) -> Run:
         [(size,)] = table.run("SELECT sum(length(value)) + total(length(old_value)) FROM kine", ())
         kube = [PROGRAM, "-s", sandbox.addresses[0], "kube"]
         with longest_wait(sandbox.addresses[0]) as waits:
+            before = node_seconds(sandbox)
             top = Run([*kube, "top"])
+            spent = node_seconds(sandbox) - before
             get = Run([*kube, "get", "pod", "web-000017", "-n", "shop", "-o", "yaml"])
     print(f"{shape}, {rows:,} rows, {size / 1e6:.0f} MB: longest query {max(waits):.2f} s")
+    print(f"  the node takes {spent:.2f} s of CPU time for top")
     for name, run in (("top", top), ("get", get)):
         print(f"  {name} {run.wall:5.2f} s, {run.cpu:5.2f} s of CPU time, {run.memory:3.0f} MiB", flush=True)
     return top

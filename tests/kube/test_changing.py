@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from dqshell.commands.kube import changing
 from dqshell.driver import Session
 from dqshell.errors import ConnectionLost, NotLeader
 from dqshell.kube import writing
@@ -178,6 +179,27 @@ def test_the_log_of_a_node_has_what_compaction_removed(fresh_cluster: ClusterFac
     offline[-1] = str(tmp_path / "archive")
     then = within("kube", "get", "cm", "a", *offline, "--at", f"@{begun + 10}")
     assert json.loads(then.stdout)["data"] == {"v": "1"}, then
+
+
+@pytest.mark.slow
+def test_an_archive_is_read_further_back_until_it_has_the_deletion(
+    fresh_cluster: ClusterFactory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    node, archive = fresh_cluster(1, STEADY_LATENCY_MS), str(tmp_path / "archive")
+    monkeypatch.setattr(changing, "_RECENT", 2)
+    with Session(node.addresses, "k8s", create=True) as session:
+        live = Running(session)
+        live.put(SHOP, _map("shop/a"))
+        before = live.current()
+        _delete_shop(live, _map("shop/a"))
+        live.compact()
+        for number in range(1200):  # beyond a snapshot of the node
+            session.run(f"PRAGMA user_version = {number}")
+            if number % 600 == 599:
+                assert within("archive", node.directory, archive).code == 0
+        live.kube("undelete", "cm", "never", "-y", "--directory", archive, code=1)
+        live.kube("undelete", "ns", "shop", "-y", "--directory", archive)
+        assert live.current() == before
 
 
 @pytest.mark.parametrize("form", ["sqlite", "dbctl"])

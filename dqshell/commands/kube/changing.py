@@ -9,11 +9,12 @@ from collections.abc import Sequence
 import click
 
 from ...copies import backup
-from ...errors import Error, ExitCode, InterfaceError, PartlyDone, Refused, counted
+from ...errors import Error, ExitCode, InterfaceError, PartlyDone, ProgrammingError, Refused, counted
 from ...kube import plans
 from ...kube.catalog import Catalog
 from ...kube.kine import Kine
 from ...kube.resources import split
+from ...kube.sources import Past
 from ...kube.writing import CHANGE, CREATE, DELETE, Step, write
 from ...sql.executor import check_reads
 from ..framework.call import Call
@@ -22,6 +23,7 @@ from ..framework.parsing import Command, Kind
 from . import choosing
 
 _SHOWN = 40  # lines of a plan on a terminal; --dry-run shows all
+_RECENT = 10_000  # entries of an archive
 _DONE = {DELETE: "deleted", CHANGE: "changed", CREATE: "created"}
 
 
@@ -70,9 +72,21 @@ def undelete(call: Call, *words: str) -> ExitCode:
         if directory is None:
             plan = plans.undeletion(kine, kine, _key(call, kine, words), kine.mark)
         else:
-            with choosing.file_source(call, directory, with_past=True) as source:
-                plan = plans.undeletion(kine, source.kine, _key(call, source.kine, words), source.complete_after)
+            plan = _undeletion_from(call, kine, directory, words)
         return _carry_out(call, kine, plan)
+
+
+def _undeletion_from(call: Call, kine: Kine, path: str, words: Sequence[str]) -> plans.Plan:
+    """An archive may hold weeks, so read its end first, and more only if the deletion is not in there."""
+    entries = _RECENT
+    while True:
+        with choosing.file_source(call, path, Past(entries=entries)) as source:
+            try:
+                return plans.undeletion(kine, source.kine, _key(call, source.kine, words), source.complete_after)
+            except (plans.NotThere, plans.PartlyThere, ProgrammingError):
+                if not source.has_earlier:
+                    raise
+        entries *= 4
 
 
 @click.command(cls=Command, changes=True)

@@ -11,7 +11,7 @@ from ...errors import ConfigurationError, InterfaceError, NoLeader
 from ...kube.catalog import Catalog
 from ...kube.kine import Kine
 from ...kube.resources import BUILT_IN, Resource
-from ...kube.sources import Source, open_source
+from ...kube.sources import Past, Source, open_source
 from ...output.console import Console
 from ...sql.executor import check_reads
 from ..framework.call import Call
@@ -71,12 +71,12 @@ def cluster_table(call: Call) -> Iterator[Kine]:
 
 
 @contextmanager
-def file_source(call: Call, path: str, with_past: bool = False, since: float | None = None) -> Iterator[Source]:
+def file_source(call: Call, path: str, past: Past | None = None) -> Iterator[Source]:
     """The table at a path, as of --at. See `open_source`."""
     console = call.console
     console.progress(f"reading {path}")
     database = call.values["database"] or call.environment.variables.get("DQSHELL_DATABASE") or DATABASE
-    with open_source(path, database, call.values["at"], with_past=with_past, since=since) as source:
+    with open_source(path, database, call.values["at"], past) as source:
         console.progress("")
         for notice in source.notices:
             if source.is_damaged:
@@ -87,10 +87,10 @@ def file_source(call: Call, path: str, with_past: bool = False, since: float | N
 
 
 @contextmanager
-def chosen_source(call: Call, with_past: bool = False, since: float | None = None) -> Iterator[Source]:
+def chosen_source(call: Call, past: Past | None = None) -> Iterator[Source]:
     """The table in --directory, or else that of the cluster. Raises Error."""
     if (path := chosen_path(call)) is not None:
-        with file_source(call, path, with_past, since) as source:
+        with file_source(call, path, past) as source:
             yield source
         return
     try:

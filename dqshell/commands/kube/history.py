@@ -15,7 +15,7 @@ from ...errors import ExitCode, InterfaceError
 from ...kube import printing
 from ...kube.catalog import Catalog
 from ...kube.changes import CHANGED, Choice, Difference, ObjectChange, changes
-from ...kube.sources import moment
+from ...kube.sources import Past, moment
 from ...output.console import Console
 from ..framework.call import Call
 from ..framework.options import one_of, show_options
@@ -63,7 +63,7 @@ def history(
         raise InterfaceError("-o and -f exclude each other")
     console = call.console
     begin = None if since is None else moment(since)
-    with choosing.chosen_source(call, with_past=True, since=begin) as source:
+    with choosing.chosen_source(call, Past(since=begin)) as source:
         if not source.has_revisions:
             raise InterfaceError("a backup of `microk8s dbctl` has no history", advice="Use dqshell kube get.")
         resources, names = choosing.resources_and_names(Catalog(source.kine), words)
