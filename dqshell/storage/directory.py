@@ -162,12 +162,15 @@ class _Stale(Exception):
 
 
 class _FirstPages(Collector):
-    """Passes pages on, and watches the first page of each database. `went_back`: one was older than the one before."""
+    """Passes pages on, and keeps the first page of each database.
+
+    `went_back`: while it `is_watching`, one was older than the one before.
+    """
 
     def __init__(self, collector: Collector) -> None:
         self.collector = collector
         self.pages: dict[str, bytes] = {}
-        self.went_back = False
+        self.is_watching = self.went_back = False
         self.is_wanted = False  # by the collector: the first page that comes next
 
     def restart(self) -> None:
@@ -185,7 +188,7 @@ class _FirstPages(Collector):
 
     def take(self, database: str, number: int, page: bytes) -> None:
         if number == 1:
-            self.went_back = database in self.pages and is_older(page, self.pages[database])
+            self.went_back |= self.is_watching and database in self.pages and is_older(page, self.pages[database])
             self.pages[database] = page[:100]
             if not self.is_wanted:
                 return
@@ -366,9 +369,9 @@ class _DirectoryReader:
             except Damaged as error:
                 raise Damaged(error.what, entry.at + error.at, error.kind) from None
         if entry.index > self.covered:
-            self.collector.went_back = False
+            self.collector.is_watching = is_open
             read_entry(source, entry, self.collector)
-            if is_open and self.collector.went_back and found.has_all_pages:
+            if self.collector.went_back and found.has_all_pages:
                 raise _Stale(self.reader.file, "it has older pages than the entries before it")
         found.entries[entry.index] = fingerprint(source, entry)
         if not found.terms or found.terms[-1].term != entry.term:
