@@ -71,10 +71,10 @@ def test_it_recovers_a_cluster(python: str, archive: Path, tmp_path: Path) -> No
     home = tmp_path / "data"
     home.mkdir()
     Home(home).snapshot(3)
-    (home / "info.yaml").write_text("Address: 10.0.0.1:9001\nID: 1\nRole: 0\n")
-    (home / "cluster.yaml").write_text("- Address: 10.0.0.1:9001\n  ID: 1\n  Role: 0\n")
-    assert "10.0.0.1:9001, voter; stopped" in run(python, archive, "inspect", str(home))
-    assert "1. Start 10.0.0.1:9001." in run(python, archive, "recover", str(home), "--keep", "1", "--yes")
+    (home / "info.yaml").write_text("Address: n1.invalid:9001\nID: 1\nRole: 0\n")
+    (home / "cluster.yaml").write_text("- Address: n1.invalid:9001\n  ID: 1\n  Role: 0\n")
+    assert "n1.invalid:9001, voter; stopped" in run(python, archive, "inspect", str(home))
+    assert "1. Start n1.invalid:9001." in run(python, archive, "recover", str(home), "--keep", "1", "--yes")
 
 
 def test_it_has_a_prompt(python: str, archive: Path, cluster: Sandbox, tmp_path: Path) -> None:

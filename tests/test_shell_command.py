@@ -83,7 +83,7 @@ def home(tmp_path: Path) -> Home:
     home.snapshot(
         3,
         members=Configuration(
-            (StoredMember(1, "192.0.2.1:9", 0), StoredMember(2, "192.0.2.2:9;$(touch gotcha)", 0)), 1
+            (StoredMember(1, "n1.invalid:9", 0), StoredMember(2, "n2.invalid:9;$(touch gotcha)", 0)), 1
         ),
     )
     home.closed(4, 9)
@@ -98,7 +98,9 @@ def suggested(output: str, begin: str) -> str:
 
 def test_hostile_directories_and_addresses(home: Home, tmp_path: Path) -> None:
     done = within("recover", str(home), "--keep", "1,2", "--yes")
-    assert "192.0.2.2:9;$(touch gotcha)" in words_of(suggested(done.stdout, "dqshell -s 192.0.2.1:9 assign"), tmp_path)
+    assert "n2.invalid:9;$(touch gotcha)" in words_of(
+        suggested(done.stdout, "dqshell -s n1.invalid:9 assign"), tmp_path
+    )
     flip(home.path / "0000000000000004-0000000000000009", 5000)
     done = within("inspect", str(home))
     assert str(home) in words_of(suggested(done.stdout, "dqshell backup"), tmp_path)

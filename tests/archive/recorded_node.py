@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from dqshell.past.log import Log
 
-THREE = Configuration(tuple(StoredMember(number, f"10.0.0.{number}:9001", 0) for number in (1, 2, 3)), 1)
+THREE = Configuration(tuple(StoredMember(number, f"n{number}.invalid:9001", 0) for number in (1, 2, 3)), 1)
 IN_A_SEGMENT = 7  # entries
 SNAPSHOT_EVERY = 10  # entries
 

@@ -138,7 +138,7 @@ def test_another_cluster_is_refused(tmp_path: Path, node: RecordedNode, to: Path
     copy(node, to)
     before = {path.name: path.read_bytes() for path in to.iterdir()}
     (tmp_path / "other").mkdir()
-    members = tuple(StoredMember(number, f"10.0.9.{number}:9001", 0) for number in (4, 5, 6))
+    members = tuple(StoredMember(number, f"other{number}.invalid:9001", 0) for number in (4, 5, 6))
     other = RecordedNode(tmp_path / "other", Configuration(members, 1))
     other.fill(80)
     other.save(first)
@@ -366,7 +366,7 @@ def test_the_id_that_every_first_node_has_does_not_make_it_the_same_cluster(
 ) -> None:
     def cluster(number: int) -> RecordedNode:
         ids = first_id, number + 2, number + 3
-        addresses = [f"10.0.{number if size == 1 else 0}.{at}:9001" for at in range(size)]
+        addresses = [f"n{at}.c{number if size == 1 else 0}.invalid:9001" for at in range(size)]
         (tmp_path / str(number)).mkdir()
         members = tuple(StoredMember(id, address, 0) for id, address in zip(ids, addresses, strict=False))
         node = RecordedNode(tmp_path / str(number), Configuration(members, 1))

@@ -26,7 +26,7 @@ SEGMENT = 8_000_000  # bytes, roughly
 
 LXD = (
     "CREATE TABLE nodes(id INTEGER PRIMARY KEY, name TEXT, address TEXT, heartbeat DATETIME)",
-    "INSERT INTO nodes VALUES (1, 'a', '10.0.0.1:8443', ''), (2, 'b', '10.0.0.2:8443', '')",
+    "INSERT INTO nodes VALUES (1, 'a', 'n1.invalid:8443', ''), (2, 'b', 'n2.invalid:8443', '')",
     "CREATE TABLE images_properties(id INTEGER PRIMARY KEY, key TEXT, value TEXT)",
     "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 10000) "
     "INSERT INTO images_properties SELECT i, 'key' || i % 50, hex(randomblob(40)) FROM n",

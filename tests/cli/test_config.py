@@ -36,7 +36,9 @@ def settings(done: Finished) -> dict[str, tuple[object, str | None]]:
 
 
 def test_every_setting_is_shown_with_its_origin(path: Path) -> None:
-    path.write_text("[clusters.prod]\nservers = 'a:1'\nwait = 2\n[shell]\nkeys = 'vi'\n[queries]\nall = 'SELECT 1'\n")
+    path.write_text(
+        "[clusters.prod]\nservers = 'a.invalid:1'\nwait = 2\n[shell]\nkeys = 'vi'\n[queries]\nall = 'SELECT 1'\n"
+    )
     done = within("config", "-C", "prod", "-f", "json", "--timeout", "1.5", DQSHELL_CONFIG=str(path))
     found = settings(done)
     assert set(found) == {
@@ -44,7 +46,7 @@ def test_every_setting_is_shown_with_its_origin(path: Path) -> None:
         *(f"shell.{key}" for key in SHELL),
         "queries.all",
     }
-    assert found["clusters.prod.servers"] == ("a:1", f"{path}, line 2")
+    assert found["clusters.prod.servers"] == ("a.invalid:1", f"{path}, line 2")
     assert found["clusters.prod.wait"] == (2, f"{path}, line 3")
     assert found["clusters.prod.timeout"] == (1.5, "--timeout")
     assert found["clusters.prod.database"] == (None, None)
@@ -71,7 +73,7 @@ def test_without_a_variable_the_home_directory_is_that_of_the_user() -> None:
 def test_check_finds_every_mistake(path: Path) -> None:
     path.write_text(
         "[clusters.a]\nservers = 'nonsense'\n[clusters.b]\nservers = 'file:///none'\ntimeut = 1\n"
-        "[clusters.c]\nservers = 'dqlite://a:1/db?timeout=soon'\n[shell]\nmode = 'hieroglyphs'\n"
+        "[clusters.c]\nservers = 'dqlite://a.invalid:1/db?timeout=soon'\n[shell]\nmode = 'hieroglyphs'\n"
     )
     done = within("config", "check", DQSHELL_CONFIG=str(path))
     assert done.code == ExitCode.FAILED
@@ -89,7 +91,8 @@ def test_a_file_that_is_not_utf_8_has_a_mistake(path: Path) -> None:
 
 def test_check_finds_files_that_are_not_there(path: Path) -> None:
     path.write_text(
-        f"[clusters.a]\nservers = 'a:1'\ncert = 'gone'\nkey = 'gone'\n[clusters.lxd]\npin = 'gone'\nca = '{path}'\n"
+        "[clusters.a]\nservers = 'a.invalid:1'\ncert = 'gone'\nkey = 'gone'\n"
+        f"[clusters.lxd]\npin = 'gone'\nca = '{path}'\n"
     )
     done = within("config", "check", DQSHELL_CONFIG=str(path))
     gone = f"cannot read {path.parent}/gone"
@@ -126,7 +129,7 @@ def test_profiles_shows_what_is_there_and_why_others_are_not(tmp_path: Path) -> 
     assert rows["lxd"] == {
         "name": "lxd",
         "state": "found",
-        "servers": "10.0.0.1:8443",
+        "servers": "n1.invalid:8443",
         "transport": "lxd",
         "database": "db.bin",
         "reason": None,

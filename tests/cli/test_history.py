@@ -14,6 +14,7 @@ from dqshell.commands.past.lines import lines_of
 from dqshell.past.changes import Change
 from dqshell.storage.configuration import Configuration, StoredMember, encode_configuration
 from dqshell.storage.segments import CONFIGURATION
+from tests.addresses import NOBODY
 from tests.cli.program import within
 from tests.facts import Facts
 from tests.past.recorded import Recorded
@@ -133,7 +134,7 @@ def test_an_sqlite_file_opens_by_its_name(tmp_path: Path) -> None:
         connection.execute("CREATE TABLE t AS SELECT 1.5 AS a, 'x' AS b")
     assert within(str(path), "SELECT * FROM t", "-f", "json").stdout == '[{"a":1.5,"b":"x"}]\n'
     assert within(str(path), ".tables").stdout.split() == ["t"]
-    assert within(str(path), "SELECT a FROM t", DQSHELL_SERVERS="127.0.0.1:1").stdout == "1.5\n"
+    assert within(str(path), "SELECT a FROM t", DQSHELL_SERVERS=NOBODY).stdout == "1.5\n"
     assert within(str(path), "DELETE FROM t").code == 7
 
 
@@ -156,7 +157,7 @@ def test_long_values_are_shortened_to_where_they_differ(same) -> None:
     assert ("1" in before, "2" in after, len(line) < 150) == (True, True, True)
 
 
-@pytest.mark.parametrize("line", [".health", ".nodes", ".cluster", ".use other", ".connect 127.0.0.1:1 library"])
+@pytest.mark.parametrize("line", [".health", ".nodes", ".cluster", ".use other", f".connect {NOBODY} library"])
 def test_a_directory_does_not_pass_for_a_cluster(home: str, line: str) -> None:
     done = within("--directory", home, "library", line)
     assert (done.code, done.stdout) == (1, "")
@@ -199,7 +200,7 @@ def test_an_archive_cannot_be_changed(home: str, tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(("voters", "others"), [(2, "one other voter"), (3, "one other voter"), (5, "2 other voters")])
 def test_a_majority_is_started_first(home: str, tmp_path: Path, voters: int, others: str) -> None:
-    members = tuple(StoredMember(number, f"10.0.0.{number}:9001", 0) for number in range(1, voters + 1))
+    members = tuple(StoredMember(number, f"n{number}.invalid:9001", 0) for number in range(1, voters + 1))
     entry = 1, CONFIGURATION, encode_configuration(Configuration(members, 6))
     (tmp_path / "node1" / f"{6:016}-{6:016}").write_bytes(segment([entry]))
     done = within("--directory", home, "--yes", "library", "CREATE TABLE more(a)")

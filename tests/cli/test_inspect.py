@@ -35,7 +35,7 @@ def home(tmp_path: Path) -> Home:
 def test_a_person_reads_lines_of_80_columns(home: Home) -> None:
     done = within("inspect", str(home))
     assert (done.code, done.stderr) == (0, "")
-    assert "  node        10.0.0.1:9001, voter; stopped\n  last entry  6, in term 1\n" in done.stdout
+    assert "  node        n1.invalid:9001, voter; stopped\n  last entry  6, in term 1\n" in done.stdout
     assert "  databases   books    8.2 KB\n              library  16.4 KB\n" in done.stdout
     flip(home.path / "snapshot-1-4-77", 50)
     done = within("inspect", str(home))
@@ -54,7 +54,7 @@ def test_a_program_gets_an_object_for_each_directory(home: Home, tmp_path: Path)
     first, second = json.loads(done.stdout)
     assert list(first) == list(second) == KEYS
     assert [(one["directory"], one["newest"]) for one in (first, second)] == [(str(home), True), (str(old), False)]
-    assert first["members"] == [{"id": "1", "address": "10.0.0.1:9001", "role": "voter"}]
+    assert first["members"] == [{"id": "1", "address": "n1.invalid:9001", "role": "voter"}]
     assert (first["damage"], first["starts"], first["certain_from"]) == ([], True, 5)
     assert not second["starts"]
     assert [one["file"] for one in second["damage"]] == ["metadata1"]
@@ -118,7 +118,7 @@ def test_a_backup_out_of_a_directory(home: Home, tmp_path: Path) -> None:
     copy = tmp_path / "copy.db"
     done = within("backup", "books", str(copy), "--directory", str(home))
     assert (done.code, done.stderr) == (0, "")
-    assert "of books from 10.0.0.1:9001 (stopped)" in done.stdout
+    assert "of books from n1.invalid:9001 (stopped)" in done.stdout
     assert within("backup", "--verify", str(copy)).code == 0
     flip(home.path / f"{5:016}-{6:016}", -1)
     done = within("backup", "books", str(tmp_path / "older.db"), "--directory", str(home))

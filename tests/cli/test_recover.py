@@ -190,7 +190,7 @@ def single_home(tmp_path_factory: pytest.TempPathFactory) -> str:
 
     home = tmp_path_factory.mktemp("single") / "data"
     home.mkdir()
-    entry = encode_configuration(Configuration((StoredMember(1, "127.0.0.1:9", 0),)))
+    entry = encode_configuration(Configuration((StoredMember(1, "n1.invalid:9", 0),)))
     (home / f"{1:016}-{1:016}").write_bytes(encode_segment([(1, CONFIGURATION, entry)]))
     return str(home)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING
 
+from tests.addresses import NOBODY
 from tests.cli.program import dqshell
 
 if TYPE_CHECKING:
@@ -66,7 +67,7 @@ def test_the_products_on_this_machine_are_named(tmp_path: Path) -> None:
     assert findings(DQSHELL_ROOT=str(tmp_path))[0]["profiles"] == ("ok", "none")
     juju = tmp_path / "var/lib/juju/dqlite/cluster.yaml"
     juju.parent.mkdir(parents=True)
-    juju.write_text("[{Address: '127.0.0.1:1'}]")
+    juju.write_text(f"[{{Address: '{NOBODY}'}}]")
     assert findings(DQSHELL_ROOT=str(tmp_path))[0]["profiles"] == ("ok", "juju")
 
 
@@ -76,5 +77,5 @@ def test_a_cluster_that_is_named_is_checked_too(cluster: Sandbox, tmp_path: Path
         return json.loads(done.stdout)[-1]["state"], done.code
 
     assert checked(cluster.addresses[0]) == ("ok", 0)
-    assert checked("127.0.0.1:1") == ("bad", 6)
+    assert checked(NOBODY) == ("bad", 6)
     assert checked("") == ("bad", 6)

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
-_ADDRESSES = [f"10.0.0.{number}:8443" for number in range(1, 6)]
+_ADDRESSES = [f"n{number}.invalid:8443" for number in range(1, 6)]
 
 
 @pytest.fixture

@@ -18,7 +18,7 @@ MICROK8S = "/var/snap/microk8s/current/var/kubernetes/backend"
 MICROCLOUD = "/var/snap/microcloud/common/state"
 LXD = "/var/lib/lxd"
 
-ADDRESSES = ("10.0.0.1:19001", "10.0.0.2:19001")
+ADDRESSES = ("n1.invalid:19001", "n2.invalid:19001")
 
 
 @contextmanager
@@ -74,7 +74,7 @@ def microcluster(root: Path, directory: str = MICROCLOUD) -> None:
         write(root, f"{directory}/{name}")
 
 
-def lxd(root: Path, directory: str = LXD, addresses: Iterable[str] = ("10.0.0.1:8443",)) -> None:
+def lxd(root: Path, directory: str = LXD, addresses: Iterable[str] = ("n1.invalid:8443",)) -> None:
     """LXD 5.0's table of members, which is empty in one that is not clustered. Of several, the first is a spare."""
     path = root / directory.lstrip("/") / "database"
     path.mkdir(parents=True)

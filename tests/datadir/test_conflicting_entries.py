@@ -16,7 +16,7 @@ from tests.storage.build import Database, Home, segment
 if TYPE_CHECKING:
     from pathlib import Path
 
-MEMBERS = Configuration(tuple(StoredMember(id, f"192.0.2.{id}:9", 0) for id in (1, 2, 3)), 1)
+MEMBERS = Configuration(tuple(StoredMember(id, f"n{id}.invalid:9", 0) for id in (1, 2, 3)), 1)
 
 
 def odd(*logs: dict[int, tuple[int, int]]) -> list[bool]:
@@ -67,7 +67,7 @@ def test_inspect_names_the_odd_one(homes: list[str]) -> None:
 
 def test_recover_takes_the_data_that_most_have(homes: list[str]) -> None:
     recovery = plan(
-        [read_home(DataPlace(home, home)) for home in homes], ["192.0.2.1:9", "192.0.2.2:9", "192.0.2.3:9"], {}
+        [read_home(DataPlace(home, home)) for home in homes], ["n1.invalid:9", "n2.invalid:9", "n3.invalid:9"], {}
     )
     assert recovery.source.path == homes[1]
     assert not recovery.dangers

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from dqshell.datadir.inspect import Inspection
 
-THREE = Configuration(tuple(StoredMember(id, f"10.0.0.{id}:9001", 0) for id in (1, 2, 3)), 1)
+THREE = Configuration(tuple(StoredMember(id, f"n{id}.invalid:9001", 0) for id in (1, 2, 3)), 1)
 
 
 def look(home: Home) -> Inspection:
@@ -38,7 +38,7 @@ def homes(tmp_path: Path, *names: str) -> list[Home]:
 def test_the_node_is_known_by_what_is_beside_its_data(tmp_path: Path) -> None:
     [home] = homes(tmp_path, "one")
     assert look(home).member is None
-    (home.path / "info.yaml").write_text("Address: 10.0.0.2:9001\nID: 2\nRole: 0\n")
+    (home.path / "info.yaml").write_text("Address: n2.invalid:9001\nID: 2\nRole: 0\n")
     assert look(home).member == THREE.members[1]
 
 
@@ -77,7 +77,7 @@ def test_a_log_that_is_only_shorter_has_nothing_of_its_own(tmp_path: Path) -> No
 
 def test_directories_of_two_clusters(tmp_path: Path) -> None:
     one, other = homes(tmp_path, "one", "other")
-    other.snapshot(7, members=Configuration((StoredMember(1, "10.1.1.1:9001", 0),), 1))
+    other.snapshot(7, members=Configuration((StoredMember(1, "other.invalid:9001", 0),), 1))
     found = [look(home) for home in (one, other)]
     compare(found)
     assert [one.strange for one in found] == [True, False]
@@ -136,12 +136,12 @@ def test_a_whole_log_replaces_the_only_snapshot(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("info", "cluster", "file", "what"),
     [
-        ("Address: 10.0.0.1:9001\nID: 1\n", None, "cluster.yaml", "there is only info.yaml"),
-        (None, "- Address: 10.0.0.1:9001\n", "info.yaml", "there is only cluster.yaml"),
-        ("", "- Address: 10.0.0.1:9001\n", "info.yaml", "it is empty"),
-        ("Address: 10.0.0.1:9001\nID: 1\n", "", "cluster.yaml", "it is empty"),
-        ("Address: 10.0.0.1:9001\nID: 1\n", "[]", "cluster.yaml", "it has no address"),
-        ("Address: 10.0.0.1:9001\nID: 1\n", "{", "cluster.yaml", "it is not YAML"),
+        ("Address: n1.invalid:9001\nID: 1\n", None, "cluster.yaml", "there is only info.yaml"),
+        (None, "- Address: n1.invalid:9001\n", "info.yaml", "there is only cluster.yaml"),
+        ("", "- Address: n1.invalid:9001\n", "info.yaml", "it is empty"),
+        ("Address: n1.invalid:9001\nID: 1\n", "", "cluster.yaml", "it is empty"),
+        ("Address: n1.invalid:9001\nID: 1\n", "[]", "cluster.yaml", "it has no address"),
+        ("Address: n1.invalid:9001\nID: 1\n", "{", "cluster.yaml", "it is not YAML"),
     ],
 )
 def test_files_of_the_program_are_checked(
@@ -212,7 +212,7 @@ def test_recover_prefers_a_directory_whose_databases_are_sound(tmp_path: Path) -
     wrong, sound = homes(tmp_path, "wrong", "sound")
     mix_pages(wrong, tmp_path)
     found = [read_home(DataPlace(str(home), str(home))) for home in (wrong, sound)]
-    recovery = plan(found, ["10.0.0.1:9001", "10.0.0.2:9001"], {})
+    recovery = plan(found, ["n1.invalid:9001", "n2.invalid:9001"], {})
     assert recovery.source.path == str(sound)
 
 

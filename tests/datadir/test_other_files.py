@@ -16,7 +16,7 @@ from tests.cli.program import command, surroundings, within
 from tests.facts import Facts
 from tests.storage.build import Database, Home, flip
 
-HERE, THERE = "192.0.2.1:9", "192.0.2.2:9"
+HERE, THERE = "n1.invalid:9", "n2.invalid:9"
 INFO = f"Address: {HERE}\nID: 7\nRole: 0\n"
 CLUSTER = f"- Address: {HERE}\n  ID: 7\n  Role: 0\n"
 
@@ -95,7 +95,7 @@ def test_an_unknown_file_is_named_and_kept(home: Path, tmp_path: Path) -> None:
 
 
 def test_what_only_a_damaged_directory_has_is_announced(tmp_path: Path) -> None:
-    members = Configuration(tuple(StoredMember(id, f"192.0.2.{id}:9", 0) for id in (1, 2, 3)), 1)
+    members = Configuration(tuple(StoredMember(id, f"n{id}.invalid:9", 0) for id in (1, 2, 3)), 1)
     for name, last in (("one", 12), ("two", 8)):
         (tmp_path / name).mkdir()
         Home(tmp_path / name).snapshot(4, members=members)

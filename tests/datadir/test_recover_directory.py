@@ -24,7 +24,7 @@ from tests.storage.build import Home
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-MEMBERS = (StoredMember(1, "127.0.0.1:9001", 0),)
+MEMBERS = (StoredMember(1, "n1.invalid:9001", 0),)
 LAST = 100  # by then all is done
 EVENTS = ("open", "os.", "shutil.", "fcntl.", "ctypes.")
 

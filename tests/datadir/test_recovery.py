@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 # Nobody listens at these: they are for documentation.
 MEMBERS = Configuration(
-    (StoredMember(1, "192.0.2.1:9", 0), StoredMember(2, "192.0.2.2:9", 0), StoredMember(3, "192.0.2.3:9", 0)), 1
+    (StoredMember(1, "n1.invalid:9", 0), StoredMember(2, "n2.invalid:9", 0), StoredMember(3, "n3.invalid:9", 0)), 1
 )
 
 
@@ -33,8 +33,8 @@ def data(root: Path, path: str) -> Path:
 
 
 def app_files(directory: Path) -> None:
-    write(directory, "info.yaml", "Address: 192.0.2.1:9\nID: 1\nRole: 0\n")
-    write(directory, "cluster.yaml", "- Address: 192.0.2.1:9\n  ID: 1\n  Role: 0\n")
+    write(directory, "info.yaml", "Address: n1.invalid:9\nID: 1\nRole: 0\n")
+    write(directory, "cluster.yaml", "- Address: n1.invalid:9\n  ID: 1\n  Role: 0\n")
 
 
 @pytest.mark.parametrize(
@@ -43,7 +43,7 @@ def app_files(directory: Path) -> None:
         (
             MICROK8S,
             "microk8s start",
-            "\n4. Run: microk8s remove-node 192.0.2.3 --force\n5. Add new nodes: microk8s add-node",
+            "\n4. Run: microk8s remove-node n3.invalid --force\n5. Add new nodes: microk8s add-node",
         ),
         ("/var/snap/k8s/common/var/lib/k8s-dqlite", "snap start k8s", "run: dqshell -C k8sd inspect\n2. Start"),
         ("/srv/program", "", "as the program does"),
@@ -52,12 +52,12 @@ def app_files(directory: Path) -> None:
 def test_programs_with_go_dqlite(path: str, starts: str, also: str, tmp_path: Path) -> None:
     directory = data(tmp_path, path)
     app_files(directory)
-    done = within("recover", str(directory), "--keep", "192.0.2.1,192.0.2.2", "--yes")
+    done = within("recover", str(directory), "--keep", "n1.invalid,n2.invalid", "--yes")
     assert done.code == 0, done
-    assert f". Start 192.0.2.1:9{': ' + starts if starts else ''}. " in done.stdout
+    assert f". Start n1.invalid:9{': ' + starts if starts else ''}. " in done.stdout
     assert also in done.stdout
     assert (directory / "cluster.yaml").read_text() == (
-        "- Address: 192.0.2.1:9\n  ID: 1\n  Role: 0\n- Address: 192.0.2.2:9\n  ID: 2\n  Role: 1\n"
+        "- Address: n1.invalid:9\n  ID: 1\n  Role: 0\n- Address: n2.invalid:9\n  ID: 2\n  Role: 1\n"
     )
 
 
@@ -65,9 +65,9 @@ def test_the_profile_finds_the_directory(tmp_path: Path) -> None:
     app_files(data(tmp_path, MICROK8S))
     write(tmp_path, f"{MICROK8S}/cluster.crt")
     write(tmp_path, f"{MICROK8S}/cluster.key")
-    done = within("-C", "microk8s", "recover", "--keep", "192.0.2.1", "--yes", DQSHELL_ROOT=str(tmp_path))
+    done = within("-C", "microk8s", "recover", "--keep", "n1.invalid", "--yes", DQSHELL_ROOT=str(tmp_path))
     assert done.code == 0, done
-    again = within("-C", "microk8s", "recover", "--keep", "192.0.2.1", "--dry-run", DQSHELL_ROOT=str(tmp_path))
+    again = within("-C", "microk8s", "recover", "--keep", "n1.invalid", "--dry-run", DQSHELL_ROOT=str(tmp_path))
     assert "also read" not in again.stdout  # the copy that was put aside
 
 
@@ -77,9 +77,9 @@ def lxd_member(root: Path, path: str, role: int = 0) -> Path:
     with closing(sqlite3.connect(directory.parent / "local.db")) as local:
         local.executescript(f"""
             CREATE TABLE raft_nodes (id INTEGER, address TEXT, role INTEGER, name TEXT);
-            INSERT INTO raft_nodes VALUES (1, '192.0.2.1:9', {role}, 'one'), (2, '192.0.2.2:9', 0, 'two');
+            INSERT INTO raft_nodes VALUES (1, 'n1.invalid:9', {role}, 'one'), (2, 'n2.invalid:9', 0, 'two');
             CREATE TABLE config (key TEXT, value TEXT);
-            INSERT INTO config VALUES ('cluster.https_address', '192.0.2.1:9');
+            INSERT INTO config VALUES ('cluster.https_address', 'n1.invalid:9');
         """)
     return directory
 
@@ -93,11 +93,11 @@ def listed(directory: Path) -> list[tuple[object, ...]]:
 def test_lxd_has_its_own_names_and_no_new_addresses(tmp_path: Path) -> None:
     directory = lxd_member(tmp_path, f"{LXD}/database/global")
     words = ["recover", str(directory), "--keep", "1"]
-    moved = within(*words, "--move", "1=192.0.2.9:9", "--yes")
+    moved = within(*words, "--move", "1=n9.invalid:9", "--yes")
     assert moved.code == 7
     assert "lxd cluster edit" in moved.stderr
     done = within(*words, "--yes")
-    assert "1. Start 192.0.2.1:9 (one): systemctl start lxd. " in done.stdout
+    assert "1. Start n1.invalid:9 (one): systemctl start lxd. " in done.stdout
     assert "listed again: lxc cluster remove --force --yes two\n" in done.stdout
 
 
@@ -136,7 +136,7 @@ def test_what_the_user_names_counts_for_a_copy(tmp_path: Path) -> None:
         done = within("-C", name, "recover", str(directory), "--keep", "1", "--yes")
         assert f"systemctl start {name}. " in done.stdout
         assert f" {tool} cluster remove --force --yes two\n" in done.stdout
-        assert f"put it back on 192.0.2.1:9 (one) as database in /var/lib/{name}" in done.stdout
+        assert f"put it back on n1.invalid:9 (one) as database in /var/lib/{name}" in done.stdout
 
 
 def test_lxds_data_without_its_own_list(tmp_path: Path) -> None:
@@ -162,15 +162,15 @@ def microceph(root: Path) -> Path:
     state = "/var/snap/microceph/common/state"
     directory = data(root, f"{state}/database")
     app_files(directory)
-    write(root, f"{state}/daemon.yaml", "name: m1\naddress: 192.0.2.1:9\nservers: {}\n")
+    write(root, f"{state}/daemon.yaml", "name: m1\naddress: n1.invalid:9\nservers: {}\n")
     for number in 1, 2, 3:
-        write(root, f"{state}/truststore/m{number}.yaml", f"name: m{number}\naddress: 192.0.2.{number}:9\n")
+        write(root, f"{state}/truststore/m{number}.yaml", f"name: m{number}\naddress: n{number}.invalid:9\n")
     return directory.parent
 
 
 def test_lost_members_stay_as_spares_until_microceph_removes_them(tmp_path: Path) -> None:
     directory = microceph(tmp_path) / "database"
-    assert "192.0.2.2:9  voter  2  m2\n" in within("inspect", str(directory)).stdout
+    assert "n2.invalid:9  voter  2  m2\n" in within("inspect", str(directory)).stdout
     done = within("recover", str(directory), "--keep", "m1", "--force", "--yes")
     assert "Run: microceph cluster remove --force m2\n" in done.stdout
     assert "Run: microceph cluster remove --force m3\n" in done.stdout
@@ -184,7 +184,7 @@ def test_a_new_address_goes_into_all_files_of_microceph_and_is_undone(tmp_path: 
     names = "daemon.yaml", "truststore/m1.yaml", "database/info.yaml"
     before = [(state / name).read_text() for name in names]
     words = ["recover", str(state / "database"), "--keep", "m1", "--force", "--yes", "--move"]
-    assert within(*words, "m1=192.0.2.2:9").code == 2  # the spare has it
+    assert within(*words, "m1=n2.invalid:9").code == 2  # the spare has it
     assert within(*words, f"m1={new}").code == 0
     for name in names:
         assert new in yaml.safe_load((state / name).read_text()).values()

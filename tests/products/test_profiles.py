@@ -14,6 +14,7 @@ from dqshell.config.file import ConfigFile
 from dqshell.config.profiles import Absent, Denied
 from dqshell.driver.configured import select
 from dqshell.errors import ConfigurationError
+from tests.addresses import NOBODY
 from tests.config.machines import MICROK8S, closed, go_dqlite, juju, lxd, microcluster, public, write
 
 if TYPE_CHECKING:
@@ -76,11 +77,11 @@ def test_a_member_of_a_microcluster_shows_its_own_certificate_and_pins_the_clust
     [("lxd", "/var/snap/lxd/common/lxd"), ("lxd", "/var/lib/lxd"), ("incus", "/var/lib/incus")],
 )
 def test_the_members_of_lxd_and_incus_stand_in_their_local_database(name: str, directory: str, tmp_path: Path) -> None:
-    lxd(tmp_path, directory, ["10.0.0.9:8443", "10.0.0.1:8443", "10.0.0.2:8443"])
+    lxd(tmp_path, directory, ["n9.invalid:8443", "n1.invalid:8443", "n2.invalid:8443"])
     home = f"{tmp_path}{directory}"
     before = Path(home, "database", "local.db").read_bytes()
     assert find(name, tmp_path) == {
-        "servers": "10.0.0.1:8443,10.0.0.2:8443,10.0.0.9:8443",
+        "servers": "n1.invalid:8443,n2.invalid:8443,n9.invalid:8443",
         "transport": name,
         "database": "db.bin",
         "cert": f"{home}/server.crt",
@@ -100,13 +101,13 @@ def test_lxd_that_is_not_clustered_is_not_found_and_told_apart(tmp_path: Path) -
 def test_a_leftover_directory_does_not_hide_the_one_in_use(tmp_path: Path) -> None:
     (tmp_path / "var/snap/lxd/common/lxd").mkdir(parents=True)
     lxd(tmp_path)
-    assert find("lxd", tmp_path)["servers"] == "10.0.0.1:8443"
+    assert find("lxd", tmp_path)["servers"] == "n1.invalid:8443"
 
 
 def test_lxd_dir_beats_the_usual_places(tmp_path: Path) -> None:
-    lxd(tmp_path, "/elsewhere", ["10.0.0.7:8443"])
+    lxd(tmp_path, "/elsewhere", ["n7.invalid:8443"])
     lxd(tmp_path)
-    assert find("lxd", tmp_path, LXD_DIR=f"{tmp_path}/elsewhere")["servers"] == "10.0.0.7:8443"
+    assert find("lxd", tmp_path, LXD_DIR=f"{tmp_path}/elsewhere")["servers"] == "n7.invalid:8443"
     with pytest.raises(Absent):
         find("lxd", tmp_path, LXD_DIR=f"{tmp_path}/nowhere")
 
@@ -118,7 +119,7 @@ def test_what_is_no_database_is_not_found(tmp_path: Path) -> None:
 
 
 def test_the_certificate_of_a_juju_controller_is_held_in_memory_only(tmp_path: Path) -> None:
-    juju(tmp_path, ["10.0.0.1:17666", "10.0.0.2:17666"])
+    juju(tmp_path, ["n1.invalid:17666", "n2.invalid:17666"])
     before = set(tmp_path.rglob("*"))
     found = find("juju", tmp_path)
     assert (found["transport"], found["database"]) == ("tls", "controller")
@@ -133,7 +134,7 @@ def test_the_certificate_of_a_juju_controller_is_held_in_memory_only(tmp_path: P
 
 
 def test_a_single_juju_controller_on_the_loopback_does_without_tls(tmp_path: Path) -> None:
-    juju(tmp_path, ["127.0.0.1:17666"])
+    juju(tmp_path, [NOBODY])
     found = find("juju", tmp_path)
     assert found["transport"] == "tcp"
     assert "cert" not in found
@@ -143,7 +144,7 @@ def test_a_single_juju_controller_on_the_loopback_does_without_tls(tmp_path: Pat
     "conf", ["tag: machine-0\n", "- a list\n", "{ not yaml", "controllercert: 7\ncontrollerkey: x"]
 )
 def test_an_agent_that_is_no_controller_is_not_found(conf: str, tmp_path: Path) -> None:
-    juju(tmp_path, ["10.0.0.1:17666"])
+    juju(tmp_path, ["n1.invalid:17666"])
     write(tmp_path, "/var/lib/juju/agents/machine-0/agent.conf", conf)
     with pytest.raises(Absent, match="no controller"):
         find("juju", tmp_path)
@@ -173,7 +174,7 @@ def test_a_permission_is_not_an_absence(name: str, path: str) -> None:
         go_dqlite(root)
         lxd(root)
         microcluster(root)
-        juju(root, ["10.0.0.1:17666"])
+        juju(root, ["n1.invalid:17666"])
         assert find(name, root)
         with closed(Path(f"{root}{path}")):
             with pytest.raises(Denied, match=f"^{re.escape(f'{root}{path}')}.*: permission denied$"):
@@ -206,7 +207,7 @@ def test_the_file_may_change_and_extend_a_profile(tmp_path: Path) -> None:
     assert [
         (key, found[key], found.origin(key)) for key in ("servers", "read_only", "wait", "timeout", "database")
     ] == [
-        ("servers", "10.0.0.1:8443", "profile lxd"),
+        ("servers", "n1.invalid:8443", "profile lxd"),
         ("read_only", True, "config.toml, line 2"),
         ("wait", 1.0, "--wait"),
         ("timeout", 2.0, "config.toml, line 4"),
@@ -215,11 +216,11 @@ def test_the_file_may_change_and_extend_a_profile(tmp_path: Path) -> None:
 
 
 def test_a_profile_of_another_machine_needs_only_servers(tmp_path: Path) -> None:
-    text = "[clusters.microk8s]\nservers = '10.0.0.1:19001'\ncert = '/me.crt'"
+    text = "[clusters.microk8s]\nservers = 'n1.invalid:19001'\ncert = '/me.crt'"
     found = cluster({"cluster": "microk8s"}, tmp_path, text)
-    assert (found.servers().addresses, found["transport"], found["database"]) == (["10.0.0.1:19001"], "tls", "k8s")
-    found = cluster({"cluster": "lxd", "servers": "a:1"}, tmp_path)
-    assert (found.servers().addresses, found["transport"], found["database"]) == (["a:1"], "lxd", "db.bin")
+    assert (found.servers().addresses, found["transport"], found["database"]) == (["n1.invalid:19001"], "tls", "k8s")
+    found = cluster({"cluster": "lxd", "servers": "a.invalid:1"}, tmp_path)
+    assert (found.servers().addresses, found["transport"], found["database"]) == (["a.invalid:1"], "lxd", "db.bin")
 
 
 def test_a_profile_that_is_not_found_is_said_with_the_reason(tmp_path: Path) -> None:

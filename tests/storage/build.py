@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 SIZE = 4096
 
-ONE = Configuration((StoredMember(1, "10.0.0.1:9001", 0),), 1)
+ONE = Configuration((StoredMember(1, "n1.invalid:9001", 0),), 1)
 
 
 class Preferences(ctypes.Structure):

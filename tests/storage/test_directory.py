@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     from dqshell.storage.directory import DataDirectory
 
-TWO = Configuration((StoredMember(1, "a:1", 0), StoredMember(2, "a:2", 1)), 5)
+TWO = Configuration((StoredMember(1, "a.invalid:1", 0), StoredMember(2, "a.invalid:2", 1)), 5)
 
 
 class Numbers(Collector):

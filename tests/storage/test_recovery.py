@@ -16,7 +16,7 @@ from dqshell.storage.metadata import RaftMetadata, encode_metadata
 from dqshell.storage.recovery import RecoveredLog, find_flaw, recover_log
 from tests.storage.build import Home, flip
 
-MEMBERS = (StoredMember(7, "127.0.0.1:9001", 0), StoredMember(8, "[::1]:9002", 1))
+MEMBERS = (StoredMember(7, "n1.invalid:9001", 0), StoredMember(8, "n2.invalid:9002", 1))
 
 
 def written(log: RecoveredLog, source: Path, target: Path) -> DataDirectory:
@@ -58,7 +58,7 @@ def test_of_an_empty_directory_only_the_entry_is_left(tmp_path: Path) -> None:
 
 
 def test_too_many_members_are_refused(tmp_path: Path) -> None:
-    many = [StoredMember(number, f"host-{number}.example:9001", 1) for number in range(1, 200)]
+    many = [StoredMember(number, f"host-{number}.invalid:9001", 1) for number in range(1, 200)]
     with pytest.raises(ValueError, match="199 members"):
         recover_log(read_directory(str(tmp_path)), many)
 
