@@ -43,7 +43,7 @@ def inspected(home: Path, key: str = "damage") -> list[dict[str, str]]:
     [
         ("info.yaml", None, INFO),
         ("info.yaml", "", INFO),
-        ("info.yaml", INFO[:21], INFO),
+        ("info.yaml", INFO.partition("ID")[0], INFO),
         ("info.yaml", INFO.replace("7", "4711"), INFO),
         ("info.yaml", INFO.replace("7", "2dc171858c3155be"), INFO),
         ("info.yaml", INFO.replace("Role: 0", "Role: voter"), INFO),
