@@ -7,8 +7,11 @@ shows that. But two things can be seen from outside:
     another node names it      the leader's connection to that node works; each direction has its own connection
 
 So voters that have led in turn, and have all named each other, are up to date and connected in both directions. A
-majority of them can commit alone. That takes one transfer with three voters, and two with five. The leadership is never
-sent back to a node, which would endanger the data on dqlite 1.18.2 (see servers.MIXES_PAGES).
+majority of them can commit alone. That takes one transfer with three voters, and two with five.
+
+Voters go on naming a leader for some seconds after it has fallen mute. So the first leader counts only if it hands over
+promptly. If not, an election may have done that, and the node has to lead again. On dqlite 1.18.2, that would endanger
+the data (see servers.MIXES_PAGES), so there it does not count.
 
 A node that gives up one of an even number of votes needs no such proof. The majority becomes smaller by one, so the
 others who made the old majority make the new one. And they have to commit the change without that node.
@@ -19,18 +22,21 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from itertools import combinations, permutations
+from math import inf
 
 from ..driver import VOTER, Listener
-from ..errors import Abandoned, AdministrationFailed, Error, Interrupted, NoLeader, Refused
+from ..driver.servers import MIXES_PAGES, identify
+from ..errors import Abandoned, AdministrationFailed, Error, InterfaceError, Interrupted, NoLeader, Refused
 from ..interrupts import sleep
 from . import transfer
-from .node import View
 from .plan import AssignStep, Members, Plan, TransferStep, best_leader
 from .probe import Poller
 from .quorum import Member, majority
 from .target import Target
+from .transfer import TransferPlan
 
 _REST = 0.25  # seconds between two transfers, in which waiting writers get their turn
+_PROMPT = 50.0  # milliseconds; a transfer takes a few, and an election comes after thousands
 
 
 class ProofStep(TransferStep):
@@ -168,10 +174,15 @@ def prove_all(voters: Sequence[str], target: Target, listener: Listener) -> Proo
 def _pass_around(wanted: Callable[[Proof], Sequence[str]], target: Target, listener: Listener) -> Proof:
     """Move the leadership until each voter that is `wanted` has led or failed. That may depend on the findings."""
     proof = Proof()
+    handover = None  # the last one
     while True:
         view = Poller(target, listener).look_with_leader()
         assert view.leader is not None
         leader = view.leader.address
+        if proof.leaders and not proof.has_moved and leader != proof.leaders[0]:
+            _judge_first(proof, handover, target)
+            if (first := proof.leaders[0]) not in proof.heard:
+                listener.notice(f"{first} did not hand over promptly, so it counts only if it leads again")
         proof.leaders.append(leader)
         proof.failed.pop(leader, None)
         proof.heard[leader] = {node.address for node in view.voters if node.named_leader == leader}
@@ -180,15 +191,39 @@ def _pass_around(wanted: Callable[[Proof], Sequence[str]], target: Target, liste
             return proof
         if proof.has_moved:
             sleep(_REST)
-        if error := _hand_over(view, heir, target, listener):
+        try:
+            handover = transfer.plan(view, heir)
+        except InterfaceError as refusal:
+            handover, proof.failed[heir] = None, refusal
+            continue
+        if error := _hand_over(handover, target, listener):
             proof.failed[heir] = error
 
 
-def _hand_over(view: View, heir: str, target: Target, listener: Listener) -> Error | None:
-    """Move the leadership to `heir`. Returns the error if that fails."""
-    listener.waiting(f"moving the leadership to {heir}")
+def _judge_first(proof: Proof, handover: TransferPlan | None, target: Target) -> None:
+    """Forget that the first leader has led, unless its `handover` was prompt."""
+    first, delay = proof.leaders[0], inf
+    if handover and handover.took is not None:
+        delay = handover.took - 3 * (handover.leader.latency or 0.0)
+    if delay < _PROMPT:
+        return
     try:
-        transfer.move(transfer.plan(view, heir), target, listener, anywhere=False)
+        with target.network.connect(first) as connection:
+            must_not_return = identify(connection).may(MIXES_PAGES)
+        if must_not_return and delay < 10 * _PROMPT:
+            return
+        if must_not_return:
+            raise Error("it did not hand over promptly, and on dqlite 1.18.2 must not lead again so soon")
+    except Error as error:
+        proof.failed[first] = error
+    del proof.heard[first]
+
+
+def _hand_over(handover: TransferPlan, target: Target, listener: Listener) -> Error | None:
+    """Move the leadership. Returns the error if that fails."""
+    listener.waiting(f"moving the leadership to {handover.heir.address}")
+    try:
+        transfer.move(handover, target, listener, anywhere=False)
     except (Abandoned, Interrupted, NoLeader):
         raise
     except Error as error:

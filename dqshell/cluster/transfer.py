@@ -40,12 +40,16 @@ _BY_ANOTHER = (NotLeader, MembershipChanging, Unavailable)  # errors if somethin
 
 @dataclass(eq=False)
 class TransferPlan:
-    """A possible transfer from `leader` to `heir`. `is_guarded`: only from this leader."""
+    """A possible transfer from `leader` to `heir`. `is_guarded`: only from this leader.
+
+    `took`: the milliseconds after which that leader reported success, once it has.
+    """
 
     view: View
     leader: Node
     heir: Node
     is_guarded: bool = False
+    took: float | None = None
 
     @property
     def is_done(self) -> bool:
@@ -196,6 +200,7 @@ def carry_out(plan: TransferPlan, target: Target) -> float | None:
         try:
             try:
                 connection.transfer(heir.id, target.wait)
+                plan.took = (monotonic() - begun) * 1000
             except OutcomeUnknown as error:  # old servers may even crash, and the leadership may move all the same
                 if error.message == _NO_VOTER:
                     raise Refused(f"{heir.address} is no longer a voter, and only a voter can lead") from None

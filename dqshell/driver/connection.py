@@ -393,7 +393,7 @@ class Connection(Exchange, ABC):
         if self.witness is None or not (is_made or self._query):
             return None
         tcp = self._stream.tcp
-        awaited = Awaited(is_made, self._query, self._is_streaming, self._database, tcp and tcp.endpoint)
+        awaited = Awaited(is_made, self._query, self._is_streaming, self._database, tcp.endpoint if tcp else None)
         return partial(self.witness, self.address, awaited)
 
     def _check(

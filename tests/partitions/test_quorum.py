@@ -71,6 +71,15 @@ def test_a_deaf_voter_counts_nowhere(site: Site) -> None:
     check_that_it_can_go(site, c)
 
 
+@pytest.mark.slow
+def test_a_leader_that_has_just_fallen_mute_proves_nothing(site: Site) -> None:
+    """The others still name it, and then elect one of them, which looks like a transfer."""
+    leader, b, _ = site.by_role()
+    site.mute(leader)
+    done = run(site, "drain", "--yes", b.address, "--timeout", "1")
+    assert (done.code, done.stdout) == (7, ""), done
+
+
 @pytest.mark.parametrize("words", [["drain"], pytest.param(["remove"], marks=pytest.mark.slow)])
 def test_a_mute_voter_is_found_before_another_one_goes(site: Site, words: list[str]) -> None:
     _, b, c = site.by_role()
