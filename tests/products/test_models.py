@@ -66,6 +66,7 @@ def test_backup_and_history_take_the_name(juju, tmp_path):
     assert juju("backup", "shop", str(tmp_path / "shop.db")).code == 0
     with closing(sqlite3.connect(tmp_path / "shop.db")) as copy:
         assert copy.execute("SELECT name FROM unit").fetchall() == [("unit/1",)]
+    assert uuid(1) in juju("dump", "--leader", "shop", "-o", str(tmp_path)).stdout
     history = juju("history", "ada/test", "--table", "unit").stdout
     assert ("unit/2" in history, "unit/3" in history) == (True, False)
 

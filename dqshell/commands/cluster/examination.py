@@ -49,7 +49,7 @@ def _read(
     leader = view.leader
     if leader is None or not view.leader_is_confirmed:
         has_list = network.product is None or network.product.member_tables
-        return Membership(network.product, unchecked="there is no leader" if has_list else ""), []
+        return Membership(network.product, unchecked="no leader answers" if has_list else ""), []
     try:
         if not call.known_databases().has(database, leader.members):  # opening it would create it
             if not exists(database, leader.address, leader.members, call.target.network):
@@ -76,17 +76,22 @@ def _of_kubernetes(connection: Connection, membership: Membership) -> list[str]:
 
 
 def _check_our_certificates(call: Call, view: View, found: Findings) -> None:
-    """Check the files of a product on this machine, unless the nodes or the table have shown them. With an expired one,
-    its daemon does not start, or is refused."""
-    if view.product is None or not view.product.home:
+    """Check the files of a product on this machine, unless the nodes or the table have shown them to be valid. With an
+    expired one, its daemon does not start, or is refused."""
+    product, chosen = view.product, call.chosen
+    if product is None or not product.home:
         return
-    is_shown = any(node.certificate_days is not None for node in view.nodes)
-    is_shared = call.chosen["pin"] is None
-    unseen = ["pin"] * (not is_shown) + ["cert"] * (not (is_shown if is_shared else found.days))
-    for key in unseen:
-        if (path := call.chosen.text(key)) and call.chosen.origin(key).startswith("profile "):
-            days = certificate.read(path)[0].days_left
-            found.note_expiry(f"the certificate {path}", days, f"{view.product.title} needs a new one.")
+    shown = [node.certificate_days for node in view.nodes if node.certificate_days is not None]
+    cures = {}
+    if not shown or min(shown) < 0:
+        shared = "cert" if chosen["pin"] is None else "pin"
+        cures[shared] = "Put a new one and its key there on every member, and restart them."
+    if chosen["pin"] is not None and not found.days:
+        cures["cert"] = "The others refuse this member. Run `dqshell health` on one of them for the cure."
+    for key, cure in cures.items():
+        path = chosen.text(key)
+        if path and chosen.origin(key).startswith("profile "):
+            found.note_expiry(f"the certificate {path}", certificate.read(path)[0].days_left, cure)
 
 
 def add_local_causes(found: Findings, call: Call, view: View, directory: str | None) -> None:

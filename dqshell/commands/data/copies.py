@@ -56,7 +56,8 @@ def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> No
         raise InterfaceError("name a node, or use --leader; then name the database")
     if os.path.lexists(output) and not os.path.isdir(output):
         raise InterfaceError(f"--output: {output!r} is not a directory")
-    for line in dump_files(call.console, call.target, words[-1], None if leader else words[0], output, unsafe=unsafe):
+    database = call.database_named(words[0]) if leader else words[1]
+    for line in dump_files(call.console, call.target, database, None if leader else words[0], output, unsafe=unsafe):
         call.console.line(line)
 
 
