@@ -330,7 +330,7 @@ def health(
         from .metrics import metrics
 
         if cluster_label is None:
-            cluster_label = console.cluster if call.at_prompt else call.chosen.name
+            cluster_label = call.chosen.name
         for line in metrics(call, directory, view, found, seen, cluster_label or ""):
             console.line(line)
     elif format is not None:
