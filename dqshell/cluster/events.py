@@ -13,6 +13,7 @@ LOST, BACK = "node_lost", "node_back"
 LEADER = "leader_changed"
 
 _CUT_OFF = "answers, but "
+_HEARD = 2.0  # seconds for a voter to hear of a new leader
 
 _TEXTS = {
     JOINED: "{node} is a member: {after}",
@@ -68,7 +69,7 @@ class Watch:
         self.roles: dict[str, str] = {}  # of members, by address
         self.leader: str | None = None
         self._errors: dict[str, str] = {}  # of nodes that did not answer the last time
-        self._cut_off: set[str] = set()  # voters that did not name the leader the last time
+        self._cut_off: dict[str, float] = {}  # since when voters have not named the leader
         self._leaderless: float | None = None  # since when there has been no leader
 
     def state(self) -> dict[str, object]:
@@ -88,7 +89,7 @@ class Watch:
 
         `now`: the time of the view, in seconds.
         """
-        return [*self._members(view), *self._answers(view), *self._leadership(view, now)]
+        return [*self._members(view), *self._answers(view, now), *self._leadership(view, now)]
 
     def leaderless(self, now: float) -> float:
         """How many seconds there has been no leader."""
@@ -107,16 +108,16 @@ class Watch:
                 events.append(ClusterEvent(JOINED if was is None else LEFT if now is None else ROLE, address, was, now))
         return events
 
-    def _answers(self, view: View) -> list[ClusterEvent]:
+    def _answers(self, view: View, now: float) -> list[ClusterEvent]:
         errors = {node.address: node.error.message for node in view.nodes if node.error is not None}
-        # After an election, a voter may hear of the leader a moment late. So one view is not enough.
-        for node in view.cut_off:
+        cut_off = view.cut_off
+        self._cut_off = {node.address: self._cut_off.get(node.address, now) for node in cut_off if view.leader}
+        for node in cut_off:
             earlier = self._errors.get(node.address, "")
-            if earlier.startswith(_CUT_OFF):
+            if earlier.startswith(_CUT_OFF) or (earlier and view.leader):  # it is back only when it follows
                 errors[node.address] = earlier
-            elif view.leader is not None and node.address in self._cut_off:
+            elif now - self._cut_off.get(node.address, now) >= _HEARD:
                 errors[node.address] = f"{_CUT_OFF}{node.said}"
-        self._cut_off = {node.address for node in view.cut_off if view.leader is not None}
         seen = {node.address for node in view.nodes}
         before, self._errors = self._errors, errors
         lost = [address for address in errors if address not in before]

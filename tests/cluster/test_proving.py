@@ -81,10 +81,21 @@ def test_a_voter_that_names_no_leader_or_another_one_is_in_no_sum(named: str) ->
     assert (health.state, health.standing.online, health.standing.tolerates) == ("degraded", 2, 0)
     assert (health.problems, health.warnings) == ([Facts("n3.invalid:1 answers", "does not count")], [])
     assert "".join(part[1] for part in toolbar(cluster.view, 80)) == Facts("n3.invalid voter is cut off")
-    events = [[(event.kind, str(event)) for event in watch.see(cluster.view, 1.0)] for _ in range(3)]
+    events = [[(event.kind, str(event)) for event in watch.see(cluster.view, now)] for now in (1.0, 3.0, 4.0)]
     assert events == [[], [("node_lost", Facts("n3.invalid:1 answers, but"))], []], "one look may fall into an election"
     cluster.nodes[2].named_leader = "n1.invalid:1"
-    assert [event.kind for event in watch.see(cluster.view, 2.0)] == ["node_back"]
+    assert [event.kind for event in watch.see(cluster.view, 5.0)] == ["node_back"]
+
+
+def test_a_restarted_voter_is_back_once_when_it_follows() -> None:
+    cluster = voters(3)
+    watch = Watch()
+    cluster.kill(3)
+    watch.see(cluster.view, 0.0)
+    cluster.nodes[2].error, cluster.nodes[2].named_leader = None, ""
+    assert watch.see(cluster.view, 1.0) == watch.see(cluster.view, 9.0) == []
+    cluster.nodes[2].named_leader = cluster.nodes[0].address
+    assert [event.kind for event in watch.see(cluster.view, 10.0)] == ["node_back"]
 
 
 def test_the_toolbar_and_the_watch_name_a_leader_that_is_out_of_reach() -> None:
