@@ -81,7 +81,7 @@ class Health:
     def __str__(self) -> str:
         """One line with the first problem."""
         more = f" (and {len(self.problems) - 1} more)" if len(self.problems) > 1 else ""
-        first = f"; {self.problems[0]}{more}" if self.problems else ""
+        first = f"; {' '.join(self.problems[0].split())}{more}" if self.problems else ""
         return f"{self.summary}{first}"
 
 

@@ -107,10 +107,9 @@ class Tcp:
         if self._process != os.getpid():  # the parent of a fork goes on with the connection
             return False
         now = self.counters()
-        is_undelivered = bool(now.unacknowledged or now.unsent)
-        if not is_undelivered:
+        if not (now.unacknowledged or now.unsent):
             self.discard_at_end(False)
-        return is_undelivered or now.is_stuck
+        return now.is_stuck
 
     def watch(self, patience: float) -> bool:
         """Check the connection during a silence; call it about once a second, and `rest` when the silence is over.
