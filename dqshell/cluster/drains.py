@@ -6,7 +6,6 @@ cluster: the first node of every cluster has the same id.
 
 from __future__ import annotations
 
-import hashlib
 import json
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -103,6 +102,8 @@ class DrainRecord:
 def new(node: Member, members: Iterable[Member]) -> DrainRecord:
     """A new, empty record of `node`, not saved yet."""
     addresses = {member.id: member.address for member in members}
+    import hashlib  # loads OpenSSL
+
     digest = hashlib.sha256(json.dumps(sorted(addresses.items())).encode()).hexdigest()[:12]
     weight = 0 if node.weight is None or node.drained else node.weight
     return DrainRecord(_directory() / f"{node.id:x}-{digest}.json", node.id, addresses, {}, weight, time())

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import secrets
+import os
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from time import monotonic
@@ -119,7 +119,7 @@ def wait_until_caught_up(address: str, database: str, target: Target, listener: 
     clock = Poller(target, listener)
     is_ours = needs_own_database(address, target)
     if is_ours:
-        database = TABLE + secrets.token_hex(16)
+        database = TABLE + os.urandom(16).hex()
     with (
         target.session(database, listener, readonly=readonly, create=True) as session,
         marked(session, clock, listener, is_ours) as mark,
@@ -164,7 +164,7 @@ def marked(session: Session, clock: Poller, listener: Listener, is_ours: bool = 
 
     Both may be repeated after an unknown outcome: wherever the table is found, it was created after we began.
     """
-    name = TABLE + secrets.token_hex(16)
+    name = TABLE + os.urandom(16).hex()
     is_there = may_be_there = False
     try:
         while not is_there:

@@ -7,8 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from typing import TYPE_CHECKING
 
-from ...cluster import drains, product_members, proving
+from ...cluster import drains, proving
 from ...cluster.change import carry_out, survey
 from ...cluster.node import View
 from ...cluster.plan import Plan, TransferStep, after_steps, remedy
@@ -18,6 +19,9 @@ from ...cluster.transfer import consequence
 from ...driver import SPARE
 from ...errors import Cancelled, Error, NoLeader, Outcome, Refused
 from ...output.console import Console
+
+if TYPE_CHECKING:
+    from ...cluster.product_members import Membership
 
 
 class Operator:
@@ -165,7 +169,9 @@ class Operator:
         if found.product and (why := found.product.demotes(found.members, new)):
             self.console.notice(f"{found.product.title} will take this back within seconds: {why}")
 
-    def _membership(self) -> product_members.Membership:
+    def _membership(self) -> Membership:
+        from ...cluster import product_members  # all products take long to import, and Tab needs none
+
         return product_members.ask(self._view if self._view.nodes else self.survey(), self.target.network)
 
 
