@@ -122,7 +122,7 @@ def _before_deletion(source: Kine, name: str) -> _Former | None:
     """The object before its last deletion began. With finalizers or a grace period, that was before its tombstone."""
     earliest: Row | None = None
     for row in source.past(name, backwards=True):
-        if earliest is None and not row.deleted:
+        if earliest is None and _is_active(row):
             continue
         if earliest is not None and row.id != earliest.prev_revision:
             break  # compacted
@@ -136,8 +136,8 @@ def _before_deletion(source: Kine, name: str) -> _Former | None:
 
 def _former(source: Kine, name: str, is_elsewhere: bool) -> _Former | None:
     """What to bring back. Another source than the cluster may be from before the deletion."""
-    row = source.living(name) if is_elsewhere else None
-    return _Former(name, row.value, row.lease) if row else _before_deletion(source, name)
+    row = source.latest(name) if is_elsewhere else None
+    return _Former(name, row.value, row.lease) if row and _is_active(row) else _before_deletion(source, name)
 
 
 def undeletion(kine: Kine, source: Kine, name: str, complete_after: Callable[[], int]) -> Plan:
@@ -168,14 +168,18 @@ def undeletion(kine: Kine, source: Kine, name: str, complete_after: Callable[[],
         formers += _contents(source, key.name, former.since)
         if former.since and (former.since <= complete_after() or is_being_deleted(peek(former.value))):
             raise PartlyThere(f"compaction has removed a part of what was in the namespace {key.name}", advice=advice)
-    elif key.namespace and not _is_active(kine.living(NAMESPACES.key("", key.namespace))):
-        undelete = shell_command("dqshell", "kube", "undelete", "namespace", key.namespace)
-        raise Refused(f"its namespace {key.namespace} is deleted", advice=f"To bring back all of it: {undelete}")
-    return _creation(kine, formers)
+    plan = _creation(kine, formers)
+    home = NAMESPACES.key("", key.namespace)
+    if key.namespace and not _is_active(kine.latest(home)):
+        if kine.latest(home) or source.latest(home):
+            undelete = shell_command("dqshell", "kube", "undelete", "namespace", key.namespace)
+            raise Refused(f"its namespace {key.namespace} is deleted", advice=f"To bring back all of it: {undelete}")
+        plan.warnings.append(f"its namespace {key.namespace} does not exist: create it with kubectl")
+    return plan
 
 
 def _is_active(row: Row | None) -> bool:
-    return row is not None and not is_being_deleted(peek(row.value))
+    return row is not None and not row.deleted and not is_being_deleted(peek(row.value))
 
 
 def _contents(source: Kine, namespace: str, since: int) -> Iterator[_Former]:

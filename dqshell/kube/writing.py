@@ -19,7 +19,7 @@ CREATE, CHANGE, DELETE = "create", "change", "delete"
 
 # Kubernetes' writes fail after 0.6 s without the lock. Statements grow while they are quick, and shrink when slow.
 _QUICK, _SLOW = 0.015, 0.04  # seconds
-_LEAST, _MOST = 16_000, 256_000  # bytes in a statement
+_LEAST, _MOST = 16_000, 128_000  # bytes in a statement
 _PER_ROW = 4_000  # for the pages of table and index; it also keeps the parameters below the 255 of old servers
 
 _INSERT = """

@@ -148,12 +148,15 @@ def test_a_namespace_comes_back_with_what_it_had_and_owners_first(live: Running)
 def test_a_namespace_of_which_a_part_is_compacted_comes_only_from_elsewhere(live: Running, file: File) -> None:
     for table in (live, file):
         table.put(SHOP, _map("shop/a"), _map("shop/b"))
+    before = file.current()
+    file.put(terminating(SHOP))  # the backup is from the middle of the deletion
+    file.delete(_map("shop/a"))
     _delete_shop(live, _map("shop/a"), _map("shop/b"))
     live.compact(live.revision() - 2)
     assert "--directory" in live.kube("undelete", "ns", "shop", "-y", code=7).stderr
     live.put(thing("Namespace", "shop", {"uid": "made again"}))
     live.kube("undelete", "ns", "shop", "-y", "--directory", file.path)
-    assert live.current().keys() == file.current().keys()
+    assert live.current().keys() == before.keys()
 
 
 @pytest.mark.slow
