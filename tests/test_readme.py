@@ -33,7 +33,8 @@ pytestmark = pytest.mark.slow
 ROOT = Path(__file__).parent.parent
 README = ROOT / "README.md"
 PAGES = [
-    f"docs/{page}.md" for page in ("tutorial", "scripts", "operations", "recovery", "past", "archive", "monitoring")
+    f"docs/{page}.md"
+    for page in ("tutorial", "scripts", "formats", "operations", "recovery", "past", "archive", "monitoring")
 ]
 PORTS = ("9001", "9002", "9003", "9004")
 PROMPT = re.compile(r"(?P<prompt>\$ |\w+@\S+> | *\.\.\.> |.*\[y/N\] )(?P<typed>.*)")
