@@ -19,6 +19,7 @@ from dqshell.cli.main import run
 from dqshell.commands.framework.catalog import COMMANDS
 from dqshell.environment import Environment
 from dqshell.render.settings import MODE_NAMES
+from tests.addresses import NOBODY
 from tests.facts import Facts
 from tests.limits import AT_ONCE, LIMIT
 from tests.on_path import with_dqshell
@@ -74,7 +75,7 @@ def test_an_unknown_shell_is_an_error() -> None:
 def test_the_first_word_can_be_any_command() -> None:
     assert complete("dqshell ") == sorted(name for name in COMMANDS if " " not in name)
     assert complete("dqshell tra") == ["transfer"]
-    assert complete("dqshell -s 127.0.0.1:9001 --timeout 3 tra") == ["transfer"]
+    assert complete("dqshell -s n1.invalid:9001 --timeout 3 tra") == ["transfer"]
 
 
 def test_what_stands_before_the_program_does_not_matter() -> None:
@@ -94,7 +95,7 @@ def test_the_last_word_may_be_in_quotes() -> None:
 
 
 def test_an_option_that_was_given_is_not_offered_again_unless_it_can_be() -> None:
-    offered = complete("dqshell -qH --servers a:1 --read file --")
+    offered = complete("dqshell -qH --servers a.invalid:1 --read file --")
     assert not {"--quiet", "--headers", "--servers"} & set(offered)
     assert {"--verbose", "--read"} <= set(offered)
 
@@ -107,7 +108,8 @@ def test_options_of_its_own_stand_first() -> None:
 def test_a_name_cannot_run_a_command_or_steer_the_terminal(tmp_path: Path) -> None:
     config = tmp_path / "config.toml"
     config.write_text(
-        '[clusters]\n"a b$(reboot);".servers = "a:1"\n"a\\u001b[31m".servers = "a:1"\n"a\\u202e".servers = "a:1"\n'
+        '[clusters]\n"a b$(reboot);".servers = "a.invalid:1"\n'
+        '"a\\u001b[31m".servers = "a.invalid:1"\n"a\\u202e".servers = "a.invalid:1"\n'
     )
 
     def offered(shell: str) -> list[str]:
@@ -135,7 +137,9 @@ def test_what_an_option_waits_for_is_offered(line: str) -> None:
     assert complete(f"{line} jso") == ["json", "jsonl"]
 
 
-@pytest.mark.parametrize("line", ["add --role ", "plan assign 10.0.0.1 ", "assign -s a:1 10.0.0.1 ", "add --role=s"])
+@pytest.mark.parametrize(
+    "line", ["add --role ", "plan assign n1.invalid ", "assign -s a.invalid:1 n1.invalid ", "add --role=s"]
+)
 def test_a_value_that_is_one_of_a_few_is_offered(line: str) -> None:
     assert {word.removeprefix("--role=") for word in complete(f"dqshell {line}")} >= {"standby", "spare"}
 
@@ -160,24 +164,24 @@ def test_each_command_has_its_own_options() -> None:
 
 def test_a_cluster_is_one_of_the_file_or_one_that_is_on_this_machine(tmp_path: Path) -> None:
     config = tmp_path / "config.toml"
-    config.write_text("[clusters.prod]\nservers = 'a:1'\n[clusters.lab]\nservers = 'b:1'\n")
+    config.write_text("[clusters.prod]\nservers = 'a.invalid:1'\n[clusters.lab]\nservers = 'b.invalid:1'\n")
     variables = {"DQSHELL_CONFIG": str(config), "DQSHELL_ROOT": str(tmp_path)}
     assert complete("dqshell -C ", **variables) == ["prod", "lab"]
     assert complete("dqshell nodes --cluster=pr", **variables) == ["--cluster=prod"]
     juju = tmp_path / "var/lib/juju/dqlite/cluster.yaml"
     juju.parent.mkdir(parents=True)
-    juju.write_text("[{Address: '127.0.0.1:1'}]")
+    juju.write_text(f"[{{Address: '{NOBODY}'}}]")
     assert complete("dqshell -C ", **variables) == ["prod", "lab", "juju"]
     config.write_text("[clusters.prod")
     assert complete("dqshell -C ", **variables) == ["juju"]
 
 
-CONFIGURED = "[clusters.prod]\nservers = '127.0.0.1:1'\ndatabase = 'library'\n"
+CONFIGURED = f"[clusters.prod]\nservers = '{NOBODY}'\ndatabase = 'library'\n"
 
 
 @pytest.mark.parametrize(
     "line",
-    ["", "sql ", "import ", "export ", "backup ", "restore file ", "dump --leader ", "dump 127.0.0.1:1 ", "sessions "],
+    ["", "sql ", "import ", "export ", "backup ", "restore file ", "dump --leader ", f"dump {NOBODY} ", "sessions "],
 )
 def test_a_database_is_the_one_that_the_cluster_is_known_to_have(line: str, tmp_path: Path) -> None:
     config = tmp_path / "config.toml"
@@ -185,9 +189,9 @@ def test_a_database_is_the_one_that_the_cluster_is_known_to_have(line: str, tmp_
     variables = {"DQSHELL_CONFIG": str(config)}
     assert "library" in complete(f"dqshell -C prod {line}", **variables)
     assert complete(f"dqshell -C prod {line}lib", **variables) == ["library"]
-    assert complete(f"dqshell -s 127.0.0.1:1 {line}lib", **variables) == []
-    assert complete(f"dqshell -s dqlite://127.0.0.1:1/music {line}mus") == ["music"]
-    assert complete(f"dqshell {line}stat", DQSHELL_SERVERS="127.0.0.1:1", DQSHELL_DATABASE="states") == ["states"]
+    assert complete(f"dqshell -s {NOBODY} {line}lib", **variables) == []
+    assert complete(f"dqshell -s dqlite://{NOBODY}/music {line}mus") == ["music"]
+    assert complete(f"dqshell {line}stat", DQSHELL_SERVERS=NOBODY, DQSHELL_DATABASE="states") == ["states"]
 
 
 def test_behind_the_word_sql_there_is_only_a_database() -> None:
@@ -252,7 +256,7 @@ def test_a_node_that_is_gone_is_not_waited_for(cluster: Sandbox, free_port: int)
     assert complete("dqshell transfer ", DQSHELL_SERVERS=servers) == cluster.addresses
 
 
-@pytest.mark.parametrize("servers", ["", "no address", "file:///nowhere/cluster.yaml", "127.0.0.1:1"])
+@pytest.mark.parametrize("servers", ["", "no address", "file:///nowhere/cluster.yaml", NOBODY])
 def test_without_a_cluster_no_node_is_offered(servers: str) -> None:
     assert complete("dqshell transfer ", DQSHELL_SERVERS=servers) == []
 

@@ -157,10 +157,10 @@ DATABASE_ERRORS = {name for name, kind in CLASSES.items() if issubclass(kind, Da
 
 @pytest.mark.parametrize("row", FAILURES, ids=lambda row: f"{row.code}-{row.message[:20]}-{row.request}")
 def test_every_failure_of_a_server_becomes_its_class(row: Row) -> None:
-    error = from_failure(row.code, row.message, request=row.request, node="n:1", statement="SELECT 1")
+    error = from_failure(row.code, row.message, request=row.request, node="n.invalid:1", statement="SELECT 1")
     kind = type(error)
     assert (kind.__name__, kind.outcome, kind.survives, kind.exit_code) == row[3:]
-    assert (error.code, error.node, error.statement) == (row.code, "n:1", "SELECT 1")
+    assert (error.code, error.node, error.statement) == (row.code, "n.invalid:1", "SELECT 1")
     assert str(error) == (kind.meaning or row.message)
 
 
@@ -244,12 +244,12 @@ def test_the_exit_codes_never_change() -> None:
 
 
 def test_an_error_carries_its_facts_and_its_own_advice() -> None:
-    error = errors.Busy("locked", code=5, node="a:1", statement="INSERT", advice="Wait.")
+    error = errors.Busy("locked", code=5, node="a.invalid:1", statement="INSERT", advice="Wait.")
     assert (str(error), error.message, error.code, error.node, error.statement) == (
         "locked",
         "locked",
         5,
-        "a:1",
+        "a.invalid:1",
         "INSERT",
     )
     assert (error.advice, errors.Busy("locked").advice) == ("Wait.", errors.Busy.advice)

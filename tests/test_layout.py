@@ -301,6 +301,74 @@ def test_documents_that_are_mentioned_exist() -> None:
     demand_none(found)
 
 
+# A host with a port, or an IPv4 address. In an f-string, {} stands for what is filled in.
+ADDRESS = re.compile(
+    r"(?<![\w.:{}-])(?:(?P<host>[a-z][\w.{}-]*|\d+(?:\.\d+){3}|\[[\da-f]*:[\w:%]*\]):[1-9]\d{0,4}\b(?![:}])"
+    r"|(?!127\.)\d+(?:\.(?:\d+|\{\})){3}(?![\w.]))"
+)
+
+# What looks like an address, or is one that is only read, compared or written. Nothing connects to these.
+NOT_DIALLED = {
+    "cli/test_secrets.py": "rsa:2048",
+    "config/test_servers.py": "[::1]:3 [fd00::2]:9001",
+    "config/test_settings.py": "[::1]:4",
+    "datadir/test_recovery.py": "[2001:db8::1]:9",
+    "driver/test_declared.py": "ts:1",
+    "driver/transport/test_certificate.py": "10.0.0.1",
+    "driver/transport/test_dial.py": "10.0.0.1 10.0.0.1:9001 [::1]:9001 [::1]:65535 [fe80::1%eth0]:9001",
+    "driver/transport/test_tls.py": "10.0.0.1",
+    "kube/test_changing.py": "192.0.2.1",
+    "kube/test_values.py": "web:1",
+    "peers/kubernetes.py": "192.0.2.128",
+    "products/test_knowledge.py": "[2001:db8::3]:19001 [::1]:17666",
+    "sandbox/test_local.py": "10.0.0.1:9001 127.0.0.1:99999",
+    # Those in the manual, and what they are replaced with.
+    "test_readme.py": "10.0.0.1:1 10.0.0.1:9001 10.0.0.2:9001 127.0.0.1:9002 "
+    "127.0.0.1:20000 127.0.0.1:20001 127.0.0.1:20002",
+    # The recorded frames have the address of the node that record.py starts, and of a spare.
+    "wire/record.py": "127.0.0.1:27001 127.0.0.1:27002",
+    "wire/test_recorded.py": "127.0.0.1:27001 127.0.0.1:27002",
+}
+
+
+def strings(node: ast.AST) -> Iterator[tuple[int, str]]:
+    """The texts in some code, each with its line; not docstrings."""
+    if isinstance(node, ast.JoinedStr):
+        yield node.lineno, "".join(str(part.value) if isinstance(part, ast.Constant) else "{}" for part in node.values)
+        for part in node.values:
+            yield from strings(part.value) if isinstance(part, ast.FormattedValue) else ()
+    elif isinstance(node, ast.Constant) and isinstance(node.value, (str, bytes)):
+        yield node.lineno, node.value if isinstance(node.value, str) else node.value.decode("latin-1")
+    elif not (isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)):
+        for child in ast.iter_child_nodes(node):
+            yield from strings(child)
+
+
+def foreign_addresses(source: str) -> list[tuple[int, str]]:
+    """Addresses in a test that may be somebody else's, each with its line."""
+    if not re.search(r":\d|\d\.\d+\.", source):  # parsing all tests takes seconds
+        return []
+    return [
+        (line, found[0])
+        for line, text in strings(ast.parse(source))
+        for found in ADDRESS.finditer(text)
+        if not (found["host"] or "").endswith(".invalid")
+    ]
+
+
+def test_tests_name_only_reserved_ports_and_hosts_under_invalid() -> None:
+    """Any other address may be somebody's. The tests in partitions/ have networks of their own."""
+    tests = ROOT / "tests"
+    files = {path.relative_to(tests).as_posix(): path for path in sorted(tests.rglob("*.py"))}
+    demand_none(
+        f"tests/{name}:{line}: {address}: name a host under .invalid, or take free_port or NOBODY of tests.addresses"
+        for name, path in files.items()
+        if not name.startswith("partitions/") and name != "test_layout.py"
+        for line, address in foreign_addresses(path.read_text("utf-8"))
+        if address not in NOT_DIALLED.get(name, "").split()
+    )
+
+
 # The checks are checked on a small house where everything is wrong.
 
 
@@ -371,3 +439,10 @@ def test_strangers_and_what_is_kept_out_are_seen(tmp_path: Path) -> None:
         "dqshell.sql.colour:1 imports sql from pygments.lexers",
         "dqshell.wire.framing:1 imports socket",
     ]
+
+
+def test_addresses_of_others_are_seen() -> None:
+    wrong = """dial("a:1,127.0.0.1:1", f"n{n}:1", b"10.0.0.1", f"192.0.2.{n}:9", "[::1]:9", f"{of('h.example:80')}")"""
+    found = [address for _, address in foreign_addresses(wrong)]
+    assert found == ["a:1", "127.0.0.1:1", "n{}:1", "10.0.0.1", "192.0.2.{}", "[::1]:9", "h.example:80"]
+    assert foreign_addresses("""dial("a.invalid:1", f"n{n}.invalid:1", f"127.0.0.1:{port}", "at 12:30")""") == []

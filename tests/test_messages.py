@@ -31,7 +31,7 @@ def test_there_are_messages() -> None:
 
 
 def test_a_fact_is_a_word_of_its_own_that_is_not_denied() -> None:
-    said = "error: 12 rows of 'a' were not applied (node n1:9001)"
-    assert said == Facts("not applied", 12, "n1:9001", "'a'")
-    for wrong in "applied", 2, "n1:900", "b":
+    said = "error: 12 rows of 'a' were not applied (node n1.invalid:9001)"
+    assert said == Facts("not applied", 12, "n1.invalid:9001", "'a'")
+    for wrong in "applied", 2, "n1.invalid:900", "b":
         assert said != Facts("error", wrong)

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell import small_files
+from tests.addresses import NOBODY
 from tests.cli.program import dqshell
 
 if TYPE_CHECKING:
@@ -55,9 +56,9 @@ def stranger(request: pytest.FixtureRequest, tmp_path: Path) -> str:
         ["config"],
         ["config", "check"],
         ["-s", "file://STRANGER", "leader"],
-        ["-s", "127.0.0.1:1", "-c", "STRANGER", "-k", "STRANGER", "leader"],
-        ["-s", "127.0.0.1:1", "--ca", "STRANGER", "leader"],
-        ["-s", "127.0.0.1:1", "--pin", "STRANGER", "leader"],
+        ["-s", NOBODY, "-c", "STRANGER", "-k", "STRANGER", "leader"],
+        ["-s", NOBODY, "--ca", "STRANGER", "leader"],
+        ["-s", NOBODY, "--pin", "STRANGER", "leader"],
     ],
     ids=" ".join,
 )

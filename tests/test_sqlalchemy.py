@@ -175,7 +175,7 @@ def test_all_rows_are_fetched_with_python_searching_for_garbage_as_before(engine
 
 
 @pytest.mark.parametrize(
-    "url", ["dqlite://me:secret@10.0.0.1:9001/library", "dqlite://10.0.0.1:9001/library?nonsense=1"]
+    "url", ["dqlite://me:secret@n1.invalid:9001/library", "dqlite://n1.invalid:9001/library?nonsense=1"]
 )
 def test_a_wrong_url_is_refused(url: str) -> None:
     with pytest.raises(sa.exc.SQLAlchemyError):

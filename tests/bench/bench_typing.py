@@ -21,6 +21,7 @@ from dqshell.render.settings import Settings
 from dqshell.repl.app import Prompt
 from dqshell.repl.background import Background
 from dqshell.repl.console import PromptConsole
+from tests.addresses import NOBODY
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -40,7 +41,7 @@ def places() -> Iterator[tuple[str, str, str]]:
 def measure(begun_with: str, moves: str) -> list[float]:
     """Seconds from each key to the screen that shows it, in order of size."""
     environment = Environment(BytesIO(), StringIO(), StringIO(), {})
-    session = Session(["127.0.0.1:1"], "db")
+    session = Session([NOBODY], "db")
     times: list[float] = []
     with create_pipe_input() as pipe:
         output = Vt100_Output(StringIO(), lambda: Size(rows=40, columns=100), term="xterm", enable_cpr=False)

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from tests.addresses import NOBODY
 from tests.cli.program import dqshell, within
 from tests.driver.strangers import nobody
 from tests.facts import Facts
@@ -110,11 +111,21 @@ def test_strangers_among_the_addresses_do_no_harm(cluster: Sandbox, database: st
 
 
 @pytest.mark.parametrize(
-    "servers", ["localhost", "host:99999", "host:0", ":9001", "::1:9001", "@abstract", "http://host:9001", "unix:"]
+    "servers",
+    [
+        "localhost",
+        "host.invalid:99999",
+        "host.invalid:0",
+        ":9001",
+        "::1:9001",
+        "@abstract",
+        "http://host.invalid:9001",
+        "unix:",
+    ],
 )
 def test_an_address_that_is_none_is_bad_usage(servers: str) -> None:
     for arguments in (["db", "SELECT 1"], ["nodes"], ["leader"], ["transfer", "--yes"]):
-        done = within("-s", f"127.0.0.1:1,{servers}", *arguments)
+        done = within("-s", f"{NOBODY},{servers}", *arguments)
         assert done.code == 2
         assert repr(servers) in done.stderr
         assert len(done.stderr.splitlines()) == 1
@@ -124,7 +135,7 @@ def test_without_servers_or_database_it_says_how_to_name_them() -> None:
     done = within("db", "SELECT 1")
     assert (done.code, done.first) == (2, "error: no servers given")
     assert "DQSHELL_SERVERS" in done.stderr
-    done = within("-s", "127.0.0.1:1")
+    done = within("-s", NOBODY)
     assert (done.code, done.first) == (2, "error: no database given")
     assert "DQSHELL_DATABASE" in done.stderr
 
@@ -142,8 +153,8 @@ def test_sql_where_the_database_belongs_is_no_database(cluster: Sandbox) -> None
     done = within("-s", cluster.addresses[0], "SELECT 1")
     assert (done.code, done.first) == (2, Facts("error: 'SELECT 1' is not", "a database"))
     for text in ".leader", "DELETE\nFROM t", "BEGIN;DELETE FROM t;COMMIT", "VALUES(1)", "vacuum;":
-        assert within("-s", "127.0.0.1:1", text).code == 2
-        assert within("-s", "127.0.0.1:1", text, DQSHELL_DATABASE="db").code == 3, "it is sent to that database"
+        assert within("-s", NOBODY, text).code == 2
+        assert within("-s", NOBODY, text, DQSHELL_DATABASE="db").code == 3, "it is sent to that database"
 
 
 def test_a_mistyped_command_without_input_is_no_success(cluster: Sandbox) -> None:
@@ -156,10 +167,10 @@ def test_a_mistyped_command_without_input_is_no_success(cluster: Sandbox) -> Non
 
 
 def test_a_mistyped_command_is_not_told_that_an_address_is_bad_sql() -> None:
-    done = within("-s", "127.0.0.1:1", "transfr", "--yes", "10.0.0.2:9001")
-    assert (done.code, done.first) == (2, Facts("'transfr' is not a command", "'10.0.0.2:9001' is not SQL"))
+    done = within("-s", NOBODY, "transfr", "--yes", "n2.invalid:9001")
+    assert (done.code, done.first) == (2, Facts("'transfr' is not a command", "'n2.invalid:9001' is not SQL"))
     assert "Did you mean transfer?" in done.stderr
-    assert within("-s", "127.0.0.1:1", "library", "SELECT:1", "--param", ":1=2").code == 3, "which is SQL"
+    assert within("-s", NOBODY, "library", "SELECT:1", "--param", ":1=2").code == 3, "which is SQL"
 
 
 def test_invalid_utf_8_ends_a_script_and_is_shown_where(cluster: Sandbox, database: str) -> None:

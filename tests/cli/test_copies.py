@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Session
+from tests.addresses import NOBODY
 from tests.cli.program import Finished, Running, command, surroundings, within
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of, named_leader, wait_until
@@ -96,11 +97,18 @@ def test_a_backup_is_made_and_restored_at_the_prompt(servers: str, database: str
 
 @pytest.mark.parametrize(
     "words",
-    [["dump"], ["dump", "x"], ["dump", "--leader"], ["dump", "a:1", "b", "c"], ["backup", "x"], ["backup", "--verify"]],
+    [
+        ["dump"],
+        ["dump", "x"],
+        ["dump", "--leader"],
+        ["dump", "a.invalid:1", "b", "c"],
+        ["backup", "x"],
+        ["backup", "--verify"],
+    ],
     ids=" ".join,
 )
 def test_what_is_missing_is_bad_usage(words: list[str]) -> None:
-    done = within("-s", "127.0.0.1:1", *words)
+    done = within("-s", NOBODY, *words)
     assert done.code == 2
     assert done.first.startswith(("error: usage: dqshell", "error: name "))
 
@@ -163,8 +171,8 @@ def test_a_backup_of_a_follower_says_so(cluster: Sandbox, servers: str, database
 
 def test_nobody_to_copy_from_is_exit_code_3(database: str, tmp_path: Path) -> None:
     path = str(tmp_path / "copy.db")
-    for words in (["backup", database, path], ["dump", "--leader", database], ["dump", "127.0.0.1:1", database]):
-        done = within("-s", "127.0.0.1:1", *words)
+    for words in (["backup", database, path], ["dump", "--leader", database], ["dump", NOBODY, database]):
+        done = within("-s", NOBODY, *words)
         assert done.code == 3, words
     assert os.listdir(tmp_path) == []
 

@@ -19,6 +19,7 @@ from dqshell.driver import Session
 from dqshell.driver.exactly_once.journal import Doubt, Journal
 from dqshell.driver.exactly_once.token import TABLE, CommitToken
 from dqshell.environment import Environment
+from tests.addresses import NOBODY, NOBODY_ELSE
 from tests.conftest import UNHURRIED_MS, running_sandbox
 from tests.driver.nodes import leader_of, leads, mend, wait_until
 from tests.driver.test_leadership_lost import survive, vanish
@@ -267,15 +268,15 @@ def test_a_file_that_cannot_be_read_hides_no_other_transaction_in_doubt(cluster:
 
 def test_what_is_not_kept_of_the_way_to_a_cluster_has_to_be_typed(tmp_path: Path) -> None:
     pem = "-----BEGIN PRIVATE KEY-----"
-    values = {"servers": "127.0.0.1:1", "insecure": True, "cert": str(tmp_path), "key": pem}
+    values = {"servers": NOBODY, "insecure": True, "cert": str(tmp_path), "key": pem}
     way = way_to(Call(Environment(variables={}), values).chosen)
     assert way == {"cert": str(tmp_path), "left_out": "key insecure"}
     state = {"XDG_STATE_HOME": str(tmp_path)}
     journal = Journal(str(tmp_path / "dqshell" / "doubts"), way)
-    journal.add(Doubt(CommitToken("ab", 1), "COMMIT", "db", ["127.0.0.1:1", "127.0.0.1:2"], []))
+    journal.add(Doubt(CommitToken("ab", 1), "COMMIT", "db", [NOBODY, NOBODY_ELSE], []))
     run = dqshell("settle", "-f", "json", **state)
     (row,) = json.loads(run.stdout)
-    typed = f"dqshell -s 127.0.0.1:1,127.0.0.1:2 --cert {tmp_path} --key FILE --insecure settle"
+    typed = f"dqshell -s {NOBODY},{NOBODY_ELSE} --cert {tmp_path} --key FILE --insecure settle"
     assert (run.code, row["outcome"]) == (5, "unknown")
     assert row["error"] == Facts("are not stored", f"type: {typed}")
     (row,) = json.loads(dqshell("settle", "-f", "json", DQSHELL_KEY=pem, DQSHELL_INSECURE="on", **state).stdout)

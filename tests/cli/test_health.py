@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Session
+from tests.addresses import NOBODY
 from tests.cli.program import dqshell, within
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of, wait_until
@@ -51,19 +52,20 @@ def test_a_voter_that_is_too_slow_is_not_well(cluster: Sandbox) -> None:
 
 @pytest.mark.parametrize("limit", ["nan", "inf", "-1", "", "200ms"])
 def test_a_latency_that_no_voter_can_exceed_or_keep_is_no_limit(limit: str) -> None:
-    done = dqshell("-s", "127.0.0.1:1", "health", "--max-latency", limit)
+    done = dqshell("-s", NOBODY, "health", "--max-latency", limit)
     assert done.code == 2
     assert done.stderr.endswith(f"expected a number of milliseconds, not {limit!r}\n")
 
 
 def test_an_address_that_cluster_yaml_has_otherwise_is_a_warning(cluster: Sandbox, tmp_path: Path) -> None:
     path = tmp_path / "cluster.yaml"
-    nodes = [(cluster.nodes[0].id, "10.9.8.7:1"), *((node.id, node.address) for node in cluster.nodes[1:])]
+    nodes = [(cluster.nodes[0].id, "gone.invalid:1"), *((node.id, node.address) for node in cluster.nodes[1:])]
     path.write_text("".join(f"- {{ID: {id}, Address: '{address}', Role: 0}}\n" for id, address in nodes))
     done = within("-s", f"file://{path}", "--timeout", "2", "health")
     here = cluster.nodes[0]
     assert (
-        f"warning: cluster.yaml says that node {here.id:x} is at 10.9.8.7:1, the cluster {here.address}" in done.stdout
+        f"warning: cluster.yaml says that node {here.id:x} is at gone.invalid:1, the cluster {here.address}"
+        in done.stdout
     )
     assert done.code == 0
 
@@ -136,4 +138,4 @@ def test_a_write_is_proved_and_leaves_nothing_behind(cluster: Sandbox, database:
 
 @pytest.mark.parametrize("arguments", [["--write"], ["--cluster-label", "x"]])
 def test_an_option_without_what_it_needs_is_bad_usage(arguments: list[str]) -> None:
-    assert dqshell("-s", "127.0.0.1:1", "health", *arguments).code == 2
+    assert dqshell("-s", NOBODY, "health", *arguments).code == 2

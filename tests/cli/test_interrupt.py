@@ -13,6 +13,7 @@ import pytest
 from dqshell.driver import Connection, Session
 from dqshell.driver.servers import HANGS_ON_CUT_RESULTS, identify
 from dqshell.errors import Error
+from tests.addresses import NOBODY
 from tests.cli.frozen import TABLE, frozen_with
 from tests.cli.program import COUNTING, Running, command, surroundings
 from tests.driver.nodes import bytes_waiting_for, leader_of, leads, mend, wait_until
@@ -336,7 +337,7 @@ dqshell.start.main()
 def test_while_the_program_starts(milliseconds: int) -> None:
     """From its first line on: before, it is Python that starts."""
     with subprocess.Popen(
-        [sys.executable, "-c", STARTING, "-s", "127.0.0.1:1", "db"],
+        [sys.executable, "-c", STARTING, "-s", NOBODY, "db"],
         env=surroundings(),
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,

@@ -14,6 +14,7 @@ from dqshell import interrupts
 from dqshell.cli import main
 from dqshell.environment import Environment
 from dqshell.errors import Cancelled, ExitCode, OutcomeUnknown
+from tests.addresses import NOBODY
 from tests.cli.program import Finished, surroundings, within
 from tests.driver.nodes import leader_of
 from tests.limits import LIMIT
@@ -89,5 +90,5 @@ def test_while_an_unknown_outcome_is_on_its_way_to_the_user(monkeypatch, target,
             raise Cancelled
 
     monkeypatch.setattr(f"dqshell.{target}", cut_off)
-    code, errors = told(within("-s", "127.0.0.1:1", "--errors", "json", *words))
+    code, errors = told(within("-s", NOBODY, "--errors", "json", *words))
     assert (code, [error[0] for error in errors]) == (ExitCode.UNKNOWN, ["unknown"])

@@ -12,6 +12,7 @@ import pytest
 
 from dqshell.commands.cluster.membership import identity
 from dqshell.errors import InterfaceError
+from tests.addresses import NOBODY
 from tests.cli.program import dqshell, within
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of, wait_until
@@ -90,7 +91,7 @@ def test_an_id_is_taken_in_every_form_in_which_it_is_shown() -> None:
     for text in ("7b0865e2e08e8ed6", "0x7b0865e2e08e8ed6", "7B0865E2E08E8ED6", " 8865447891583274710\n"):
         assert identity(text) == 0x7B0865E2E08E8ED6
     assert identity("4711") == 4711
-    for text in ("", "0", "-1", "1_0", "0x", "m1", "\u0663", "1" * 30, "127.0.0.1:9001"):
+    for text in ("", "0", "-1", "1_0", "0x", "m1", "\u0663", "1" * 30, "n1.invalid:9001"):
         with pytest.raises(InterfaceError):
             identity(text)
 
@@ -129,10 +130,10 @@ def test_a_new_node_has_to_say_who_it_is(fresh_cluster: ClusterFactory, cluster:
     assert (other.code, other.stderr) == (7, Facts(grown.addresses[0], "another cluster"))
     own = run(cluster, "add", "--yes", lonely.addresses[0], "--id", "4711")
     assert (own.code, own.stderr) == (7, Facts(lonely.addresses[0], "own cluster"))
-    nobody = run(cluster, "add", "--yes", "127.0.0.1:1")
-    assert (nobody.code, nobody.first) == (3, "error: cannot connect: connection refused (node 127.0.0.1:1)")
-    dead = run(cluster, "add", "--yes", "127.0.0.1:1", "--id", "4711")
-    assert (dead.code, "127.0.0.1:1 does not answer" in dead.stderr) == (7, True)
+    nobody = run(cluster, "add", "--yes", NOBODY)
+    assert (nobody.code, nobody.first) == (3, f"error: cannot connect: connection refused (node {NOBODY})")
+    dead = run(cluster, "add", "--yes", NOBODY, "--id", "4711")
+    assert (dead.code, f"{NOBODY} does not answer" in dead.stderr) == (7, True)
     there = run(cluster, "add", "--yes", cluster.addresses[0], "--id", "4711")
     assert (there.code, there.stderr) == (7, Facts("already a member", f"id {cluster.nodes[0].id:x}"))
 
@@ -160,23 +161,23 @@ def test_a_member_that_never_catches_up_is_removed_after_a_transfer_as_the_hint_
     fresh_cluster: ClusterFactory,
 ) -> None:
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
-    assert run(cluster, "add", "--yes", "--force", "--id", "77", "127.0.0.1:1").code == 0
-    promoted = run(cluster, "assign", "--yes", "--force", "--wait", "1", "--timeout", "1", "127.0.0.1:1", "voter")
+    assert run(cluster, "add", "--yes", "--force", "--id", "77", NOBODY).code == 0
+    promoted = run(cluster, "assign", "--yes", "--force", "--wait", "1", "--timeout", "1", NOBODY, "voter")
     assert (promoted.code, "remove it. While the leader waits" in promoted.stderr) == (5, True)
-    early = run(cluster, "remove", "--yes", "--wait", "0.5", "127.0.0.1:1")
+    early = run(cluster, "remove", "--yes", "--wait", "0.5", NOBODY)
     assert (early.code, "the leadership ends the wait" in early.stderr) == (124, True)
     assert run(cluster, "transfer", "--yes").code == 0
-    assert run(cluster, "remove", "--yes", "127.0.0.1:1").code == 0
+    assert run(cluster, "remove", "--yes", NOBODY).code == 0
 
 
 @pytest.mark.parametrize(
     ("words", "message"),
     [
-        (["assign", "10.9.8.7:1", "voter"], Facts("'10.9.8.7:1' is no node")),
+        (["assign", "gone.invalid:1", "voter"], Facts("'gone.invalid:1' is no node")),
         (["plan", "nodes"], Facts("plan needs", "commands")),
         (["weight", "127", "1"], Facts("'127' fits more than one")),
         (["add", "host"], Facts("'host' is not an address", "host:port")),
-        (["add", "host:9001", "--role", "king"], Facts("'king' is not a role", "voter, standby, spare")),
+        (["add", "host.invalid:9001", "--role", "king"], Facts("'king' is not a role", "voter, standby, spare")),
     ],
 )
 def test_mistakes_are_bad_usage(words: list[str], message: str, cluster: Sandbox) -> None:
@@ -216,6 +217,6 @@ def test_the_stock_shell_s_commands_work_in_its_own_form(fresh_cluster: ClusterF
     "line", [".remove --force", ".assign --force x", ".transfer a b", ".drain x --what", ".plan sql"]
 )
 def test_dot_commands_that_make_no_sense_are_refused_before_anything_is_asked(line: str, database: str) -> None:
-    done = within("-s", "127.0.0.1:1", database, line)
+    done = within("-s", NOBODY, database, line)
     assert (done.code, done.stdout) == (1, "")
     assert "cannot connect" not in done.stderr

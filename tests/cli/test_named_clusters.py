@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.errors import ExitCode
+from tests.addresses import NOBODY
 from tests.cli.program import dqshell, within
 from tests.facts import Facts
 
@@ -22,7 +23,7 @@ def config(cluster: Sandbox, database: str, tmp_path: Path) -> str:
     path = tmp_path / "config.toml"
     path.write_text(
         f"[clusters.prod]\nservers = {cluster.addresses}\ndatabase = '{database}'\ncreate = true\n"
-        "[clusters.gone]\nservers = '127.0.0.1:1'\n"
+        f"[clusters.gone]\nservers = '{NOBODY}'\n"
     )
     return str(path)
 
@@ -58,7 +59,7 @@ def test_a_cluster_in_one_word_is_as_good(cluster: Sandbox, database: str) -> No
 def test_a_broken_file_is_said_with_its_line_but_servers_do_without_it(
     config: str, cluster: Sandbox, database: str, tmp_path: Path
 ) -> None:
-    (tmp_path / "config.toml").write_text("[clusters.prod]\nserver = 'a:1'\n")
+    (tmp_path / "config.toml").write_text("[clusters.prod]\nserver = 'a.invalid:1'\n")
     for words in (["-C", "prod", "-e", "SELECT 1"], ["nodes"]):
         done = within(*words, DQSHELL_CONFIG=config)
         assert done.code == ExitCode.USAGE
@@ -77,13 +78,15 @@ def test_a_cluster_yaml_that_disagrees_with_the_cluster_is_noticed(
 ) -> None:
     store = tmp_path / "cluster.yaml"
     entries = [(node.id, node.address) for node in cluster.nodes]
-    entries[2] = (entries[2][0], "127.0.0.1:1")
-    store.write_text("".join(f"- {{ID: {id}, Address: '{at}', Role: 0}}\n" for id, at in [*entries, (9, "gone:1")]))
+    entries[2] = (entries[2][0], NOBODY)
+    store.write_text(
+        "".join(f"- {{ID: {id}, Address: '{at}', Role: 0}}\n" for id, at in [*entries, (9, "gone.invalid:1")])
+    )
     done = within("-s", f"file://{store}", database, "SELECT 1; SELECT 2")
     assert (done.code, done.stdout) == (0, "1\n2\n")
     assert done.stderr.splitlines() == [
-        Facts("notice", f"node {entries[2][0]} is at 127.0.0.1:1", f"the cluster {cluster.addresses[2]}"),
-        Facts("notice", "node 9 at gone:1, which is no member"),
+        Facts("notice", f"node {entries[2][0]} is at {NOBODY}", f"the cluster {cluster.addresses[2]}"),
+        Facts("notice", "node 9 at gone.invalid:1, which is no member"),
     ]
     assert within("-q", "-s", f"file://{store}", database, "SELECT 1").stderr == ""
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
+from tests.addresses import NOBODY
 from tests.cli.program import Running, dqshell, within
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of, wait_until
@@ -80,5 +81,5 @@ def test_the_live_screen_shows_that_a_command_failed(fresh_cluster: ClusterFacto
 
 
 def test_it_needs_a_watch() -> None:
-    done = within("-s", "127.0.0.1:1", "nodes", "--exec", "true")
+    done = within("-s", NOBODY, "nodes", "--exec", "true")
     assert (done.code, done.first) == (2, "error: --exec needs --watch")

@@ -11,6 +11,7 @@ from dqshell.cli.main import run
 from dqshell.commands.cluster.report import Report
 from dqshell.environment import Environment
 from dqshell.errors import ExitCode, Interrupted
+from tests.addresses import NOBODY
 from tests.cli.program import within
 from tests.driver.nodes import leader_of
 from tests.memory import Answers, Terminal, said
@@ -93,7 +94,7 @@ def test_an_interrupt_ends_it(monkeypatch: pytest.MonkeyPatch) -> None:
 
     monkeypatch.setattr(Report, "_health", interrupted)
     environment = Environment(BytesIO(), StringIO(), StringIO(), {})
-    assert run(["-s", "127.0.0.1:1", "report"], environment) == ExitCode.INTERRUPTED
+    assert run(["-s", NOBODY, "report"], environment) == ExitCode.INTERRUPTED
 
 
 def test_it_works_without_a_cluster() -> None:
@@ -104,7 +105,7 @@ def test_it_works_without_a_cluster() -> None:
 
 def test_a_question_is_asked_once(tmp_path: Path) -> None:
     config = tmp_path / "config.toml"
-    config.write_text("[clusters.prod]\nservers = '127.0.0.1:1'\n")
+    config.write_text(f"[clusters.prod]\nservers = '{NOBODY}'\n")
     variables = {"DQSHELL_CONFIG": str(config), "DQSHELL_ROOT": "/nowhere", "TERM": "xterm"}
     environment = Environment(Answers(b"n\n" * 9), StringIO(), Terminal(), variables)
     assert run(["report"], environment) == 7

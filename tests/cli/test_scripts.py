@@ -13,6 +13,7 @@ import pytest
 
 from dqshell.cli.main import run
 from dqshell.environment import Environment
+from tests.addresses import NOBODY
 from tests.cli.program import COUNTING, Running, command, dqshell, surroundings, within
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of, mend, transfer
@@ -286,7 +287,7 @@ def test_errors_are_objects_for_a_program(servers: str, table: str, tmp_path: Pa
     assert (first["line"], first["statement"], first["outcome"], first["code"]) == (2, 2, "not applied", 2067)
     assert (second["message"], second["sql"]) == ('near "SELEC": syntax error', "SELEC")
     assert notice == {"level": "notice", "message": Facts("2 of 3 failed")}
-    for arguments in (["-s", "127.0.0.1:1", "db", "SELECT 1"], ["db"], ["-s", "nonsense:", "nodes"]):
+    for arguments in (["-s", NOBODY, "db", "SELECT 1"], ["db"], ["-s", "nonsense:", "nodes"]):
         done = within("--errors", "json", *arguments, XDG_STATE_HOME=str(tmp_path))  # where no cluster is remembered
         assert json.loads(done.stderr)["exit_code"] == done.code
     for script in (b".mode nonsense\n", b"SELECT '\0';\n", b"\xff\n", b"SELECT 'open"):

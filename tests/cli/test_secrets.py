@@ -11,6 +11,7 @@ from urllib.parse import quote
 import pytest
 
 from dqshell.driver.transport.certificate import Certificate, read, sha256
+from tests.addresses import NOBODY
 from tests.cli.program import dqshell, within
 
 if TYPE_CHECKING:
@@ -49,16 +50,16 @@ def test_a_key_that_is_given_as_text_is_not_shown(form: str, pair: tuple[str, st
     cert, key = pair
     text, secret = forms_of(key)[form], key.splitlines()[5][:20]
     log = tmp_path / "log"
-    options = ["-s", "127.0.0.1:1", "-v", "--log", str(log)]
+    options = ["-s", NOBODY, "-v", "--log", str(log)]
     runs = [
         within(*options, *words, DQSHELL_CERT=cert, DQSHELL_KEY=text)
         for words in (["config"], ["leader"], ["x", "SELECT 1"])
     ]
     runs += [
         within("-v", "-s", f"dqlite://{rest}{quote(text)}", "leader")
-        for rest in ("h:1?key=", "h:1/db&key=", "?key=", "h:1?key=%00")
+        for rest in ("h.invalid:1?key=", "h.invalid:1/db&key=", "?key=", "h.invalid:1?key=%00")
     ]
-    runs += [within("leader", text), within("-s", text, "leader"), within("-s", "h:1", "-k", text, "leader")]
+    runs += [within("leader", text), within("-s", text, "leader"), within("-s", "h.invalid:1", "-k", text, "leader")]
     for done in runs:
         assert secret not in done.stdout + done.stderr, done
         assert quote(secret) not in done.stdout + done.stderr, done
@@ -69,22 +70,22 @@ def test_a_key_that_is_given_as_text_is_not_shown(form: str, pair: tuple[str, st
 
 
 def test_a_certificate_is_shown_by_its_fingerprint(pair: tuple[str, str]) -> None:
-    done = within("-s", "h:1", "config", DQSHELL_CERT=pair[0])
+    done = within("-s", "h.invalid:1", "config", DQSHELL_CERT=pair[0])
     assert f"|cert|certificate, SHA-256 {sha256(read(pair[0])[0].der)}|" in done.stdout
     assert isinstance(read(pair[0])[0], Certificate)
 
 
 def test_the_configuration_may_hold_the_key_itself(pair: tuple[str, str], tmp_path: Path) -> None:
     config = tmp_path / "config.toml"
-    config.write_text(f"[clusters.a]\nservers = '127.0.0.1:1'\ncert = '''{pair[0]}'''\nkey = '''{pair[1]}'''\n")
+    config.write_text(f"[clusters.a]\nservers = '{NOBODY}'\ncert = '''{pair[0]}'''\nkey = '''{pair[1]}'''\n")
     assert within("config", "check", DQSHELL_CONFIG=str(config)).code == 0
     assert within("-C", "a", "leader", DQSHELL_CONFIG=str(config)).code == 3
 
 
 def test_a_key_on_the_command_line_is_warned_about(pair: tuple[str, str]) -> None:
-    done = within("-s", "127.0.0.1:1", "leader", "-c", pair[0], "-k", pair[1])
+    done = within("-s", NOBODY, "leader", "-c", pair[0], "-k", pair[1])
     assert "notice: other users can read the private key on the command line" in done.stderr
-    assert "command line" not in within("-s", "127.0.0.1:1", "leader", DQSHELL_CERT=pair[0], DQSHELL_KEY=pair[1]).stderr
+    assert "command line" not in within("-s", NOBODY, "leader", DQSHELL_CERT=pair[0], DQSHELL_KEY=pair[1]).stderr
 
 
 def test_a_log_is_for_its_owner_and_steers_no_terminal(cluster: Sandbox, tmp_path: Path) -> None:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from tests.addresses import NOBODY, NOBODY_ELSE
 from tests.cli.program import COUNTING, Running, command, dqshell, surroundings, within
 from tests.facts import Facts
 from tests.limits import LIMIT
@@ -100,7 +101,7 @@ def test_servers_and_database_may_come_from_the_environment(servers: str, databa
     assert within(stdin=b"SELECT 'script'", **variables).stdout == "script\n"
     assert within("leader", **variables).stdout.strip() in servers.split(",")
     variables["XDG_STATE_HOME"] = str(tmp_path)  # other tests may have found a cluster with this member
-    assert within("-s", "127.0.0.1:1", "-e", "SELECT 1", **variables).code == 3, "an option beats the environment"
+    assert within("-s", NOBODY, "-e", "SELECT 1", **variables).code == 3, "an option beats the environment"
 
 
 def test_servers_may_come_from_a_cluster_yaml(cluster: Sandbox, database: str, tmp_path: Path) -> None:
@@ -108,11 +109,11 @@ def test_servers_may_come_from_a_cluster_yaml(cluster: Sandbox, database: str, t
     path.write_text("".join(f"- ID: {node.id}\n  Address: {node.address}\n  Role: 0\n" for node in cluster.nodes))
     assert within("-s", f"file://{path}", database, "SELECT 1").stdout == "1\n"
     assert within(f"--servers=file://{path}", "leader").stdout.strip() in cluster.addresses
-    path.write_text(path.read_text() + "- ID: 0\n  Address: 127.0.0.1:1\n  Role: 0\n- ID: 9\n  Address: 127.0.0.1:2\n")
+    path.write_text(path.read_text() + f"- ID: 0\n  Address: {NOBODY}\n  Role: 0\n- ID: 9\n  Address: {NOBODY_ELSE}\n")
     done = within("-s", f"file://{path}", "nodes")
-    assert done.stderr == Facts(f"notice: {path}: 127.0.0.1:1 has the id 0")
-    assert done.stderr == Facts("node 9 at 127.0.0.1:2, which is no member")
-    path.write_text("- Adress: 10.0.0.1:9001\n")
+    assert done.stderr == Facts(f"notice: {path}: {NOBODY} has the id 0")
+    assert done.stderr == Facts(f"node 9 at {NOBODY_ELSE}, which is no member")
+    path.write_text("- Adress: n1.invalid:9001\n")
     done = within("-s", f"file://{path}", database, "SELECT 1")
     assert (done.code, done.stderr) == (2, f"error: {path}: node 1 has no Address\n")
     done = within("-s", f"file://{tmp_path}/none.yaml", "nodes")
@@ -218,7 +219,7 @@ def test_the_first_word_may_be_a_server(servers: str, database: str) -> None:
     within("-s", servers, database, "CREATE TABLE t (a)")
     for first in (one, servers, f"dqlite://{one}"):
         assert dqshell(first, database, "SELECT 7").stdout == "7\n"
-    assert dqshell(one, database, "SELECT 7", DQSHELL_SERVERS="127.0.0.1:1").stdout == "7\n"
+    assert dqshell(one, database, "SELECT 7", DQSHELL_SERVERS=NOBODY).stdout == "7\n"
     assert dqshell(one, "SELECT 7", DQSHELL_DATABASE=database).stdout == "7\n"
     done = dqshell(one, "nodes")
     assert done.code == 2

@@ -16,6 +16,7 @@ from dqshell.driver.link import Link
 from dqshell.driver.network import Network
 from dqshell.driver.reply import ReplyTimeout
 from dqshell.driver.session import Session
+from tests.addresses import NOBODY
 from tests.cli.program import COUNTING, Running, command, surroundings
 from tests.driver.nodes import wait_until
 from tests.limits import LIMIT
@@ -61,7 +62,7 @@ class Heard(Listener):
 def test_a_silence_is_heard_of_after_50_ms_and_then_left_alone() -> None:
     heard = Heard()
     limits = Limits(step=5.0)
-    reply_timeout = ReplyTimeout(Link(["127.0.0.1:1"], None, limits, Network(5.0), heard))
+    reply_timeout = ReplyTimeout(Link([NOBODY], None, limits, Network(5.0), heard))
     silent = 0.0
     waits = []
     while silent < 4.99:
@@ -75,7 +76,7 @@ def test_a_silence_is_heard_of_after_50_ms_and_then_left_alone() -> None:
 
 def test_a_short_limit_for_every_step_still_holds() -> None:
     limits = Limits(step=0.12)
-    reply_timeout = ReplyTimeout(Link(["127.0.0.1:1"], None, limits, Network(5.0), Listener()))
+    reply_timeout = ReplyTimeout(Link([NOBODY], None, limits, Network(5.0), Listener()))
     assert reply_timeout(0.0) + reply_timeout(0.05) + reply_timeout(0.1) == pytest.approx(0.12)
 
 

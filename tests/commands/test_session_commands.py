@@ -12,6 +12,7 @@ import pytest
 from dqshell import interrupts
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Limits, Session
+from tests.addresses import NOBODY
 from tests.driver.nodes import wait_until
 from tests.facts import Facts
 from tests.interrupt import listening
@@ -90,7 +91,7 @@ def test_connect_goes_to_the_servers_that_are_named(shell: Shell) -> None:
 
 
 def test_connect_that_fails_leaves_a_person_where_they_were_and_a_script_nowhere(shell: Shell) -> None:
-    addresses, missing = shell.interpreter.session.addresses, "127.0.0.1:1"
+    addresses, missing = shell.interpreter.session.addresses, NOBODY
     shell.interpreter.run(f".connect {missing}")
     assert "no node answers" in shell.errors
     assert shell.interpreter.session.addresses == addresses
@@ -101,7 +102,7 @@ def test_connect_that_fails_leaves_a_person_where_they_were_and_a_script_nowhere
 def test_a_script_that_is_read_at_the_prompt_does_not_go_on_where_it_was_not_to_be(
     shell: Shell, tmp_path: Path
 ) -> None:
-    (tmp_path / "a.sql").write_text(".bail off\n.connect 127.0.0.1:1\nDELETE FROM t;\n")
+    (tmp_path / "a.sql").write_text(f".bail off\n.connect {NOBODY}\nDELETE FROM t;\n")
     shell.run(f"CREATE TABLE t (a); INSERT INTO t VALUES (1);\n.read {tmp_path}/a.sql\n")
     assert shell.errors.count("no node answers") == 2
     assert "--resume-from" not in shell.errors
@@ -174,7 +175,7 @@ def test_an_argument_that_is_missing_is_not_null(shell: Shell, data: Path) -> No
     assert shell.run(".parameter set ?2 5\n.parameter set ?1 1\n.run set\nSELECT a FROM t;") == "5\n"
 
 
-@pytest.mark.parametrize("line", [".backup x.db", ".restore x.db", ".dump 127.0.0.1:1"])
+@pytest.mark.parametrize("line", [".backup x.db", ".restore x.db", f".dump {NOBODY}"])
 def test_without_a_database_nothing_is_copied(line: str, cluster: Sandbox) -> None:
     with Session(cluster.addresses, None) as session:
         interpreter = Interpreter(session, console())

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 WHOLE = """\
 # How we work
 [clusters.prod]
-servers = ["10.0.0.1:9001", "10.0.0.2:9001"]
+servers = ["n1.invalid:9001", "n2.invalid:9001"]
 database = "library"
 cert = "certs/me.crt"
 key = "/etc/dqshell/me.key"
@@ -47,7 +47,7 @@ def test_clusters_the_prompt_and_queries_have_their_sections(monkeypatch: pytest
     file = ConfigFile("/home/ada/.config/dqshell/config.toml", WHOLE)
     assert file.problems == []
     assert file.clusters["prod"] == {
-        "servers": "10.0.0.1:9001,10.0.0.2:9001",
+        "servers": "n1.invalid:9001,n2.invalid:9001",
         "database": "library",
         "cert": "/home/ada/.config/dqshell/certs/me.crt",
         "key": "/etc/dqshell/me.key",
@@ -100,22 +100,22 @@ def test_lines_are_known_however_toml_is_written() -> None:
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
-        ("[clusters.a]\nservres = 'a:1'", "line 2: unknown key 'servres': did you mean servers?"),
+        ("[clusters.a]\nservres = 'a.invalid:1'", "line 2: unknown key 'servres': did you mean servers?"),
         (
-            "[clusters.a]\nservers = 'a:1'\n\nread-only = true",
+            "[clusters.a]\nservers = 'a.invalid:1'\n\nread-only = true",
             "line 4: unknown key 'read-only': did you mean read_only",
         ),
         ("[shell]\nfrobnicate = 1", "line 2: unknown key 'frobnicate' (there are: mode, "),
         ("[cluster.a]\n", "line 1: unknown section 'cluster': did you mean clusters?"),
-        ("servers = 'a:1'", "line 1: unknown section 'servers' (there are: clusters, shell, queries)"),
+        ("servers = 'a.invalid:1'", "line 1: unknown section 'servers' (there are: clusters, shell, queries)"),
         ("\nshell = 'vi'", "line 2: 'shell' is a section: expected [shell]"),
-        ("[clusters]\nservers = 'a:1'", "line 2: 'servers' is where a cluster is expected: [clusters.NAME]"),
+        ("[clusters]\nservers = 'a.invalid:1'", "line 2: 'servers' is where a cluster is expected: [clusters.NAME]"),
         ("[clusters.a]\ntimeout = '3'", "line 2: timeout: expected a number of seconds, not '3'"),
         ("[clusters.a]\ntimeout = -1", "line 2: timeout: expected a number of seconds, not -1"),
         ("[clusters.a]\ntimeout = nan", "line 2: timeout: expected a number of seconds, not nan"),
         ("[clusters.a]\nwait = true", "line 2: wait: expected a number of seconds, not true"),
         ("[clusters.a]\nread_only = 'yes'", "line 2: read_only: expected true or false, not 'yes'"),
-        ("[clusters.a]\nservers = ['a:1', 2]", "line 2: servers: expected text or a list of texts, "),
+        ("[clusters.a]\nservers = ['a.invalid:1', 2]", "line 2: servers: expected text or a list of texts, "),
         ("[clusters.a]\nservers = []", "line 2: servers: expected text or a list of texts, "),
         ("[clusters.a]\ncert = 7", "line 2: cert: expected a path, not 7"),
         ("[clusters.a.cert]\npath = 7", "line 1: cert: expected a path, not a section"),

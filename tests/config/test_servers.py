@@ -15,16 +15,16 @@ if TYPE_CHECKING:
 
 AS_GO_DQLITE_WRITES_IT = """\
 - ID: 3297041220608546238
-  Address: 10.0.0.3:9001
+  Address: n3.invalid:9001
   Role: 2
 - ID: 1
-  Address: 10.0.0.1:9001
+  Address: n1.invalid:9001
   Role: 0
 - ID: 10394288178453416158
   Address: '[fd00::2]:9001'
   Role: 1
 - ID: 4
-  Address: 10.0.0.4:9001
+  Address: n4.invalid:9001
   Role: 0
 """
 
@@ -37,12 +37,12 @@ def failure(text: str) -> ConfigurationError:
 
 
 def test_a_list_is_cut_at_its_commas() -> None:
-    assert read("a:1").addresses == ["a:1"]
-    assert read(" a:1 , b:2,,[::1]:3, ").addresses == ["a:1", "b:2", "[::1]:3"]
+    assert read("a.invalid:1").addresses == ["a.invalid:1"]
+    assert read(" a.invalid:1 , b.invalid:2,,[::1]:3, ").addresses == ["a.invalid:1", "b.invalid:2", "[::1]:3"]
 
 
 def test_an_address_that_is_named_twice_is_asked_once() -> None:
-    assert read("a:1,b:1,a:1").addresses == ["a:1", "b:1"]
+    assert read("a.invalid:1,b.invalid:1,a.invalid:1").addresses == ["a.invalid:1", "b.invalid:1"]
 
 
 @pytest.mark.parametrize("nothing", ["", " , "])
@@ -56,32 +56,37 @@ def test_without_any_server_it_says_how_to_name_one(nothing: str) -> None:
 def test_a_file_of_go_dqlite_gives_its_addresses_voters_first(tmp_path: Path) -> None:
     path = tmp_path / "cluster.yaml"
     path.write_text(AS_GO_DQLITE_WRITES_IT)
-    assert read(f"file://{path}").addresses == ["10.0.0.1:9001", "10.0.0.4:9001", "10.0.0.3:9001", "[fd00::2]:9001"]
+    assert read(f"file://{path}").addresses == [
+        "n1.invalid:9001",
+        "n4.invalid:9001",
+        "n3.invalid:9001",
+        "[fd00::2]:9001",
+    ]
 
 
 def test_a_file_needs_nothing_but_addresses(tmp_path: Path) -> None:
     path = tmp_path / "cluster.yaml"
-    path.write_text('[{"Address": "a:1"}, {"Address": "b:2", "Role": 0, "Unknown": {}}]')
-    assert read(f"file://{path}").addresses == ["b:2", "a:1"]
+    path.write_text('[{"Address": "a.invalid:1"}, {"Address": "b.invalid:2", "Role": 0, "Unknown": {}}]')
+    assert read(f"file://{path}").addresses == ["b.invalid:2", "a.invalid:1"]
 
 
 def test_the_file_of_one_node_gives_its_address(tmp_path: Path) -> None:
     path = tmp_path / "info.yaml"
-    path.write_text("Address: 10.0.0.1:9001\nID: 3297041220608546238\nRole: 0\n")
-    assert read(f"file://{path}").listed == {3297041220608546238: "10.0.0.1:9001"}
+    path.write_text("Address: n1.invalid:9001\nID: 3297041220608546238\nRole: 0\n")
+    assert read(f"file://{path}").listed == {3297041220608546238: "n1.invalid:9001"}
 
 
 def test_a_file_with_flaws_is_used_and_they_are_told(tmp_path: Path) -> None:
     path = tmp_path / "cluster.yaml"
-    rows = [(0, "a:1"), (0, "b:1"), (7, "c:1"), (7, "d:1"), (8, "c:1")]
+    rows = [(0, "a.invalid:1"), (0, "b.invalid:1"), (7, "c.invalid:1"), (7, "d.invalid:1"), (8, "c.invalid:1")]
     path.write_text("".join(f"- {{ID: {number}, Address: '{address}', Role: 0}}\n" for number, address in rows))
     found = read(f"file://{path}")
-    assert found.addresses == ["a:1", "b:1", "c:1", "d:1"]
-    assert found.listed == {7: "c:1", 8: "c:1"}
+    assert found.addresses == ["a.invalid:1", "b.invalid:1", "c.invalid:1", "d.invalid:1"]
+    assert found.listed == {7: "c.invalid:1", 8: "c.invalid:1"}
     assert found.flaws == [
-        Facts(f"{path}: a:1 has the id 0"),
-        Facts(f"{path}: b:1 has the id 0"),
-        f"{path}: c:1 and d:1 have the same id 7",
+        Facts(f"{path}: a.invalid:1 has the id 0"),
+        Facts(f"{path}: b.invalid:1 has the id 0"),
+        f"{path}: c.invalid:1 and d.invalid:1 have the same id 7",
         f"{path}: an address occurs twice",
     ]
 
@@ -91,13 +96,13 @@ def test_a_file_with_flaws_is_used_and_they_are_told(tmp_path: Path) -> None:
     [
         (b"", ": expected a list of nodes"),
         (b"just text", ": expected a list of nodes"),
-        (b"Address: a:1\n", ": expected a list of nodes"),
-        (b"- a:1\n- b:2\n", ": expected a list of nodes"),
+        (b"Address: a.invalid:1\n", ": expected a list of nodes"),
+        (b"- a.invalid:1\n- b.invalid:2\n", ": expected a list of nodes"),
         (b"[]", ": no nodes in it"),
-        (b"- ID: 1\n  Address: a:1\n- ID: 2\n", ": node 2 has no Address"),
+        (b"- ID: 1\n  Address: a.invalid:1\n- ID: 2\n", ": node 2 has no Address"),
         (b"- Address: 17\n", ": node 1 has no Address"),
         (b"- Address: ''\n", ": node 1 has no Address"),
-        (b"- ID: 1\n  Address: a:1\n Role: 0\n", ", line 3: not YAML: "),
+        (b"- ID: 1\n  Address: a.invalid:1\n Role: 0\n", ", line 3: not YAML: "),
         (b"- {\n", ", line 2: not YAML: "),
         (b"\xff\xfe\xff", ": not YAML: "),
         (b"- Address: \x00\n", ": not YAML: "),
@@ -121,9 +126,18 @@ def test_a_file_that_cannot_be_read_is_named_with_its_reason(tmp_path: Path) -> 
     assert failure("file://").message.startswith("cannot read ")
 
 
-@pytest.mark.parametrize("text", ["a:1;b:2", "a:1 b:2", "a:1|b:2", "a:1\nb:2", "a:1, b:2 ;c:3"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "a.invalid:1;b.invalid:2",
+        "a.invalid:1 b.invalid:2",
+        "a.invalid:1|b.invalid:2",
+        "a.invalid:1\nb.invalid:2",
+        "a.invalid:1, b.invalid:2 ;c.invalid:3",
+    ],
+)
 def test_only_commas_separate_servers(text: str) -> None:
     with pytest.raises(ConfigurationError, match="only commas separate servers") as caught:
         read(text)
-    assert str(caught.value.advice).startswith("Did you mean a:1,b:2")
-    assert read("a:1, unix:/a b;c").addresses == ["a:1", "unix:/a b;c"]
+    assert str(caught.value.advice).startswith("Did you mean a.invalid:1,b.invalid:2")
+    assert read("a.invalid:1, unix:/a b;c").addresses == ["a.invalid:1", "unix:/a b;c"]

@@ -19,8 +19,8 @@ if TYPE_CHECKING:
     from dqshell.config.settings import ChosenSettings
 
 TEXT = (
-    "[clusters.prod]\nservers = 'p:1,q:2'\ndatabase = 'library'\ntimeout = 2\nread_only = true\n"
-    "[clusters.other]\nservers = 'dqlite://o:1/books?timeout=3&read-only'\nwait = 4\n"
+    "[clusters.prod]\nservers = 'p.invalid:1,q.invalid:2'\ndatabase = 'library'\ntimeout = 2\nread_only = true\n"
+    "[clusters.other]\nservers = 'dqlite://o.invalid:1/books?timeout=3&read-only'\nwait = 4\n"
     "[shell]\npager = 'most'\n"
 )
 FILE = ConfigFile("config.toml", TEXT)
@@ -48,10 +48,10 @@ def test_without_anything_there_are_defaults() -> None:
 
 
 def test_an_option_beats_the_environment() -> None:
-    assert cluster(DQSHELL_SERVERS="a:1,b:2").servers().addresses == ["a:1", "b:2"]
-    assert cluster({"servers": "c:3"}, DQSHELL_SERVERS="a:1").servers().addresses == ["c:3"]
-    assert told(cluster({"servers": "c:3"}, DQSHELL_DATABASE="db"), "servers", "database") == [
-        ("c:3", "--servers"),
+    assert cluster(DQSHELL_SERVERS="a.invalid:1,b.invalid:2").servers().addresses == ["a.invalid:1", "b.invalid:2"]
+    assert cluster({"servers": "c.invalid:3"}, DQSHELL_SERVERS="a.invalid:1").servers().addresses == ["c.invalid:3"]
+    assert told(cluster({"servers": "c.invalid:3"}, DQSHELL_DATABASE="db"), "servers", "database") == [
+        ("c.invalid:3", "--servers"),
         ("db", "DQSHELL_DATABASE"),
     ]
 
@@ -60,7 +60,7 @@ def test_an_option_beats_the_file_and_the_file_the_defaults() -> None:
     found = cluster({"cluster": "prod", "timeout": 1.0})
     assert found.name == "prod"
     assert told(found, "servers", "timeout", "read_only", "wait") == [
-        ("p:1,q:2", "config.toml, line 2"),
+        ("p.invalid:1,q.invalid:2", "config.toml, line 2"),
         (1.0, "--timeout"),
         (True, "config.toml, line 5"),
         (15.0, "default"),
@@ -70,22 +70,31 @@ def test_an_option_beats_the_file_and_the_file_the_defaults() -> None:
 def test_the_environment_beats_the_file_for_a_cluster_that_it_names_itself() -> None:
     found = cluster(DQSHELL_CLUSTER="prod", DQSHELL_DATABASE="archive")
     assert told(found, "servers", "database") == [
-        ("p:1,q:2", "config.toml, line 2"),
+        ("p.invalid:1,q.invalid:2", "config.toml, line 2"),
         ("archive", "DQSHELL_DATABASE"),
     ]
 
 
 def test_a_cluster_named_by_an_option_is_not_mixed_with_another_that_was_exported() -> None:
-    stale = {"DQSHELL_SERVERS": "a:1", "DQSHELL_DATABASE": "db", "DQSHELL_CLUSTER": "other", "DQSHELL_CERT": "x"}
+    stale = {
+        "DQSHELL_SERVERS": "a.invalid:1",
+        "DQSHELL_DATABASE": "db",
+        "DQSHELL_CLUSTER": "other",
+        "DQSHELL_CERT": "x",
+    }
     found = cluster({"cluster": "prod"}, **stale)
-    assert (found.servers().addresses, found["database"], found["cert"]) == (["p:1", "q:2"], "library", None)
+    assert (found.servers().addresses, found["database"], found["cert"]) == (
+        ["p.invalid:1", "q.invalid:2"],
+        "library",
+        None,
+    )
 
 
 def test_servers_named_by_an_option_are_not_mixed_with_a_cluster_that_was_exported() -> None:
-    found = cluster({"servers": "c:3"}, DQSHELL_CLUSTER="prod")
-    assert (found.name, found.servers().addresses, found["read_only"]) == (None, ["c:3"], False)
-    both = cluster({"servers": "c:3", "cluster": "prod"})
-    assert (both.name, both.servers().addresses, both["read_only"]) == ("prod", ["c:3"], True)
+    found = cluster({"servers": "c.invalid:3"}, DQSHELL_CLUSTER="prod")
+    assert (found.name, found.servers().addresses, found["read_only"]) == (None, ["c.invalid:3"], False)
+    both = cluster({"servers": "c.invalid:3", "cluster": "prod"})
+    assert (both.name, both.servers().addresses, both["read_only"]) == ("prod", ["c.invalid:3"], True)
 
 
 def test_a_flag_that_is_not_given_does_not_hide_what_the_file_says() -> None:
@@ -96,7 +105,9 @@ def test_a_flag_that_is_not_given_does_not_hide_what_the_file_says() -> None:
 @pytest.mark.parametrize("choice", [{"ca": "c.crt"}, {"pin": "p.crt"}, {"insecure": True}])
 def test_whom_to_trust_is_one_choice(choice: dict[str, object]) -> None:
     """A pin that was written down, or that any server is trusted, does not outdo an option."""
-    file = ConfigFile("/etc/x.toml", "[clusters.a]\nservers = 'a:1'\nca = 'ca.crt'\npin = 'pin.crt'\ninsecure = true\n")
+    file = ConfigFile(
+        "/etc/x.toml", "[clusters.a]\nservers = 'a.invalid:1'\nca = 'ca.crt'\npin = 'pin.crt'\ninsecure = true\n"
+    )
     found = settings.cluster({"cluster": "a", **choice}, {}, file)
     assert {key: found[key] for key in ("ca", "pin", "insecure") if found[key]} == choice
     assert settings.cluster({"cluster": "a"}, {}, file)["pin"] == "/etc/pin.crt"
@@ -105,24 +116,24 @@ def test_whom_to_trust_is_one_choice(choice: dict[str, object]) -> None:
 
 def test_paths_begin_at_the_file_that_they_stand_in() -> None:
     file = ConfigFile(
-        "/etc/x.toml", "[clusters]\na.servers = 'file://a.yaml'\nb.servers = 'dqlite://b:1?cert=b.crt&pin=/p'\n"
+        "/etc/x.toml", "[clusters]\na.servers = 'file://a.yaml'\nb.servers = 'dqlite://b.invalid:1?cert=b.crt&pin=/p'\n"
     )
     assert settings.cluster({"cluster": "a"}, {}, file)["servers"] == "file:///etc/a.yaml"
     found = settings.cluster({"cluster": "b"}, {}, file)
-    assert (found["servers"], found["cert"], found["pin"]) == ("b:1", "/etc/b.crt", "/p")
-    assert settings.cluster({"servers": "dqlite://b:1?cert=b.crt"}, {}, None)["cert"] == "b.crt"
+    assert (found["servers"], found["cert"], found["pin"]) == ("b.invalid:1", "/etc/b.crt", "/p")
+    assert settings.cluster({"servers": "dqlite://b.invalid:1?cert=b.crt"}, {}, None)["cert"] == "b.crt"
 
 
 def test_a_dsn_ranks_where_it_stands() -> None:
-    found = cluster({"servers": "dqlite://c:3,[::1]:4/my%2Fdb?timeout=7&cert=me.crt", "timeout": 9.0})
-    assert found.servers().addresses == ["c:3", "[::1]:4"]
+    found = cluster({"servers": "dqlite://c.invalid:3,[::1]:4/my%2Fdb?timeout=7&cert=me.crt", "timeout": 9.0})
+    assert found.servers().addresses == ["c.invalid:3", "[::1]:4"]
     assert told(found, "database", "cert", "timeout") == [
         ("my/db", "--servers"),
         ("me.crt", "--servers"),
         (9.0, "--timeout"),
     ]
     filed = cluster({"cluster": "other"})
-    assert (filed.servers().addresses, filed["database"], filed["timeout"]) == (["o:1"], "books", 3.0)
+    assert (filed.servers().addresses, filed["database"], filed["timeout"]) == (["o.invalid:1"], "books", 3.0)
     assert (filed["wait"], filed["read_only"]) == (4.0, True)
 
 
@@ -131,19 +142,19 @@ def test_a_dsn_ranks_where_it_stands() -> None:
     [
         ("dqlite://", "--servers: no servers in 'dqlite://'"),
         ("dqlite:///db", "--servers: no servers in 'dqlite:///db'"),
-        ("dqlite://me:secret@a:1/db", Facts("--servers", "DSN cannot have", "password")),
-        ("dqlite://a:1/db?tmeout=3", "--servers: unknown parameter 'tmeout'"),
-        ("dqlite://a:1/db?servers=b:1", "--servers: unknown parameter 'servers'"),
-        ("dqlite://a:1/db?", None),
-        ("dqlite://a:1/db?timeout=soon", "--servers: timeout: expected a number of seconds, not 'soon'"),
-        ("dqlite://a:1/db?timeout", "--servers: timeout: expected a number of seconds, not ''"),
-        ("dqlite://a:1/db?wait=1&wait=2", "--servers: wait occurs twice"),
-        ("dqlite://a:1/db/table", Facts("--servers: 'db/table' is not a database", "slash", "%2F")),
+        ("dqlite://me:secret@a.invalid:1/db", Facts("--servers", "DSN cannot have", "password")),
+        ("dqlite://a.invalid:1/db?tmeout=3", "--servers: unknown parameter 'tmeout'"),
+        ("dqlite://a.invalid:1/db?servers=b.invalid:1", "--servers: unknown parameter 'servers'"),
+        ("dqlite://a.invalid:1/db?", None),
+        ("dqlite://a.invalid:1/db?timeout=soon", "--servers: timeout: expected a number of seconds, not 'soon'"),
+        ("dqlite://a.invalid:1/db?timeout", "--servers: timeout: expected a number of seconds, not ''"),
+        ("dqlite://a.invalid:1/db?wait=1&wait=2", "--servers: wait occurs twice"),
+        ("dqlite://a.invalid:1/db/table", Facts("--servers: 'db/table' is not a database", "slash", "%2F")),
     ],
 )
 def test_a_dsn_that_is_wrong_is_refused_in_one_line(dsn: str, problem: str | None) -> None:
     if problem is None:
-        assert cluster({"servers": dsn}).servers().addresses == ["a:1"]
+        assert cluster({"servers": dsn}).servers().addresses == ["a.invalid:1"]
         return
     with pytest.raises(ConfigurationError) as caught:
         cluster({"servers": dsn})

@@ -9,6 +9,7 @@ import os
 import shutil
 import subprocess
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -73,6 +74,15 @@ def start(root: Root, service: str, **changed: str) -> None:
         root.run("env", "-u", "HOME", *words)
 
 
+def complete(screen: Screen, word: str) -> None:
+    """Press Tab until the word appears: the names of tables arrive in the background."""
+    for _ in range(20):
+        screen.type("\t")
+        with suppress(TimeoutError):
+            return screen.wait_for(lambda: screen.before_cursor.rstrip().endswith(word), word, 3.0)
+    pytest.fail("\n".join([f"Tab does not offer {word}:", *screen.lines]))
+
+
 @pytest.mark.skipif(not shutil.which("lintian"), reason="there is no lintian")
 def test_lintian_finds_no_error(package: str) -> None:
     done = subprocess.run(["lintian", "--fail-on", "error", package], capture_output=True, text=True, check=False)
@@ -118,8 +128,7 @@ def test_the_prompt_completes_colours_and_answers(root: Root, sandbox: str) -> N
         screen.wait_for(lambda: screen.before_cursor.startswith("shop@127."), "the prompt")
         screen.type("SELECT upper(title) FROM boo")
         screen.wait_for(lambda: screen.before_cursor.endswith("boo"), "the input")
-        screen.type("\t")
-        screen.wait_for(lambda: screen.before_cursor.rstrip().endswith("books"), "the table's name")
+        complete(screen, "books")
         keyword, name = (screen.before_cursor.index(word) for word in ("SELECT", "title"))
         screen.wait_for(lambda: screen.cells(screen.row)[keyword].fg != screen.cells(screen.row)[name].fg, "colour")
         screen.type(";\r")

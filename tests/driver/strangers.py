@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
 # A node's answer to LEADER.
-LEADS = struct.pack("<IBBxxQ16s", 3, 1, 0, 7, b"127.0.0.1:9001\0\0")
+LEADS = struct.pack("<IBBxxQ16s", 3, 1, 0, 7, b"peer.invalid:1\0\0")
 
 
 @contextmanager

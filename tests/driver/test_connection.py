@@ -818,7 +818,7 @@ def test_whatever_answer_comes_to_whatever_request_no_message_shows_an_object(na
     answer = b"\xff'\0\1" * 8 if name == "strange" else recorded.received(name)
     for request in _REQUESTS:
         ours, theirs = socket.socketpair()
-        with theirs, Connection(Stream(ours), "x:1", 0.05) as connection:
+        with theirs, Connection(Stream(ours), "x.invalid:1", 0.05) as connection:
             theirs.sendall(answer)
             theirs.shutdown(socket.SHUT_WR)
             with suppress(Error):

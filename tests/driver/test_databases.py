@@ -24,19 +24,19 @@ def members(*addresses: str) -> list[ServerInfo]:
 
 def test_names_are_remembered_for_each_cluster(tmp_path: Path) -> None:
     path = str(tmp_path / "state" / "databases")
-    known, here = Databases(path, ["usual"]), members("a:1", "b:1", "c:1")
+    known, here = Databases(path, ["usual"]), members("a.invalid:1", "b.invalid:1", "c.invalid:1")
     assert not known.has("x y\n,", here)
     known.add("x y\n,", here)
     known.add("b\udcff", here)
-    assert known.has("x y\n,", members("a:1", "b:1", "d:1")), "one member was replaced"
-    assert not known.has("x y\n,", members("a:1", "d:1", "e:1"))
+    assert known.has("x y\n,", members("a.invalid:1", "b.invalid:1", "d.invalid:1")), "one member was replaced"
+    assert not known.has("x y\n,", members("a.invalid:1", "d.invalid:1", "e.invalid:1"))
     assert Databases(path, ["usual"]).names(here) == ["usual", "x y\n,", "b\udcff"]
 
 
 def test_a_file_that_is_damaged_or_cannot_be_written_does_no_harm(tmp_path: Path) -> None:
-    here = members("a:1")
+    here = members("a.invalid:1")
     path = tmp_path / "databases"
-    path.write_bytes(b"1@a:1 zz\n\xff\xfe\n1@a:1 6")
+    path.write_bytes(b"1@a.invalid:1 zz\n\xff\xfe\n1@a.invalid:1 6")
     assert Databases(str(path)).names(here) == []
     Databases("/dev/full/databases").add("a", here)
     Databases("/dev/null").add("a", here)

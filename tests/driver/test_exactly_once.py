@@ -28,6 +28,7 @@ from dqshell.errors import (
     Refused,
     TransactionLost,
 )
+from tests.addresses import NOBODY
 from tests.conftest import UNHURRIED_MS, running_sandbox
 
 from .nodes import Notices, leader_of, mend, rows_by_number, wait_until
@@ -296,7 +297,7 @@ def test_where_it_cannot_be_kept_nobody_is_sent_to_settle_it_later(tmp_path: Pat
     notices = Notices()
     (tmp_path / "file").touch()
     journal = Journal(str(tmp_path / "file" / "doubts"))
-    link = Link(["127.0.0.1:1"], "db", Limits(), Network(), notices)
+    link = Link([NOBODY], "db", Limits(), Network(), notices)
     doubts = Doubts("db", link, journal)
     assert "dqshell settle" in doubts.advice
     doubts.keep(Doubt(CommitToken("ab", 1), "COMMIT", "db", [], []))

@@ -56,7 +56,7 @@ def test_a_search_ends_in_time_though_answers_come_just_before_it_wakes_up(monke
     network = Network(dial_=Mock(side_effect=NodeUnreachable("gone")))
     for _ in range(20):
         with pytest.raises(NoLeader, match="no leader within"):
-            Search(["a:1", "b:1", "c:1"], network).run(0.05, patient=True)
+            Search(["a.invalid:1", "b.invalid:1", "c.invalid:1"], network).run(0.05, patient=True)
 
 
 @contextmanager
@@ -97,10 +97,10 @@ def closed_port(free_port: int) -> str:
 
 
 def test_the_list_of_a_spare_may_be_old_so_that_of_a_voter_is_believed() -> None:
-    now = [ServerInfo(number, f"n{number}:1", VOTER if number < 4 else SPARE) for number in (1, 2, 3, 4)]
-    old = [ServerInfo(number, f"n{number}:1", VOTER if number > 1 else SPARE) for number in (1, 2, 3, 4)]
-    assert believed({"n4:1": old, "n3:1": now}) == "n3:1"
-    assert believed({"n4:1": old}) == "n4:1"
+    now = [ServerInfo(number, f"n{number}.invalid:1", VOTER if number < 4 else SPARE) for number in (1, 2, 3, 4)]
+    old = [ServerInfo(number, f"n{number}.invalid:1", VOTER if number > 1 else SPARE) for number in (1, 2, 3, 4)]
+    assert believed({"n4.invalid:1": old, "n3.invalid:1": now}) == "n3.invalid:1"
+    assert believed({"n4.invalid:1": old}) == "n4.invalid:1"
     assert believed({}) is None
 
 

@@ -62,7 +62,7 @@ def may_run_again(error: DatabaseError, statement: Statement, transaction: Trans
 
 
 def met(kind: str) -> DatabaseError:
-    error = CLASSES[kind]("words", code=77, node="n:1")
+    error = CLASSES[kind]("words", code=77, node="n.invalid:1")
     assert isinstance(error, DatabaseError)
     return error
 
@@ -155,7 +155,7 @@ def test_an_error_that_the_connection_survives_is_reported_as_it_is() -> None:
 def test_a_verdict_keeps_the_facts() -> None:
     for kind, sql, state in ALL:
         verdict = judge(met(kind), Statement(sql), after(*state))
-        assert (verdict.code, verdict.node) == (77, "n:1")
+        assert (verdict.code, verdict.node) == (77, "n.invalid:1")
         assert verdict.message.startswith("words")
         assert verdict.advice or verdict.exit_code in (ExitCode.FAILED, ExitCode.TIMED_OUT)
 

@@ -9,6 +9,7 @@ import pytest
 from dqshell.driver import VOTER, Limits, Network, ServerInfo, Session
 from dqshell.driver.remembered import Remembered
 from dqshell.errors import NoLeader
+from tests.addresses import NOBODY
 from tests.cli.program import within
 from tests.driver.nodes import Notices, leader_of, wait_until
 
@@ -20,39 +21,41 @@ if TYPE_CHECKING:
 
 
 def members(*names: str) -> list[ServerInfo]:
-    """`1a` is the node with the id 1 at a:1."""
-    return [ServerInfo(int(name[0]), f"{name[1]}:1", VOTER) for name in names]
+    """`1a` is the node with the id 1 at a.invalid:1."""
+    return [ServerInfo(int(name[0]), f"{name[1]}.invalid:1", VOTER) for name in names]
 
 
 def test_the_newest_members_count(tmp_path: Path) -> None:
     known = Remembered(str(tmp_path / "state" / "members"))
-    assert known.others(["a:1"]) == []
-    known.note(["a:1"], members("1a", "2b", "3c"))
-    known.note(["x:1"], members("1x", "2y"))
-    assert known.others(["a:1"]) == known.others(["c:1", "d:1"]) == members("1a", "2b", "3c")
-    known.note(["localhost:1"], members("1a", "5e"))  # the cluster was made anew
-    assert known.others(["a:1"]) == known.others(["localhost:1"]) == members("1a", "5e")
-    known.note(["a:1"], members("1a"))
-    assert known.others(["a:1"]) == []
+    assert known.others(["a.invalid:1"]) == []
+    known.note(["a.invalid:1"], members("1a", "2b", "3c"))
+    known.note(["x.invalid:1"], members("1x", "2y"))
+    assert known.others(["a.invalid:1"]) == known.others(["c.invalid:1", "d.invalid:1"]) == members("1a", "2b", "3c")
+    known.note(["alias.invalid:1"], members("1a", "5e"))  # the cluster was made anew
+    assert known.others(["a.invalid:1"]) == known.others(["alias.invalid:1"]) == members("1a", "5e")
+    known.note(["a.invalid:1"], members("1a"))
+    assert known.others(["a.invalid:1"]) == []
 
 
 def test_a_server_that_was_only_named_beside_a_member_is_none(tmp_path: Path) -> None:
     known = Remembered(str(tmp_path / "members"))
-    known.note(["staging:1", "prod:1"], members("1a", "2b"))
-    assert known.others(["staging:1"]) == []
-    assert known.others(["prod:1", "staging:1"]) == members("1a", "2b")
+    known.note(["staging.invalid:1", "prod.invalid:1"], members("1a", "2b"))
+    assert known.others(["staging.invalid:1"]) == []
+    assert known.others(["prod.invalid:1", "staging.invalid:1"]) == members("1a", "2b")
 
 
 def test_a_damaged_file_and_a_full_disk_do_no_harm(tmp_path: Path) -> None:
     path = tmp_path / "members"
-    path.write_bytes(b"a:1 1@a:1,2@b:1\n\n\xff\xfe\na:1 zz@a:1\na:1 1@a:1,")
-    assert Remembered(str(path)).others(["a:1"]) == members("1a", "2b")
-    path.write_bytes(b"a:1 1@a:1,2@b:1\n" * 5000)
-    Remembered(str(path)).note(["a:1"], members("1a", "3c"))
-    assert path.read_bytes() == b"a:1 1@a:1,3@c:1\n"
+    path.write_bytes(
+        b"a.invalid:1 1@a.invalid:1,2@b.invalid:1\n\n\xff\xfe\na.invalid:1 zz@a.invalid:1\na.invalid:1 1@a.invalid:1,"
+    )
+    assert Remembered(str(path)).others(["a.invalid:1"]) == members("1a", "2b")
+    path.write_bytes(b"a.invalid:1 1@a.invalid:1,2@b.invalid:1\n" * 5000)
+    Remembered(str(path)).note(["a.invalid:1"], members("1a", "3c"))
+    assert path.read_bytes() == b"a.invalid:1 1@a.invalid:1,3@c.invalid:1\n"
     for nowhere in ("/dev/full/members", "/dev/null", str(tmp_path)):
-        Remembered(nowhere).note(["a:1"], members("1a", "2b"))
-        assert Remembered(nowhere).others(["a:1"]) == []
+        Remembered(nowhere).note(["a.invalid:1"], members("1a", "2b"))
+        assert Remembered(nowhere).others(["a.invalid:1"]) == []
 
 
 def test_writes_go_on_while_the_only_named_server_is_down(
@@ -85,9 +88,9 @@ def test_members_of_another_cluster_are_not_used(
     network = Network(2.0)
     network.remembered = Remembered(str(tmp_path / "members"))
     neighbours = [ServerInfo(node.id + are_new, node.address, VOTER) for node in cluster.nodes]
-    network.remembered.note(["127.0.0.1:1"], [ServerInfo(7, "127.0.0.1:1", VOTER), *neighbours])
+    network.remembered.note([NOBODY], [ServerInfo(7, NOBODY, VOTER), *neighbours])
     with (
-        Session(["127.0.0.1:1"], database, limits=Limits(wait=2.0), network=network) as session,
+        Session([NOBODY], database, limits=Limits(wait=2.0), network=network) as session,
         pytest.raises(NoLeader),
     ):
         session.run("CREATE TABLE t (a)")

@@ -288,7 +288,7 @@ def test_where_begin_is_refused_nothing_runs_without_it(cluster: Sandbox, sessio
         strict.connect()
         members = strict.members
         strict._state.drop("a test")
-        strict._state.link.members = [ServerInfo(id, f"192.0.2.{id}:9001", VOTER) for id in (1, 2, 3)]
+        strict._state.link.members = [ServerInfo(id, f"n{id}.invalid:9001", VOTER) for id in (1, 2, 3)]
         with pytest.raises(Refused, match="belongs to ANOTHER cluster"):
             strict.run("BEGIN")
         strict._state.link.members = members  # as if they had been added again

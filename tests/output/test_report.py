@@ -31,7 +31,7 @@ def searched(message: str, statement: str, report: list[str]) -> NoLeader:
     [
         (InterfaceError("bad"), ["error: bad"]),
         (
-            ProgrammingError("no such table: t", code=1, node="10.0.0.1:1", statement="SELECT * FROM t"),
+            ProgrammingError("no such table: t", code=1, node="n1.invalid:1", statement="SELECT * FROM t"),
             ["error: no such table: t (code 1); not applied"],
         ),
         (
@@ -39,24 +39,24 @@ def searched(message: str, statement: str, report: list[str]) -> NoLeader:
             ["error: database is locked (code 5); not applied", f"hint: {Busy.advice}"],
         ),
         (
-            NotLeader("gone", code=10250, node="10.0.0.1:1", statement="INSERT\n  INTO t VALUES (1)"),
+            NotLeader("gone", code=10250, node="n1.invalid:1", statement="INSERT\n  INTO t VALUES (1)"),
             [
-                "error: gone (code 10250, node 10.0.0.1:1); not applied",
+                "error: gone (code 10250, node n1.invalid:1); not applied",
                 "  INSERT INTO t VALUES (1)",
                 f"hint: {NotLeader.advice}",
             ],
         ),
         (
-            ConnectionLost("reset", node="10.0.0.1:1", statement="COMMIT"),
-            ["error: reset (node 10.0.0.1:1); outcome UNKNOWN", "  COMMIT", f"hint: {ConnectionLost.advice}"],
+            ConnectionLost("reset", node="n1.invalid:1", statement="COMMIT"),
+            ["error: reset (node n1.invalid:1); outcome UNKNOWN", "  COMMIT", f"hint: {ConnectionLost.advice}"],
         ),
         (
             TransactionLost("lost", statement="COMMIT", advice="Begin again."),
             ["error: lost; not applied", "  COMMIT", "hint: Begin again."],
         ),
         (
-            searched("nobody", "SELECT 1", ["10.0.0.1:1: refused", "10.0.0.2:1: silent"]),
-            ["error: nobody; not applied", "  10.0.0.1:1: refused", "  10.0.0.2:1: silent"],
+            searched("nobody", "SELECT 1", ["n1.invalid:1: refused", "n2.invalid:1: silent"]),
+            ["error: nobody; not applied", "  n1.invalid:1: refused", "  n2.invalid:1: silent"],
         ),
     ],
 )
@@ -90,7 +90,7 @@ def test_how_to_resume_depends_on_the_outcome() -> None:
 def test_a_program_gets_the_same_keys_always() -> None:
     place = Place("a.sql", 7, 3)
     place.resume = 2
-    error = NotLeader("gone", code=10250, node="10.0.0.1:1", statement="INSERT INTO t VALUES ('\u00e9')")
+    error = NotLeader("gone", code=10250, node="n1.invalid:1", statement="INSERT INTO t VALUES ('\u00e9')")
     found = json.loads(explain_as_json(error, place))
     assert found == {
         "level": "error",
@@ -98,7 +98,7 @@ def test_a_program_gets_the_same_keys_always() -> None:
         "outcome": "not applied",
         "code": 10250,
         "exit_code": 4,
-        "node": "10.0.0.1:1",
+        "node": "n1.invalid:1",
         "file": "a.sql",
         "line": 7,
         "statement": 3,

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 import pytest
 import yaml
 
+from tests.addresses import NOBODY
 from tests.cli.program import within
 from tests.peers.conftest import Member, demand_lxd, lxd_daemon, lxd_preseed
 from tests.sandbox.conftest import eventually
@@ -252,7 +253,7 @@ def test_an_address_in_lxds_database_is_mended_while_all_members_are_stopped(tmp
         members.join(2, first)
         members.join(3, first)
         right = nodes(first, "SELECT name, address FROM nodes ORDER BY id")
-        nodes(first, "UPDATE nodes SET address = '127.0.0.99:1' WHERE name = 'm3'")
+        nodes(first, f"UPDATE nodes SET address = '{NOBODY}' WHERE name = 'm3'")
         members.kill_all()
 
         newest = max(members.running, key=lambda number: last_entry(members.running[number]))
@@ -260,7 +261,7 @@ def test_an_address_in_lxds_database_is_mended_while_all_members_are_stopped(tmp
         mend = f"UPDATE nodes SET address = '{members.running[3].address}' WHERE name = 'm3'"
         done = within("--directory", directory, "--yes", "db.bin", mend)
         assert done.code == 0, done
-        assert "update nodes 3: address '127.0.0.99:1' -> " in done.stderr
+        assert f"update nodes 3: address '{NOBODY}' -> " in done.stderr
 
         order = sorted(members.running, key=lambda number: number != newest)
         for number in order:

@@ -22,6 +22,7 @@ from dqshell.repl.appearance import prompt, text_of
 from dqshell.repl.background import Background
 from dqshell.repl.catalog import Catalog
 from dqshell.repl.console import PromptConsole
+from tests.addresses import NOBODY
 from tests.facts import Facts
 from tests.limits import LIMIT
 from tests.memory import console, said
@@ -239,8 +240,8 @@ def test_nobody_there_is_said_and_there_is_still_a_prompt() -> None:
     output = console(kind=PromptConsole)
     stderr = output.environment.stderr
     assert isinstance(stderr, StringIO)
-    with Session(["127.0.0.1:1"], "db", listener=output) as session:
+    with Session([NOBODY], "db", listener=output) as session:
         interpreter = Interpreter(session, output)
         leave_when(lambda: "refused" in stderr.getvalue(), interpreter)
-        assert stderr.getvalue() == "notice: no node answers\n  127.0.0.1:1: cannot connect: connection refused\n"
+        assert stderr.getvalue() == f"notice: no node answers\n  {NOBODY}: cannot connect: connection refused\n"
         assert type_keys(interpreter, ".print still here\r") == "still here\n"

@@ -22,7 +22,7 @@ WATCH = Command("watchful SECONDS STATEMENT", "", lambda shell, arguments: None)
 COMPLETER = ShellCompleter(
     {**COMMANDS, "watchful": WATCH},
     lambda: Catalog([("table", "people", None), (None, "people", "name"), ("table", "Order Items", None)]),
-    dict.fromkeys(("NODE", "VOTER"), lambda: ["10.0.0.2:9001", "10.0.0.1:9001"]),
+    dict.fromkeys(("NODE", "VOTER"), lambda: ["n2.invalid:9001", "n1.invalid:9001"]),
 )
 
 
@@ -34,8 +34,8 @@ def offered(text: str) -> list[str]:
     ("text", "first"),
     [
         (".tran", [".transfer"]),
-        (".transfer ", [".transfer 10.0.0.1:9001", ".transfer 10.0.0.2:9001"]),
-        (".transfer 10.0.0.2", [".transfer 10.0.0.2:9001"]),
+        (".transfer ", [".transfer n1.invalid:9001", ".transfer n2.invalid:9001"]),
+        (".transfer n2.invalid", [".transfer n2.invalid:9001"]),
         (".mode js", [".mode json", ".mode jsonl"]),
         (".headers ", [".headers on", ".headers off"]),
         (".schema pe", [".schema people"]),
@@ -46,9 +46,9 @@ def offered(text: str) -> list[str]:
         (".mode json ", [".mode json --wrap"]),
         (".mode json --bl", [".mode json --blobs"]),
         (".mode json --blobs ", [".mode json --blobs hex", ".mode json --blobs base64"]),
-        (".transfer --away-from ", [".transfer --away-from 10.0.0.1:9001"]),
-        (".transfer --away-from 10.0.0.1:9001 10.0.0.2", [".transfer --away-from 10.0.0.1:9001 10.0.0.2:9001"]),
-        (".drain 10.0.0.1:9001 --force ", [".drain 10.0.0.1:9001 --force --dry-run"]),
+        (".transfer --away-from ", [".transfer --away-from n1.invalid:9001"]),
+        (".transfer --away-from n1.invalid:9001 n2.invalid", [".transfer --away-from n1.invalid:9001 n2.invalid:9001"]),
+        (".drain n1.invalid:9001 --force ", [".drain n1.invalid:9001 --force --dry-run"]),
         (".watchful 2 SELECT * FROM pe", [".watchful 2 SELECT * FROM people"]),
         (".watchful 2 ", [".watchful 2 SELECT"]),
         ("SELECT name FROM pe", ["SELECT name FROM people"]),

@@ -13,7 +13,7 @@ from dqshell.repl.console import footer
 
 def done(sql: str, *, rows: int | None = None, changed: int | None = None, seconds: float = 0.0123) -> RecentStatement:
     made = RecentStatement(Statement(sql))
-    made.rows, made.changed, made.seconds, made.node = rows, changed, seconds, "h:1"
+    made.rows, made.changed, made.seconds, made.node = rows, changed, seconds, "h.invalid:1"
     return made
 
 
@@ -36,13 +36,13 @@ def done(sql: str, *, rows: int | None = None, changed: int | None = None, secon
     ],
 )
 def test_it_says_what_became_of_the_statement(statement: RecentStatement, in_transaction: bool, text: str) -> None:
-    assert footer(statement, in_transaction, None) == f"{text} (12.3 ms, h:1)"
+    assert footer(statement, in_transaction, None) == f"{text} (12.3 ms, h.invalid:1)"
 
 
 def test_the_share_of_the_network_is_said_where_there_is_one_to_speak_of() -> None:
     statement = done("SELECT 1", rows=1)
-    assert footer(statement, False, 8.04) == "1 row (12.3 ms, 8.0 ms of it network, h:1)"
-    assert footer(statement, False, 0.2) == footer(statement, False, 20.0) == "1 row (12.3 ms, h:1)"
+    assert footer(statement, False, 8.04) == "1 row (12.3 ms, 8.0 ms of it network, h.invalid:1)"
+    assert footer(statement, False, 0.2) == footer(statement, False, 20.0) == "1 row (12.3 ms, h.invalid:1)"
 
 
 def test_where_rows_went_on_coming_the_time_is_that_of_the_first() -> None:
@@ -51,8 +51,8 @@ def test_where_rows_went_on_coming_the_time_is_that_of_the_first() -> None:
     assert "first" not in footer(statement, False, None)
     time.sleep(0.2)
     statement.ended()
-    assert footer(statement, False, None) == "2 rows (the first after 12.3 ms, h:1)"
+    assert footer(statement, False, None) == "2 rows (the first after 12.3 ms, h.invalid:1)"
 
 
 def test_a_long_time_is_in_seconds() -> None:
-    assert footer(done("SELECT 1", rows=1, seconds=2.5), False, 8.0) == "1 row (2.50 s, h:1)"
+    assert footer(done("SELECT 1", rows=1, seconds=2.5), False, 8.0) == "1 row (2.50 s, h.invalid:1)"

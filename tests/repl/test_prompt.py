@@ -11,6 +11,7 @@ from dqshell.driver.statement import Statement
 from dqshell.repl.appearance import prompt, text_of
 from dqshell.repl.continuation import Continuation
 from dqshell.repl.input import ended, is_complete, is_quit
+from tests.addresses import NOBODY
 
 
 def prompt_text(*arguments: Any, **more: Any) -> str:
@@ -19,30 +20,30 @@ def prompt_text(*arguments: Any, **more: Any) -> str:
 
 @pytest.fixture
 def session() -> Session:
-    return Session(["127.0.0.1:1"], "db")
+    return Session([NOBODY], "db")
 
 
 def test_without_a_connection_the_leader_is_shown_that_others_name(session: Session) -> None:
     assert prompt_text(session) == "db@(no leader)> "
-    assert prompt_text(session, "10.0.0.1:9001") == "db@10.0.0.1:9001> "
+    assert prompt_text(session, "n1.invalid:9001") == "db@n1.invalid:9001> "
 
 
 def test_a_read_only_session_says_so() -> None:
-    assert prompt_text(Session(["h:1"], "db", readonly=True), "h:1") == "db@h:1[read-only]> "
+    assert prompt_text(Session(["h.invalid:1"], "db", readonly=True), "h.invalid:1") == "db@h.invalid:1[read-only]> "
 
 
 def test_a_cluster_with_a_name_is_shown_by_it(session: Session) -> None:
-    assert prompt_text(session, "h:1", cluster="prod") == "prod/db@h:1> "
+    assert prompt_text(session, "h.invalid:1", cluster="prod") == "prod/db@h.invalid:1> "
 
 
 def test_a_name_cannot_steer_the_terminal() -> None:
-    assert prompt_text(Session(["h:1"], "d\x1b[2J\u202eb"), "h:1") == "d\\x1b[2J\\u202eb@h:1> "
+    assert prompt_text(Session(["h.invalid:1"], "d\x1b[2J\u202eb"), "h.invalid:1") == "d\\x1b[2J\\u202eb@h.invalid:1> "
 
 
 def test_a_narrow_terminal_leaves_room_to_type(session: Session) -> None:
     session.transaction.connected()
     session.transaction.succeeded(Statement("BEGIN"))
-    leader = "10.0.0.1:9001"
+    leader = "n1.invalid:9001"
     assert prompt_text(session, leader, columns=80) == f"db@{leader}*> "
     assert prompt_text(session, leader, columns=30) == "db*> "
     assert prompt_text(session, leader, columns=8) == "*> "

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Session
+from tests.addresses import NOBODY
 from tests.cli.program import COUNTING, command, surroundings
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of
@@ -288,9 +289,9 @@ def test_no_leader_is_waited_for_once_and_then_there_is_a_prompt(fresh_cluster: 
 
 
 def test_no_node_at_all_still_gives_a_prompt(tmp_path: Path) -> None:
-    with Terminal("-s", "127.0.0.1:1", "db", home=tmp_path) as terminal:
+    with Terminal("-s", NOBODY, "db", home=tmp_path) as terminal:
         assert terminal.prompt() == "db@(no leader)>"
-        assert "127.0.0.1:1: cannot connect: connection refused" in terminal.text
+        assert f"{NOBODY}: cannot connect: connection refused" in terminal.text
         assert terminal.run(".print still here") == ["still here"]
 
 

@@ -21,7 +21,7 @@ NAMES = Catalog(
     + [("index", "users_by_name", None)]
     + [(None, table, column) for table, columns in COLUMNS.items() for column in columns]
 )
-SOURCES = {"NODE": lambda: ["10.0.0.1:9001"], "DATABASE": lambda: ["app"]}
+SOURCES = {"NODE": lambda: ["n1.invalid:9001"], "DATABASE": lambda: ["app"]}
 FIRST = 6
 
 # The cursor is at the end, or at the bar.
@@ -162,7 +162,7 @@ WITH x AS (SELECT id AS a FROM users) SELECT * FROM  => x
 .set toolbar  => on
 .import file.csv  => users
 .schema  => users
-.drain  => 10.0.0.1:9001
+.drain  => n1.invalid:9001
 \d  => users
 \d u => users
 SHOW  => TABLES

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.sandbox import node
+from tests.addresses import NOBODY
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -67,7 +68,7 @@ def test_a_directory_that_is_not_writable_is_named(tmp_path: Path, free_port: in
 
 
 def test_wrong_arguments_are_answered_with_the_usage(launcher: list[str]) -> None:
-    code, said = run(launcher, 1, "127.0.0.1:1")
+    code, said = run(launcher, 1, NOBODY)
     assert code == node.USAGE
     assert "ID ADDRESS DIRECTORY" in said
 

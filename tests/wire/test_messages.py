@@ -93,7 +93,7 @@ def test_any_body_is_a_message_or_malformed(kind: int, schema: int, words: int, 
         (m.Prepare(0, "SELECT 1"), 1, "0300000004010000 0000000000000000 53454c4543542031 0000000000000000"),
         (m.Exec(0, 3), 0, "0100000005000000 0000000003000000"),
         (m.Query(1, 3, (7,)), 0, "0300000006000000 0100000003000000 0101000000000000 0700000000000000"),
-        (m.Add(2, "b:1"), 0, "020000000c000000 0200000000000000 623a310000000000"),
+        (m.Add(2, "b.invalid:1"), 0, "030000000c000000 0200000000000000 622e696e76616c69 643a310000000000"),
         (m.Assign(2, m.SPARE), 0, "020000000d000000 0200000000000000 0200000000000000"),
         (m.Cluster(), 0, "0100000010000000 0100000000000000"),
         (m.Describe(), 0, "0100000012000000 0000000000000000"),
@@ -245,8 +245,8 @@ def test_roles_have_names() -> None:
 
 def test_a_reader_hands_its_frames_to_the_decoder() -> None:
     reader = FrameReader()
-    reader.feed(m.encode(m.Server(1, "a:1")) + m.encode(m.Empty()))
+    reader.feed(m.encode(m.Server(1, "a.invalid:1")) + m.encode(m.Empty()))
     answers = []
     while (next_frame := reader.next_frame()) is not None:
         answers.append(m.decode_response(next_frame))
-    assert answers == [m.Server(1, "a:1"), m.Empty()]
+    assert answers == [m.Server(1, "a.invalid:1"), m.Empty()]

@@ -26,6 +26,7 @@ from dqshell.errors import (
     Outcome,
     RemoteProtocolError,
 )
+from tests.addresses import NOBODY
 from tests.driver.strangers import LEADS, answers, hangs_up, hangs_up_at_once, listener, nobody, resets, stays_silent
 from tests.facts import Facts
 from tests.limits import AT_ONCE, LIMIT
@@ -72,7 +73,7 @@ def has_ipv6() -> bool:
 def test_a_node_is_reached_over_tcp(family: int, at: str) -> None:
     with listener(answers(LEADS), family, at) as address, Connection.connect(address, LIMIT) as connection:
         leader = connection.leader()
-    assert (leader.id, leader.address) == (7, "127.0.0.1:9001")
+    assert (leader.id, leader.address) == (7, "peer.invalid:1")
 
 
 def test_a_node_is_reached_over_a_unix_socket(tmp_path: Path) -> None:
@@ -95,7 +96,7 @@ def test_a_silent_address_of_a_name_leaves_time_for_the_next(monkeypatch: pytest
         endpoints = [(host, int(port)) for host, _, port in (silent.rpartition(":"), address.rpartition(":"))]
         answer = [(socket.AF_INET, socket.SOCK_STREAM, 0, "", endpoint) for endpoint in endpoints]
         monkeypatch.setattr(_socket, "getaddrinfo", lambda *_, **__: answer)
-        with Connection.connect("two.addresses:1", 4.0) as connection:
+        with Connection.connect("two.invalid:1", 4.0) as connection:
             assert connection.leader().id == 7
 
 
@@ -139,10 +140,10 @@ def test_a_resolver_that_hangs(monkeypatch: pytest.MonkeyPatch) -> None:
         raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
 
     monkeypatch.setattr(_socket, "getaddrinfo", hang)
-    error = failure("a.name:9001", SOON)
+    error = failure("name.invalid:9001", SOON)
     over.set()
     assert isinstance(error, NodeUnreachable)
-    assert error.message == Facts("cannot resolve", "'a.name'", "timed out")
+    assert error.message == Facts("cannot resolve", "'name.invalid'", "timed out")
 
 
 def test_a_port_where_nobody_listens() -> None:
@@ -158,7 +159,7 @@ def test_a_network_that_cannot_be_reached(monkeypatch: pytest.MonkeyPatch) -> No
             return errno.EHOSTUNREACH
 
     monkeypatch.setattr(_socket, "socket", Unrouted)
-    error = failure("127.0.0.1:9001")
+    error = failure(NOBODY)
     assert isinstance(error, NodeUnreachable)
     assert error.message == "cannot connect: no route to host"
 
@@ -272,7 +273,7 @@ def test_a_peer_that_sends_one_byte_at_a_time_has_no_more_time_than_others() -> 
     ("address", "host", "port"),
     [
         ("10.0.0.1:9001", "10.0.0.1", 9001),
-        ("node:1", "node", 1),
+        ("node.invalid:1", "node.invalid", 1),
         ("[::1]:65535", "::1", 65535),
         ("[fe80::1%eth0]:9001", "fe80::1%eth0", 9001),
     ],
@@ -289,9 +290,9 @@ def test_an_address_has_a_host_and_a_port(address: str, host: str, port: int) ->
         ("node", "expected host:port"),
         (":9001", "expected host:port"),
         ("node:", "expected host:port"),
-        ("node:0", "from 1 to 65535"),
-        ("node:65536", "from 1 to 65535"),
-        ("one:9001 two:9001", "separate addresses by commas"),
+        ("node.invalid:0", "from 1 to 65535"),
+        ("node.invalid:65536", "from 1 to 65535"),
+        ("one.invalid:9001 two.invalid:9001", "separate addresses by commas"),
         ("node:-1", "expected host:port"),
         ("node:9001x", "expected host:port"),
         ("node:\u0661", "expected host:port"),

@@ -95,10 +95,10 @@ def test_mistakes_are_refused(text: str, fact: str) -> None:
         connect(A, "library", via=text)
 
 
-def test_only_the_missing_tunnels_are_advised() -> None:
-    via = Via({A: "127.0.0.1:19001"})
+def test_only_the_missing_tunnels_are_advised(free_port: int) -> None:
+    via = Via({A: f"127.0.0.1:{free_port}"})
     ssh, options = via.advice([A, B], [A]).splitlines()[1:]
     port = ssh.split()[2].partition(":")[0]
-    assert (port != "19001", ssh.count("-L")) == (True, 1)
-    assert options.split() == ["--via", f"{A}=127.0.0.1:19001", "--via", f"{B}=127.0.0.1:{port}"]
+    assert (port != str(free_port), ssh.count("-L")) == (True, 1)
+    assert options.split() == ["--via", f"{A}=127.0.0.1:{free_port}", "--via", f"{B}=127.0.0.1:{port}"]
     assert via.advice([A, B], [B]) == via.advice([A, B], []) == ""  # one is reached directly, or nothing is
