@@ -315,7 +315,7 @@ NOT_DIALLED = {
     "datadir/test_recovery.py": "[2001:db8::1]:9",
     "driver/test_declared.py": "ts:1",
     "driver/transport/test_certificate.py": "10.0.0.1",
-    "driver/transport/test_dial.py": "10.0.0.1 10.0.0.1:9001 [::1]:9001 [::1]:65535 [fe80::1%eth0]:9001",
+    "driver/transport/test_dial.py": "10.0.0.1 10.0.0.1:9001 [::1]:65535 [fe80::1%eth0]:9001",
     "driver/transport/test_tls.py": "10.0.0.1",
     "kube/test_changing.py": "192.0.2.1",
     "kube/test_values.py": "web:1",

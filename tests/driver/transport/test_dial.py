@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import _socket
 import errno
 import socket
 import struct
@@ -95,7 +94,7 @@ def test_a_silent_address_of_a_name_leaves_time_for_the_next(monkeypatch: pytest
     with listener(answers(LEADS)) as address, full() as silent:
         endpoints = [(host, int(port)) for host, _, port in (silent.rpartition(":"), address.rpartition(":"))]
         answer = [(socket.AF_INET, socket.SOCK_STREAM, 0, "", endpoint) for endpoint in endpoints]
-        monkeypatch.setattr(_socket, "getaddrinfo", lambda *_, **__: answer)
+        monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: answer)
         with Connection.connect("two.invalid:1", 4.0) as connection:
             assert connection.leader().id == 7
 
@@ -139,7 +138,7 @@ def test_a_resolver_that_hangs(monkeypatch: pytest.MonkeyPatch) -> None:
             over.wait(10.0)
         raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
 
-    monkeypatch.setattr(_socket, "getaddrinfo", hang)
+    monkeypatch.setattr(socket, "getaddrinfo", hang)
     error = failure("name.invalid:9001", SOON)
     over.set()
     assert isinstance(error, NodeUnreachable)
@@ -154,26 +153,26 @@ def test_a_port_where_nobody_listens() -> None:
 
 
 def test_a_network_that_cannot_be_reached(monkeypatch: pytest.MonkeyPatch) -> None:
-    class Unrouted(_socket.socket):
+    class Unrouted(socket.socket):
         def connect_ex(self, _):
             return errno.EHOSTUNREACH
 
-    monkeypatch.setattr(_socket, "socket", Unrouted)
+    monkeypatch.setattr(socket, "socket", Unrouted)
     error = failure(NOBODY)
     assert isinstance(error, NodeUnreachable)
     assert error.message == "cannot connect: no route to host"
 
 
 def test_a_machine_without_ipv6(monkeypatch: pytest.MonkeyPatch) -> None:
-    real = _socket.socket
+    real = socket.socket
 
     def no_ipv6(family: int, *more: int) -> socket.socket:
         if family == socket.AF_INET6:
             raise OSError(errno.EAFNOSUPPORT, "Address family not supported by protocol")
         return real(family, *more)
 
-    monkeypatch.setattr(_socket, "socket", no_ipv6)
-    assert isinstance(failure("[::1]:9001"), NodeUnreachable)
+    monkeypatch.setattr(socket, "socket", no_ipv6)
+    assert isinstance(failure("[::ffff:{}]:{}".format(*NOBODY.split(":"))), NodeUnreachable)
 
 
 def test_a_connection_that_is_never_established() -> None:
