@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from bisect import bisect_left
+from collections import deque
 from collections.abc import Iterator, Sequence
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from struct import error as struct_error
 
 from ..datadir.packed import PackedFolder
@@ -25,6 +26,7 @@ ELECTION, MEMBERS = "election", "members"
 
 _PAGES_PER_ENTRY = 20  # to look at this many pages of a table takes as long as to decode an entry
 _NODE_KEEPS = 10_000  # entries, at most
+_HELD = 32  # steps
 _VAGUE = 600.0  # seconds between two known times
 
 
@@ -53,7 +55,8 @@ def history(
     reader = _Reader(log, last, database, table, key)
     while first <= last:
         try:
-            yield from reader.steps(first)
+            steps = reader.steps(first)
+            yield from steps if isinstance(log.files, PackedFolder) else _in_order(steps)
             return
         except DamagedSegment as error:  # the next snapshot has the result of its entries
             first = reader.index
@@ -61,6 +64,18 @@ def history(
             change = Change("", UNREADABLE, None, None, None, why=f"{entries(first, end)} need {error.message}")
             yield Step(LogEvent(first, log.term), log.bounds(first)[1], database or "", [change])
             first = end + 1
+
+
+def _in_order(steps: Iterator[Step]) -> Iterator[Step]:
+    """Hold a few steps with estimated times back, so that none is later than the next one whose time is known."""
+    held: deque[Step] = deque()
+    for step in steps:
+        if step.is_exact:
+            held = deque(replace(one, time=step.time) if one.time > step.time else one for one in held)
+        held.append(step)
+        while held and (step.is_exact or len(held) > _HELD or len(step.changes) > _HELD**2):
+            yield held.popleft()
+    yield from held
 
 
 class _Reader:

@@ -1,7 +1,8 @@
 """One row and one table in an archive of 100,000 transactions:  ./dev bench archived_history [TRANSACTIONS [FOLDER]]
 
-Most transactions update a random row of a large table. Each 200th changes a row of a small one. The archive is copied
-after each 1,000. FOLDER keeps it for the next run. Time is CPU time, but that of the first line is by the clock.
+Most transactions write 50 random bytes to a random row of a large table, so the archive hardly compresses. Each 200th
+changes a small table, and each 5,000th another. The archive is copied after each 1,000. FOLDER keeps it for the next
+run. Time is CPU time, but that of the first line is by the clock.
 """
 
 from __future__ import annotations
@@ -29,7 +30,16 @@ _SCHEMA = (
     "CREATE TABLE small(id INTEGER PRIMARY KEY, n)",
     f"{_NUMBERS} INSERT INTO large SELECT i, 1000000, printf('%100d', 0) FROM s",
     "INSERT INTO small SELECT id, 0 FROM large WHERE id <= 10",
+    "CREATE TABLE rare AS SELECT 0 n",
 )
+
+
+def statement(at: int) -> str:
+    if at % 5000 == 333:
+        return f"UPDATE rare SET n = {at}"
+    if at % 200 == 0:
+        return f"UPDATE small SET n = {at} WHERE id = {1 + at // 200 % 10}"
+    return f"UPDATE large SET n = {10**6 + at}, v = {_TEXT} WHERE id = {1 + at * 7919 % 20000}"
 
 
 def build(path: Path, count: int) -> None:
@@ -38,13 +48,7 @@ def build(path: Path, count: int) -> None:
     database.connection.execute("PRAGMA synchronous=OFF")
     home.write(1, [database.run(*_SCHEMA) or b""])
     for first in range(2, count, _EACH):
-        statements = [
-            f"UPDATE large SET n = {10**6 + at}, v = {_TEXT} WHERE id = {1 + at * 7919 % 20000}"
-            if at % 200
-            else f"UPDATE small SET n = {at} WHERE id = {1 + at // 200 % 10}"
-            for at in range(first, first + _EACH)
-        ]
-        home.write(first, [database.run(one) or b"" for one in statements])
+        home.write(first, [database.run(statement(at)) or b"" for at in range(first, first + _EACH)])
         with Store(str(path / "archive")) as store:
             copy_new(DataPlace(str(home), "node"), store, Copied())
         for old in [*sorted(home.path.glob("0*"))[:-1], *home.path.glob("snapshot*")]:
@@ -62,7 +66,7 @@ def measure(path: Path, count: int) -> None:
         with ProcessPoolExecutor(1) as pool:  # a program that is measured inherits the size of its parent
             pool.submit(build, path, count).result()
     print(f"archive: {sum(map(os.path.getsize, (path / 'archive').iterdir())) / 1e6:.0f} MB")
-    for selection in "small --key 3", "small", "large --key 17":
+    for selection in "rare --key 1", "small --key 3", "large --key 17":
         command = [PROGRAM, "history", "-q", "--directory", str(path / "archive"), "--table", *selection.split()]
         run, begun = Run(command), monotonic()
         with subprocess.Popen(command, stdout=subprocess.PIPE) as process:

@@ -47,3 +47,14 @@ def test_a_time_in_a_row_is_that_of_its_entry(times: list[float]) -> None:
 def test_the_other_times_are_near_and_do_not_run_backwards(times: list[float]) -> None:
     assert times[3:] == sorted(times[3:])
     assert all(abs(time - number) < 3 for number, time in list(enumerate(times))[3:])
+
+
+def test_an_estimate_is_not_later_than_the_next_known_time(tmp_path: Path) -> None:
+    """The segment was written to for a day, but its first entries within a minute."""
+    (tmp_path / "home").mkdir()
+    home, database = Home(tmp_path / "home"), Recorded(tmp_path / "library")
+    statements = f"CREATE TABLE t AS SELECT {BEGIN} at", "CREATE TABLE u(a)", f"UPDATE t SET at = {BEGIN + MINUTE}"
+    os.utime(home.write(1, [database.run(one) or b"" for one in statements]), (BEGIN + 86400, BEGIN + 86400))
+    os.utime(home.path / "metadata1", (BEGIN, BEGIN))
+    with open_log(DataPlace(str(home), "home")) as log:
+        assert [step.time - BEGIN for step in history(log, 1, 3)] == [0, MINUTE, MINUTE]

@@ -268,6 +268,8 @@ GUEST = "INSERT INTO users(name) VALUES ('guest')"
         ((WITH_KEY, GRANT, BOB, "INSERT INTO users VALUES (2, 'bob', 7)"), [2]),
         ((WITH_KEY, GRANT, BOB, GUEST, BOB), [2, 5]),
         ((WITH_KEY, "UPDATE grants SET user_id = 1", BOB, GUEST), [2]),
+        ((WITH_KEY, (BOB, GUEST, "INSERT INTO grants VALUES (2, 2, 'read')"), "UPDATE users SET seen = 1"), [2]),
+        ((WITH_KEY, BOB, GUEST, "INSERT INTO grants VALUES (7, 2, 'guest')"), [2, 3]),
     ],
 )
 def test_no_row_is_attached_to_a_stranger(tmp_path: Path, statements, back: list[int], partial: bool) -> None:

@@ -21,6 +21,7 @@ from ...past.history import Step
 from ...past.log import Log, open_rest
 from ...past.reach import reach_of
 from ...past.selection import LeftOut, Selection, product_of, tables_at_end
+from ...products import Product, by_name
 from ...render.json_text import json_of
 from ...shell_command import shell_command
 from ..framework.call import Call
@@ -111,7 +112,7 @@ def history(
         if database is not None and database not in log.databases() and not is_damaged:
             advice = f"Its databases: {', '.join(log.databases()) or 'none'}."
             raise ProgrammingError(f"{directory} has no changes of a database {database!r}", advice=advice)
-        watch = _Watch(log, hides_secrets)
+        watch = _Watch(log, hides_secrets, by_name(call.product))
         steps = watch(found)
         if summary:
             show_summary(console, steps, with_database=database is None)
@@ -162,8 +163,10 @@ def _tell_left_out(console: Console, left_out: LeftOut) -> None:
 class _Watch:
     """Passes the steps on, perhaps without their secrets. Then it tells what they lack, or what is not certain."""
 
-    def __init__(self, log: Log, hides_secrets: bool) -> None:
+    def __init__(self, log: Log, hides_secrets: bool, product: Product | None) -> None:
+        """`product`: the one that the user has named. Before a snapshot, the tables may not tell."""
         self._log = log
+        self._product = product
         self._hides_secrets = hides_secrets
         self._is_empty = True
         self._has_unknown = self._has_masked = False
@@ -181,7 +184,7 @@ class _Watch:
             self.transactions += bool(step.database)
             if step.event.index > committed and step.database:
                 self._doubtful = self._doubtful or step.event.index
-            if self._hides_secrets and (product := product_of(step.tables)):
+            if self._hides_secrets and (product := product_of(step.tables) or self._product):
                 changes = [masked(one, product) for one in step.changes]
                 self._has_masked |= changes != list(step.changes)
                 yield replace(step, changes=changes)

@@ -9,7 +9,7 @@ from ...driver import Value
 from ...driver.statement import fold
 from ...render.literals import expression, identifier
 from ...render.values import sanitize
-from .parents import Parents
+from .parents import Parents, name_of
 from .plan import Plan
 from .present import Present, Reference, Table
 from .rows import UndoneRow
@@ -45,7 +45,7 @@ class Checks:
             if reference.child == table.name:
                 yield from self._parent(reference, row)
             if reference.parent == table.name:
-                yield from self._children(reference, row)
+                yield from self._children(table, reference, row)
         if self._partial and row.before:
             self._guess_parents(table, row)
 
@@ -84,11 +84,17 @@ class Checks:
     def _parent(self, reference: Reference, row: UndoneRow) -> Iterator[Check]:
         """Check that a row refers to the same one as it did."""
         key = values_of(row.before, reference.columns)
-        if key is None or key == values_of(row.after, reference.columns):
+        if key is None:
+            return
+        table = self._present.table(reference.parent)
+        assert table
+        undone = self._rows(reference.parent, reference.to, key, after=False)
+        if key == values_of(row.after, reference.columns) and not row.is_replaced:
+            # Its old values may belong to another parent with the same key.
+            self.needs += [(row, one) for one in undone if one is not row and _may_be_another(table, one)]
             return
         name = f"{identifier(reference.parent)} {sanitize(', '.join(map(expression, key)))}"
         lost = f"it refers to {name}, which is gone or may be another row by now"
-        undone = self._rows(reference.parent, reference.to, key, after=False)
         if undone:
             self.needs += [(row, one) for one in undone if one is not row]
             if undone[0].entry > row.entry:
@@ -97,8 +103,6 @@ class Checks:
                     yield lost, _ALWAYS
             return
         parent = self._parents.meant(reference, key, row.entry)
-        table = self._present.table(reference.parent)
-        assert table
         if not parent.is_known:
             yield f"it refers to {name}, and the log does not tell whether that is the same row", _ALWAYS
         elif table.name in self._plan.created or self._rows(table.name, reference.to, key, after=True):
@@ -107,17 +111,17 @@ class Checks:
             same = [matches(reference.to, key), has_values(table, parent.values)]
             yield lost, f"NOT {exists(table.name, ' AND '.join(filter(None, same)))}"
 
-    def _children(self, reference: Reference, row: UndoneRow) -> Iterator[Check]:
-        """Check that no later row refers to a key that goes."""
+    def _children(self, table: Table, reference: Reference, row: UndoneRow) -> Iterator[Check]:
+        """Check that no later row refers to a row that goes."""
         key = values_of(row.after, reference.to)
         if key is None or reference.child in self._plan.created:
             return
-        if self._rows(reference.parent, reference.to, key, after=False) or (row.before and not self._partial):
-            return  # the key remains, or the result shows what has become of those rows
         children = self._rows(reference.child, reference.columns, key, after=True)
-        self.needs += [(row, one) for one in children if one is not row]
-        if row.before:
-            return
+        remains = self._rows(reference.parent, reference.to, key, after=False)
+        if not remains or _may_be_another(table, row):
+            self.needs += [(row, one) for one in children if one is not row]
+        if not row.is_replaced and (remains or row.before):
+            return  # they keep their parent, or the result shows what has become of them
         parent = identifier(reference.parent)
         same = " AND ".join(  # the parent's collation counts
             f"p.{identifier(to)} = c.{identifier(column)}"
@@ -148,3 +152,8 @@ class Checks:
                 if found := values_of(row.after if after else row.before, columns):
                     index.setdefault(loosely(found), []).append(row)
         return index.get(loosely(values), [])
+
+
+def _may_be_another(table: Table, row: UndoneRow) -> bool:
+    """Whether the row that has this key now may be another than the one before."""
+    return row.is_replaced or name_of(table, row.before or {}) != name_of(table, row.after or {})

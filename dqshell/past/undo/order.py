@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from graphlib import CycleError, TopologicalSorter
 
 from .present import Reference, Table
 from .rows import UndoneRow
@@ -50,17 +49,20 @@ def order_rows(
         if one.child == one.parent == table.name:
             for child, parent in _pairs(rows, one.columns, new, one.to, of_before=False):
                 graph[parent].append(child)
-    aside: list[UndoneRow] = []
-    while any(graph.values()):
-        try:
-            return list(TopologicalSorter(graph).static_order()), aside
-        except CycleError as error:
-            cycle = error.args[1]  # each comes before the next
-            at = next((at for at, row in enumerate(cycle[:-1]) if row.before and row.after), 0)
-            graph[cycle[at + 1]].remove(cycle[at])
-            if cycle[at].before:
-                aside.append(cycle[at])
-    return rows, aside
+    order: dict[UndoneRow, None] = {}
+    aside: dict[UndoneRow, None] = {}
+    for start in rows:  # depth first; a row that is on the path already closes a circle
+        path = {} if start in order else {start: iter(graph[start])}
+        while path:
+            row = next(reversed(path))
+            earlier = next(path[row], None)
+            if earlier is None:
+                order[path.popitem()[0]] = None
+            elif earlier in path:
+                aside[earlier] = None
+            elif earlier not in order:
+                path[earlier] = iter(graph[earlier])
+    return list(order), [row for row in aside if row.before]
 
 
 def _pairs(

@@ -63,7 +63,7 @@ class Parents:
         changes = [one for at, one in later.changes.get(loosely(key), ()) if since <= at < (until or at + 1)]
         if not changes:
             now = None if until else self._present.find(table.name, reference.to, key)
-            return Parent(_name(table, now or {}), is_known=later.unknown < since)
+            return Parent(name_of(table, now or {}), is_known=later.unknown < since)
 
         def with_key(fields: Fields | None) -> Fields | None:
             return fields if fields and loosely([fields.get(one) for one in reference.to]) == loosely(key) else None
@@ -75,11 +75,11 @@ class Parents:
             after = with_key(change.after)
             if is_lost:
                 is_lost = after is None or any(after.get(name) != value for name, value in row.items())
-            elif after is None or any(after.get(name) != value for name, value in _name(table, row).items()):
+            elif after is None or any(after.get(name) != value for name, value in name_of(table, row).items()):
                 is_lost = True
             else:
                 row = after
-        return Parent(row if is_lost else _name(table, row), is_lost, later.unknown < since)
+        return Parent(row if is_lost else name_of(table, row), is_lost, later.unknown < since)
 
     def _read(self, reference: Reference) -> _Later:
         found = self._later.get((reference.parent, reference.to))
@@ -99,7 +99,7 @@ class Parents:
         return found
 
 
-def _name(table: Table, row: Fields) -> Fields:
+def name_of(table: Table, row: Fields) -> Fields:
     """The values that tell a row from another that got its id."""
     if not table.is_keyed_by_rowid:
         return {}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from dataclasses import dataclass, field
 
 from ...driver.statement import fold
@@ -110,7 +110,7 @@ def _plan_schema(plan: Plan, present: Present, rows: dict[str, list[UndoneRow]],
             plan.last.append(str(one.before["sql"]))
 
 
-def _is_used(name: str, present: Present, new_names: set[object]) -> bool:
+def _is_used(name: str, present: Present, new_names: Container[object]) -> bool:
     """Whether a later index, trigger or foreign key belongs to this table."""
     later = present.rows("SELECT 1 FROM sqlite_master WHERE tbl_name = ? AND name != tbl_name AND sql NOT NULL", name)
     return bool(later) or any(one.parent == name and one.child not in new_names for one in present.references)

@@ -23,6 +23,7 @@ class UndoneRow:
     """A row, or the definition of a table, index, view or trigger. It is to become `before` again.
 
     `entry`: the first one that changed it. `conflict`: why it cannot be taken back, if the log already shows that.
+    `is_replaced`: it was deleted, and another row got its key.
     """
 
     table: str
@@ -32,6 +33,7 @@ class UndoneRow:
     after: Fields | None
     entry: int
     conflict: str = ""
+    is_replaced: bool = False
 
     @property
     def changed(self) -> list[str]:
@@ -163,6 +165,7 @@ def _add(found: dict[Hashable, UndoneRow], change: Change, index: int, rows: lis
         return
     if change.change != SCHEMA and _differ(row.after, change.before, only_common=True):
         row.conflict = f"an entry before {index} changed it, too, and is not taken back"
+    row.is_replaced |= row.before is not None and change.before is None
     row.after = change.after
 
 

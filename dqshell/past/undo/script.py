@@ -22,7 +22,7 @@ from .parents import Parents
 from .plan import Plan, TablePlan
 from .present import Present, Table
 from .rows import UndoneRow
-from .terms import exists, has_key, has_values, is_as_left, is_back, joined, key_of, label, label_in_trigger
+from .terms import exists, has_key, has_values, is_back, joined, key_of, label, label_in_trigger
 
 _SCHEMA = "'the schema'"
 _FAILED = "nothing was taken back: see the list above; --partial takes back what it can"
@@ -141,14 +141,17 @@ class Script:
             if aside:
                 where = f"{has_key(table, row)} AND {self._may(table, row)}"
                 yield f"UPDATE{policy} {name} SET {', '.join(aside)} WHERE {where};"
+        is_parent = any(one.parent == table.name for one in self._present.references)
         for row in plan.rows:
             may = self._may(table, row)
-            where = is_as_left(table, row) if self._partial else has_key(table, row)
+            where = has_key(table, row)  # the checks have compared its values; triggers may have changed them since
             values = {one: expression((row.before or {})[one]) for one in row.changed if one in table.columns}
             if row.before is None:
                 yield f"DELETE FROM {name} WHERE {where} AND {may};"
             elif row.after is None:
-                if not (self._partial and table.rowid in key_of(table, row)) or table.name in self._watched:
+                if self._partial and is_parent:  # if a trigger has taken its key, fail rather than use that row
+                    may += f" AND NOT {is_back(table, row)}"
+                elif not (self._partial and table.rowid in key_of(table, row)) or table.name in self._watched:
                     may += f" AND NOT {exists(table.name, has_key(table, row))}"
                 if table.rowid:  # if it is taken, NULL chooses another one
                     free = f"NOT {exists(table.name, f'{table.rowid} = {row.rowid}')}"
@@ -156,7 +159,7 @@ class Script:
                 columns = ", ".join(map(identifier, values))
                 yield f"INSERT{policy} INTO {name}({columns}) SELECT {', '.join(values.values())} WHERE {may};"
             elif values:
-                if table.name in self._watched and not self._partial:  # a trigger may have done it
+                if table.name in self._watched or self._partial:  # a trigger or an earlier undo may have done it
                     may += f" AND NOT {is_back(table, row)}"
                 changed = ", ".join(f"{identifier(one)} = {value}" for one, value in values.items())
                 yield f"UPDATE{policy} {name} SET {changed} WHERE {where} AND {may};"
