@@ -155,8 +155,9 @@ def prove_without(step: ProofStep, target: Target, listener: Listener) -> str:
             listener.notice(f"{_failure(address, error)}. {transfer.likely_causes(address)}")
         return f"proven: {_listed(group)} can commit without {step.node.address}; {proof.leaders[-1]} leads"
     findings = [_failure(address, error) for address, error in proof.failed.items()]
-    for leader in [address for address in candidates if address in proof.heard]:
-        findings += [f"{one} does not hear {leader}" for one in candidates if one not in proof.heard[leader]]
+    able = [address for address in candidates if address not in proof.failed]
+    for leader in [address for address in able if address in proof.heard]:
+        findings += [f"{one} does not hear {leader}" for one in able if one not in proof.heard[leader]]
     moved = f". The leadership has moved to {proof.leaders[-1]}" if proof.has_moved else ""
     causes = [transfer.likely_causes(address) for address in proof.failed] or [transfer.CHECK_THE_NETWORK]
     raise Refused(

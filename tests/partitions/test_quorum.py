@@ -88,7 +88,6 @@ def test_a_mute_voter_is_found_before_another_one_goes(site: Site, words: list[s
     assert done.stderr == Facts("not proven", f"{c.address} could not take the leadership", "firewalls", "lags")
 
 
-@pytest.mark.slow
 def test_a_lagging_voter_is_found_until_it_has_caught_up(site: Site) -> None:
     leader, b, c = site.by_role()
     site.slow(c)
