@@ -10,8 +10,8 @@ UNITS = Path(__file__).parent.parent / "packages" / "systemd"
 
 
 def commands(service: Path, instance: str, **changed: str) -> list[list[str]]:
-    """The words of each ExecStart, by the rules of systemd.service(5). `changed` replaces variables."""
-    text = service.read_text("utf-8").replace("%i", instance)
+    """The words of each command, by the rules of systemd.service(5). `changed` replaces variables."""
+    text = service.read_text("utf-8").replace("%i", instance).replace("\\\n", " ")
     variables = dict(re.findall(r"^Environment=(\w+)=(.*)$", text, re.MULTILINE)) | changed
 
     def expanded(word: str) -> list[str]:
@@ -19,5 +19,5 @@ def commands(service: Path, instance: str, **changed: str) -> list[list[str]]:
             return variables[word[1:]].split()
         return [re.sub(r"\$\$|\$\{(\w+)\}", lambda found: variables[found[1]] if found[1] else "$", word)]
 
-    lines = re.findall(r"^ExecStart=(.*)$", text, re.MULTILINE)
+    lines = re.findall(r"^Exec(?:Start|StopPost)=-?(.*)$", text, re.MULTILINE)
     return [[part for word in shlex.split(line) for part in expanded(word)] for line in lines]

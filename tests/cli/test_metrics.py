@@ -103,16 +103,3 @@ def test_the_alerts_in_the_documentation_fire(tmp_path: Path) -> None:
             ["promtool", "test", "rules", str(tmp_path / "loud.yml")], capture_output=True, check=False
         )
         assert done.returncode != 0, f"{name} is silent"
-
-
-@pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="there is no systemd-analyze")
-@pytest.mark.parametrize("page", ["monitoring", "archive"])
-def test_systemd_accepts_the_units_in_the_documentation(tmp_path: Path, page: str) -> None:
-    text = PAGE.with_name(f"{page}.md").read_text()
-    units = re.findall(r"/etc/systemd/system/([\w.-]+)\W[^\[]*(\[.*?)(?=^```$|^#)", text, re.MULTILINE | re.DOTALL)
-    assert [name.rpartition(".")[2] for name, _ in units] == ["service", "timer"]
-    for name, unit in units:
-        (tmp_path / name).write_text(unit.replace("=dqshell ", "=/bin/true "))
-    check_units = ["systemd-analyze", "verify", *(str(tmp_path / name) for name, _ in units)]
-    done = subprocess.run(check_units, capture_output=True, text=True, check=False)
-    assert (done.returncode, done.stderr) == (0, "")

@@ -1,0 +1,59 @@
+"""The units for systemd do what they say. tests/deb has them in the installed package."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from tests.addresses import NOBODY
+from tests.archive.recorded_node import RecordedNode
+from tests.cli.program import within
+from tests.config.machines import MICROK8S
+from tests.on_path import with_dqshell
+from tests.units import UNITS, commands
+
+
+@pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="there is no systemd-analyze")
+def test_systemd_accepts_them(tmp_path: Path) -> None:
+    for unit in UNITS.iterdir():
+        text = unit.read_text().replace("=dqshell ", "=true ")
+        (tmp_path / unit.name.replace("@", "@lxd")).write_text(text)
+    words = ["systemd-analyze", "verify", "--man=no", *map(str, tmp_path.iterdir())]
+    done = subprocess.run(words, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stderr) == (0, "")
+
+
+def succeeds(lines: list[list[str]], variables: dict[str, str]) -> bool:
+    return all(subprocess.run(words, env=variables, check=False).returncode == 0 for words in lines)
+
+
+def test_the_archive_service_finds_a_product_and_writes_metrics(tmp_path: Path) -> None:
+    node = RecordedNode(tmp_path)
+    node.run("INSERT INTO books(title) VALUES ('Solaris')")
+    node.save()
+    shutil.copytree(node.path, tmp_path / MICROK8S.lstrip("/"))
+    to, metrics = tmp_path / "with a space", tmp_path / "metrics"
+    metrics.mkdir()
+    # The first command makes the default folder on this machine.
+    _, *lines = commands(UNITS / "dqshell-archive@.service", "microk8s", TO=str(to), METRICS=str(metrics))
+    assert succeeds(lines, with_dqshell(tmp_path, DQSHELL_ROOT=str(tmp_path)))
+    assert within("--directory", str(to), "library", "SELECT title FROM books").stdout == "Solaris\n"
+    [file] = metrics.iterdir()
+    assert file.name == "microk8s-archive-dqlite.prom"
+    assert f'dqlite_archive_gaps{{archive="{to}"}} 0\n' in file.read_text()
+
+
+def test_the_metrics_service_reports_a_dead_cluster_and_fails_only_without_metrics(tmp_path: Path) -> None:
+    config, metrics = tmp_path / "config.toml", tmp_path / "metrics"
+    config.write_text(f"[clusters.my-app]\nservers = '{NOBODY}'\nwait = 0\n")
+    variables = with_dqshell(tmp_path, DQSHELL_CONFIG=str(config))
+    lines = commands(UNITS / "dqshell-metrics@.service", "my-app", METRICS=str(metrics))
+    assert succeeds(lines, variables)
+    written = (metrics / "my-app-dqlite.prom").read_text()
+    assert 'dqlite_has_leader{cluster="my-app"} 0\n' in written
+    config.write_text("")
+    assert not succeeds(lines, variables)
+    assert (metrics / "my-app-dqlite.prom").read_text() == written
