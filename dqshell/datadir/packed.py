@@ -58,7 +58,7 @@ class PackedFolder(Folder):
         run = runs[self._choose(runs)]
         if run[0].first > 1 and not self.bases(run):
             first, last = self.missing() or (1, run[0].first - 1)
-            before = f" --at {first - 1} has what was before the gap." if first > 1 else ""
+            before = f" dqshell sql --at {first - 1} has what was before the gap." if first > 1 else ""
             raise Error(
                 f"{self.path} has a gap: without {entries(first, last)}, no later moment can be rebuilt",
                 advice=f"Run dqshell archive again: it copies what the node still has.{before}",

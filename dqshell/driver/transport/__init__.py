@@ -35,22 +35,20 @@ def dialer(
     transport = transport or ("tls" if tls else "tcp")
     if transport not in TRANSPORTS:
         raise ConfigurationError(f"no transport {transport!r}", advice=f"There are: {', '.join(TRANSPORTS)}.")
-    reach = _dialer(transport, tls, passphrase, http_hosts or {}, via)
-    return reach if via is None else via.marking(reach)
-
-
-def _dialer(
-    transport: str, tls: Tls, passphrase: Callable[[str], str] | None, http_hosts: Mapping[str, str], via: Via | None
-) -> Dial:
     if transport == "tcp":
-        return dial if via is None else via.dial
+        return dial if via is None else via.marking(via.dial)
     from .tls import Client
 
-    if transport == "tls":
-        return Client(tls, passphrase, via=via).dial
-    from ...products import UPGRADES
+    upgrade = None
+    if transport != "tls":
+        from ...products import UPGRADES
+
+        upgrade = UPGRADES[transport]
+    secured: Dial = Client(tls, passphrase, newest_only=upgrade is not None and upgrade.tls_1_3, via=via).dial
+    if via is not None:
+        secured = via.marking(secured)
+    if upgrade is None:
+        return secured
     from .upgrade import Upgrade
 
-    upgrade = UPGRADES[transport]
-    client = Client(tls, passphrase, newest_only=upgrade.tls_1_3, via=via)
-    return Upgrade(client.dial, upgrade.paths, http_hosts, upgrade.checks_host).dial
+    return Upgrade(secured, upgrade.paths, http_hosts or {}, upgrade.checks_host).dial

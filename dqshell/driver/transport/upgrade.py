@@ -85,7 +85,7 @@ class Upgrade:
         """The Host header. A server that checks it knows no names, so it gets the address that a name has led to."""
         if address in self._hosts or not self._checks_host or _IP_ADDRESS.fullmatch(address):
             return self._hosts.get(address, address)
-        return stream.peer_address or address
+        return address if stream.is_relayed else stream.peer_address or address  # never the end of a tunnel
 
 
 def _refusal(status: int, reason: str, body: str, address: str) -> NodeUnreachable:
