@@ -10,13 +10,16 @@ from pathlib import Path
 import pytest
 import yaml
 
+from dqshell.driver import Session
 from dqshell.kube import kine
 from dqshell.kube.compaction import health_problems
 from dqshell.kube.protobuf import encode_field
 from tests.cli.program import Running as Program
-from tests.cli.program import within
+from tests.cli.program import command, surroundings, within
+from tests.conftest import STEADY_LATENCY_MS, ClusterFactory
 from tests.kube.conftest import File, Running
 from tests.kube.table import BEGUN, ENCRYPTED, encode, lease, managed, owned_by, terminating, thing
+from tests.screen import Screen
 
 APPLIED = {"annotations": {"kubectl.kubernetes.io/last-applied-configuration": '{"stringData":{"p":"hunter2"}}'}}
 SECRET = thing("Secret", "shop/db", APPLIED, data={"p": "aHVudGVyMg=="})
@@ -204,3 +207,23 @@ def test_mistakes_get_a_message(live: Running, file: File, free_port: int) -> No
 
 def test_a_database_called_kube_still_takes_sql(live: Running) -> None:
     assert within(*live.servers, "kube", "SELECT 7").stdout == "7\n"
+
+
+@pytest.mark.slow
+def test_the_screen_shows_the_writers_and_outlives_the_cluster(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
+    node = fresh_cluster(1, STEADY_LATENCY_MS)
+    with Session(node.addresses, "k8s", create=True) as session:
+        live = Running(session)
+        words = command("kube", "top", "--watch", "0.1", "--wait", "0.1", *live.servers)
+        with Screen(words, surroundings(TERM="xterm"), tmp_path, columns=80) as screen:
+
+            def expect(text: str) -> None:
+                screen.wait_for(lambda: any(text in line for line in screen.lines), text)
+
+            expect("revision 2;")
+            live.put(lease(time.time()))
+            expect("leases kube-node-lease/node-1")
+            node.kill(1)
+            expect("no leader")
+            node.start(1)
+            expect("revision 3;")
