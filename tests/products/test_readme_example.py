@@ -1,0 +1,36 @@
+"""The README shows what `health` says about a broken MicroK8s: here, real nodes with TLS and the files of one."""
+
+import re
+from pathlib import Path
+
+from tests.cli.program import within
+from tests.config.machines import MICROK8S, cluster_yaml, write
+from tests.conftest import LATENCY_MS, running_sandbox
+
+README = Path(__file__).parents[2] / "README.md"
+COMMAND = "$ sudo dqshell -C microk8s health\n"
+
+
+def test_the_readme_shows_the_health_of_a_broken_microk8s(launcher, tmp_path):
+    shown = README.read_text("utf-8").partition(COMMAND)[2].partition("```")[0]
+    with running_sandbox(3, LATENCY_MS, launcher, tls=True) as sandbox:
+        here = sandbox.nodes[0]
+        backend = tmp_path / MICROK8S.lstrip("/")
+        backend.parent.mkdir(parents=True)
+        backend.symlink_to(here.home)
+        for name, text in {
+            "cluster.yaml": cluster_yaml(sandbox.addresses, [node.id for node in sandbox.nodes]),
+            "info.yaml": f"Address: {sandbox.addresses[0]}\nID: {here.id}\nRole: 0\n",
+            "cluster.crt": Path(sandbox.cert).read_text(),
+            "cluster.key": Path(sandbox.key).read_text(),
+        }.items():
+            write(tmp_path, f"{MICROK8S}/{name}", text)
+        sandbox.stop(1)
+        sandbox.kill(2)
+
+        done = within("-C", "microk8s", "health", DQSHELL_ROOT=str(tmp_path))
+        shown = re.sub(r"[\d.]+(\d):19001", lambda match: sandbox.addresses[int(match[1]) - 1], shown)
+        assert (" ".join(done.stdout.split()), done.code) == (" ".join(shown.split()), 3)
+
+        sandbox.start(1)  # as it advises
+        assert within("-C", "microk8s", "leader", "--fresh", DQSHELL_ROOT=str(tmp_path)).code == 0
