@@ -46,6 +46,15 @@ def records(text: str) -> list:
         "New York City,big/ Bern,small",
         "a1,left/ a2,right",
         "Solaris/ Eden",
+        "Solaris,Lem",
+        "unknown,Solaris/ 1961,Eden",
+        "Ada,?/ Bob,30",
+        "1,Solaris,soon/ 2,Eden,5",
+        "Ada,2000/ Bob,1500",
+        "ada,Lovelace/ Bob,Ross",
+        "iPhone,Apple/ Galaxy,Samsung",
+        "A,Excellent/ B,Good",
+        "Иван,Москва/ Пётр,Казань",
     ],
 )
 def test_a_row_is_not_taken_for_names(text: str) -> None:
@@ -68,6 +77,13 @@ def test_a_row_is_not_taken_for_names(text: str) -> None:
         "wann,was/ 2024-01-31,regen",
         "first_one,second_one/ left,right",
         "key,value/ color,value",
+        "Prénom,Ville/ Jean,Paris",
+        "Имя,Город/ Иван,Москва",
+        "名前,都市/ 太郎,東京",
+        "Straße,PLZ/ Weg 2,D-1234",
+        "FIRSTNAME,SURNAME/ Ada,King",
+        "Province,1/22/20,1/23/20/ Hubei,4,5",
+        "kraj,2020-01,2020-02/ PL,1.5,2.5",
     ],
 )
 def test_names_are_recognized(text: str) -> None:
@@ -90,6 +106,22 @@ def test_an_export_without_a_header_loses_no_row_in_a_new_table(ending, run, dat
     counts = [run(database, f"SELECT count(*) FROM {t}").stdout for t in ("again", "named", "dotted", "dotted_named")]
     assert counts == ["3\n", "2\n", "3\n", "2\n"]
     assert "header" not in run("export", database, "books", "-o", file, "-H").stderr
+
+
+def test_an_exported_row_that_looks_like_names_stays_a_row(run, database, tmp_path) -> None:
+    try:
+        os.setxattr(tmp_path, "user.test", b"1")
+    except (AttributeError, OSError):
+        pytest.skip("this file system has no extended attributes")
+    run(database, "CREATE TABLE t (key, value); INSERT INTO t VALUES ('key', 'value'), ('a', 1)")
+    run("export", database, "t", "-o", "t.csv")
+    done = run("import", database, "t.csv", "--table", "new")
+    assert (done.code, done.stderr) == (2, Facts("exported without a header", "--columns"))
+    assert run("import", database, "t.csv", "--table", "t").code == 0
+    assert run(database, "SELECT count(*) FROM t").stdout == "4\n"
+    (tmp_path / "t.csv").write_text("name,count\n" + (tmp_path / "t.csv").read_text())
+    assert run("import", database, "t.csv", "--table", "new").code == 0
+    assert run(database, "SELECT count(name) FROM new").stdout == "2\n"
 
 
 def test_an_export_is_private_on_request(run, database) -> None:

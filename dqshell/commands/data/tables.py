@@ -10,6 +10,7 @@ import click
 from ...config.schema import number
 from ...errors import ExitCode, InterfaceError
 from ...files import exporting
+from ...files.header_mark import mark_headerless
 from ...files.importing import run
 from ...files.importing.reading import form_of
 from ...files.importing.source import ImportSource
@@ -237,4 +238,6 @@ def export(
             size = exporting.export_to_file(export, settings, path, check, private)
             if size is not None:
                 lacks_header = not settings.headers and settings.mode in _WITH_HEADER
+                if lacks_header and size:
+                    mark_headerless(path)
                 console.notice(f"{path}: {size:,} bytes" + ", without a header (-H adds one)" * lacks_header)

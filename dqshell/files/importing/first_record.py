@@ -2,10 +2,13 @@
 
 Each field is compared with those below it:
 
-    a word above numbers or dates                   a name
-    a number, a date or an address above its like   a value; but years above other numbers are names
-    a text that its column has again                a value
-    other texts                                     a name only if it is spelled like one, unlike the others
+    a usual name above numbers or dates      a name
+    a number, a date or an address           a value; but several years or dates above numbers are names
+    another word above numbers or dates      a name, unless it stands for a missing value
+    a text that its column has again         a value
+    other texts                              names only if one is usual, or all are spelled as programs spell names
+
+The first line of this table that fits a field decides.
 """
 
 from __future__ import annotations
@@ -14,31 +17,19 @@ import re
 from collections.abc import Sequence
 
 from ...errors import InterfaceError
+from .usual_names import is_usual_name
 
 _ROWS = 200
 _SHOWN = 60  # characters
-_NULLS = frozenset(("", "\\n", "null", "none", "na", "n/a", "nan", "-"))
+_NULLS = frozenset(("", *r"\n null none nil na n/a n.a. #n/a nan inf -inf - -- ? unknown missing pending tbd".split()))
 _KINDS = {
     "year": r"(19|20)\d\d",
-    "date": r"\d{1,4}[-/.]\d\d?[-/.]\d{1,4}([ T]\d.*)?|\d\d?:\d\d\b.*",
+    "date": r"\d{1,4}[-/.]\d\d?[-/.]\d{1,4}([ T]\d.*)?|(19|20)\d\d-\d\d|\d\d?:\d\d\b.*",
     "number": r"[-+$€£]?\.?\d[\d.,' ]*([eE][-+]?\d+)?%?",
     "truth": r"(?i)true|false",
     "address": r"[^@\s]+@[^@\s]+\.\w+|\w+://\S+|/\S+/\S+",
     "code": r"(?i)\\\\?x[0-9a-f]*|[0-9a-f]{8}[0-9a-f-]{8,}|[\[{].*[:,].*[\]}]",
 }
-
-# Words of which most headers have one, and few values do.
-_USUAL = frozenset(
-    """account action active address age album amount answer artist author balance body brand category city class code
-    col color colour column comment company content cost count country created currency customer data date datum day
-    department description detail domain duration email end event field file first gender genre group header host id
-    index info item job key kind label land lang language last level line link location login mail message model month
-    name no nom nombre nome note nr number order ort owner parent password path person phone place position price
-    product qty quantity question rank rating reason region remark result role score sex size sku source stadt start
-    state status street subject summary tag target task team term text time timestamp titel title total town type unit
-    updated url user username uuid val value version vorname weight word year zip""".split()
-)
-_LAST = ("code", "date", "description", "id", "name", "number", "status", "title", "type")  # as in "Book Title"
 
 
 def check_names(records: Sequence[tuple[int, Sequence[object]]]) -> None:
@@ -59,17 +50,30 @@ def _are_names(first: Sequence[str], rows: Sequence[Sequence[str]]) -> bool:
         for place, field in enumerate(first)
         if field.lower() not in _NULLS
     ]
-    kinds = [(_kind(field), set(map(_kind, below))) for field, below in columns]
-    if any(not kind and below and "" not in below for kind, below in kinds):
+    kinds = [(field, _kind(field), set(map(_kind, below))) for field, below in columns]
+    above_values = [field for field, kind, below in kinds if not kind and below and "" not in below]
+    if any(map(is_usual_name, above_values)):
         return True
-    if any(kind and (kind != "year" or not below - {"year"}) for kind, below in kinds):
+    periods = [field for field, kind, below in kinds if kind in ("year", "date") and below - {kind} == {"number"}]
+    is_series = len(periods) > 1 or any(is_usual_name(field) for field, _ in columns)
+    if any(kind and not (is_series and field in periods) for field, kind, _ in kinds):
         return False
-    unusual = [(field, below) for field, below in columns if not _has_usual_word(field)]
+    return bool(above_values or periods) or _are_texts_names(columns)
+
+
+def _are_texts_names(columns: Sequence[tuple[str, Sequence[str]]]) -> bool:
+    """Decide for texts above texts. Each comes with those below it."""
+    unusual = [(field, below) for field, below in columns if not is_usual_name(field)]
     if any(field in below for field, below in unusual):
         return False
-    if not rows or (len(columns) > 1 and not unusual) or any(kind == "year" for kind, _ in kinds):
+    if len(columns) > 1 and not unusual:
         return True
-    return any(_is_spelled_as_name(field, below) for field, below in columns)
+    if any(is_usual_name(field) and not (below and all(map(is_usual_name, below))) for field, below in columns):
+        return True
+    spelled = [_is_spelled_as_name(field, below) for field, below in columns]
+    if any(len(field) == 1 for field, _ in columns):  # as in a list of grades
+        return all(spelled)
+    return any(spelled) and all(_spelling(field) for field, _ in columns)
 
 
 def _kind(text: str) -> str:
@@ -77,16 +81,7 @@ def _kind(text: str) -> str:
     return next((kind for kind, pattern in _KINDS.items() if re.fullmatch(pattern, text)), "")
 
 
-def _has_usual_word(text: str) -> bool:
-    words = [word.lower() for word in re.findall(r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])", text)]
-    if not 0 < len(words) <= 3:
-        return False
-    return words[-1] in _LAST or all(word in _USUAL or word.removesuffix("s") in _USUAL for word in words)
-
-
 def _is_spelled_as_name(field: str, below: Sequence[str]) -> bool:
-    if _has_usual_word(field) and not (below and all(map(_has_usual_word, below))):
-        return True
     if re.fullmatch(r"[a-zA-Z]\d?", field):
         return len(field) == 1 or not any(text[0] == field[0] for text in below)
     spelling = _spelling(field)

@@ -27,6 +27,7 @@ from ...errors import (
 )
 from ...output.console import Console
 from ...output.progress import Progress
+from ..header_mark import is_headerless
 from .delimited import OpenFields
 from .dialect import Form
 from .json_records import UnknownKeys, json_text, parse
@@ -163,6 +164,11 @@ class Import:
         plan = self._plan
         known = None if self._session.is_missing() else self._table.ordinary_columns()
         names_columns = plan.header or (known is None and not plan.columns)
+        if names_columns and not plan.header and is_headerless(source.path):
+            raise InterfaceError(
+                f"line 1 is a row: {source.name} was exported without a header",
+                advice="Name the columns: --columns NAME,... Or export it again with -H.",
+            )
         width = len(plan.columns) or (0 if names_columns else len(known or ()))
         names = [name for name, _ in known or ()]
         records = open_records(source, plan.form, width, names_columns, self._console.notice, names)
@@ -207,7 +213,7 @@ class Import:
         if first is None:
             return known, []
         names = [] if isinstance(first[1], OpenFields) else _names(records.fields(first))
-        if not _are_columns(names, known):
+        if not _are_columns(names, known) or is_headerless(source.path):
             return known, [first]
         self._console.notice("the first record names the columns, and is not imported (-H)")
         self._has_found_names = True  # without -H, it is one of the records to skip
