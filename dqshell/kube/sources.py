@@ -103,7 +103,7 @@ def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: 
     log = stack.enter_context(open_newest(places))
     index, notice = (log.last, "") if at is None else _entry_at(log, database, at)
     node = stack.enter_context(open_moment(log, database, index, "file"))
-    source = Source(_table(stack, node, database, path), notices=[notice] * bool(notice))
+    source = Source(_table(stack, node, database, path), notices=[notice] * bool(notice) + log.left_out())
     if log.loss and at is None:
         source.is_damaged = True
         source.notices.append(f"lost because of damage: {log.loss.described(database)}")

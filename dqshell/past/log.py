@@ -5,7 +5,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 
 from ..datadir.data_owner import steady
@@ -16,7 +16,7 @@ from ..draft import explained
 from ..driver import VOTER
 from ..errors import InterfaceError
 from ..interrupts import look
-from ..storage.chain import chain
+from ..storage.chain import Chain, chain
 from ..storage.configuration import MOST, StoredMember, decode_snapshot_meta
 from ..storage.damage import Damaged, Finding
 from ..storage.files import Folder
@@ -26,6 +26,7 @@ from ..storage.names import META, Closed, complete_snapshots
 from ..storage.pages import Sizes, read_snapshot
 from ..storage.segments import Entry, Frames
 from ..storage.source import ByteSource
+from ..storage.stale import StaleWatch
 from .outline import Effect, read_effect, read_outline
 
 _COPYING = 5.0  # seconds
@@ -77,7 +78,7 @@ class Log:
     `segments` and `ends` have the file and the last entry of each segment, and `times` the time of that entry. Segments
     of an archive have a time for several entries, and are there several times.
     `members`: those before the first entry, if known. `damage`: why the log ends early, or lacks older entries.
-    `loss`: the entries after its end that damage makes unreadable.
+    `loss`: the entries after its end that damage makes unreadable. `stale`: open segments of an older copy.
 
     `is_lazy`: unpack a segment of an archive only when its pages are needed. Damage is found only then.
 
@@ -90,13 +91,11 @@ class Log:
         names = files.names()
         self.snapshots = complete_snapshots(names)
         chosen = chain(files, self.snapshots[-1].index if self.snapshots else 0)
-        self.first, self.last, self.term = chosen.first, chosen.first - 1, 0
-        self.events: list[LogEvent] = []
-        self.damage: list[Finding] = []
-        reader = (_OutlineReader if is_lazy else LogReader)(files, chosen, self.damage.append, self._take)
-        if isinstance(reader, _OutlineReader):
-            reader.take_effect = self._add
-        reader.read()
+        reader = self._read(chosen, is_lazy)
+        self.stale = self._watch.stale()
+        if self.stale:
+            opened = [name for name in chosen.opened if all(name != one.file for one in self.stale)]
+            reader = self._read(replace(chosen, opened=opened), is_lazy)
         if self.last < chosen.covered:  # the last entries are damaged, but the snapshot has their result
             self.first, self.last, self.term = chosen.covered + 1, chosen.covered, self.snapshots[-1].term
             self.events.clear()
@@ -115,11 +114,24 @@ class Log:
         self.members = self._earlier_members()
         self.loss = reader.loss(self.last, 0) if reader.ended else None
 
+    def _read(self, chosen: Chain, is_lazy: bool) -> LogReader:
+        self.first, self.last, self.term = chosen.first, chosen.first - 1, 0
+        self.events: list[LogEvent] = []
+        self.damage: list[Finding] = []
+        self._watch = StaleWatch(self.files, self.snapshots)
+        self._reader = (_OutlineReader if is_lazy else LogReader)(self.files, chosen, self.damage.append, self._take)
+        if isinstance(self._reader, _OutlineReader):
+            self._reader.take_effect = self._add
+        self._reader.read()
+        return self._reader
+
     def _take(self, source: ByteSource, entry: Entry) -> None:
         look()
         if self.damage and self.damage[-1].first <= entry.index <= self.damage[-1].last:
             return
-        self._add(entry.index, entry.term, read_effect(source, entry))
+        effect = read_effect(source, entry)
+        self._watch.see(self._reader.file, source, entry, effect[0])
+        self._add(entry.index, entry.term, effect)
 
     def _add(self, index: int, term: int, effect: Effect) -> None:
         if index != self.last + 1:  # older entries are damaged, so their successors do not tell everything
@@ -156,6 +168,10 @@ class Log:
         if isinstance(self.files, PackedFolder):
             return ", and ".join(f"{min(run[0].first, run[0].last)} to {run[-1].last}" for run in self.files.runs())
         return f"{self.first} to {self.last}"
+
+    def left_out(self) -> list[str]:
+        """A notice for each stale segment."""
+        return [f"{one.file} is left out: {one.what}" for one in self.stale]
 
     @property
     def certain_from(self) -> int:

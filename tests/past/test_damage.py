@@ -6,10 +6,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.storage.directory import read_directory
+from dqshell.storage.segments import COMMAND
 from tests.archive.recorded_node import RecordedNode
 from tests.cli.program import within
 from tests.facts import Facts
-from tests.storage.build import flip
+from tests.storage.build import ONE, Database, Home, command, encode_snapshot_meta, flip, page, segment, snapshot_data
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -64,3 +66,23 @@ def test_a_damaged_snapshot_is_named(node: RecordedNode, tmp_path: Path) -> None
     done = within("--directory", str(to), "--at", "25", "library", "SELECT 1")
     assert (done.code, done.stderr) == (2, Facts(path.stem, "damaged"))
     assert "TMPDIR" not in done.stderr
+
+
+@pytest.mark.parametrize("sign", ["term", "snapshot", "log"])
+def test_an_open_segment_of_an_older_copy_is_left_out_as_inspect_does(sign: str, tmp_path: Path) -> None:
+    home, file = Home(tmp_path), Database(tmp_path / "library.db")
+    first = file.run("CREATE TABLE t (a)")
+    older = file.run("INSERT INTO t VALUES (zeroblob(3000))")
+    newer = file.run("INSERT INTO t VALUES (zeroblob(30000))")
+    term = 2 if sign == "term" else 1
+    if sign == "snapshot":
+        (tmp_path / "snapshot-1-3-77").write_bytes(snapshot_data(library=(file.path.read_bytes(), b"")))
+        (tmp_path / "snapshot-1-3-77.meta").write_bytes(encode_snapshot_meta(ONE))
+    else:
+        home.write(1, [first, older, newer], term)
+    file.path.unlink()
+    stale = [command("library", [2], [page(1)]), *[older] * (sign != "term")]
+    (tmp_path / "open-1").write_bytes(segment([(1, COMMAND, data) for data in stale]) + bytes(4096))
+    assert [one.kind for one in read_directory(str(home)).damage] == ["misplaced"]
+    done = within("--directory", str(home), "library", "SELECT sum(length(a)) FROM t")
+    assert (done.stdout, done.stderr) == ("33000\n", Facts("open-1 is left out"))

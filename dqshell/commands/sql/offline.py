@@ -70,6 +70,8 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
         address = name if at is None else f"entry-{index}"
         node = stack.enter_context(open_moment(log, database, index, address))
         console.progress("")
+        for notice in log.left_out():
+            console.notice(notice)
         if log.loss:
             console.notice(f"lost because of damage: {log.loss.described(database)}")
         readonly = ""

@@ -1,0 +1,75 @@
+"""Find open segments of an older copy, for a reader that does not collect pages.
+
+`read_directory` decides which ones are stale, but it reads everything. So it is asked only if an entry looks older than
+those before it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+
+from .damage import Damaged, Finding
+from .directory import read_directory
+from .files import Folder
+from .header import is_older
+from .names import SnapshotName
+from .pages import Collector, read_snapshot
+from .segments import Entry, Frames
+from .source import ByteSource
+
+_HEADER = 100  # bytes
+
+
+class StaleWatch:
+    """Sees each entry of a log, in order. `snapshots`: the complete ones, the newest last."""
+
+    def __init__(self, files: Folder, snapshots: Sequence[SnapshotName]) -> None:
+        self._files = files
+        self._snapshot = snapshots[-1] if snapshots else None
+        self._term = self._snapshot.term if self._snapshot else 0
+        self._headers: dict[str, bytes] = {}  # the last one of each database
+        self._is_suspect = False
+
+    def see(self, file: str, source: ByteSource, entry: Entry, frames: Frames | None) -> None:
+        """Note an entry of this file, and the pages that it writes. Raises Damaged."""
+        is_watched = file.startswith("open-") and not (self._snapshot and entry.index <= self._snapshot.index)
+        self._is_suspect |= is_watched and entry.term < self._term
+        self._term = max(self._term, entry.term)
+        if frames and 1 in frames.numbers:
+            header = source.read(frames.at + frames.numbers.index(1) * frames.page_size, _HEADER)
+            if is_watched:
+                before = self._headers.get(frames.database) or self._in_snapshot(frames.database)
+                self._is_suspect |= is_older(header, before)
+            self._headers[frames.database] = header
+
+    def stale(self) -> list[Finding]:
+        """The open segments that are no part of the log. Raises OSError."""
+        damage = read_directory(self._files).damage if self._is_suspect else []
+        return [one for one in damage if one.kind == "misplaced"]
+
+    def _in_snapshot(self, database: str) -> bytes:
+        found = _FirstPage(database)
+        if self._snapshot:
+            with suppress(_Found, Damaged, OSError), self._files.source(self._snapshot.file) as source:
+                read_snapshot(source, found)
+        return found.page
+
+
+class _Found(Exception):
+    """The rest of the snapshot is not needed."""
+
+
+class _FirstPage(Collector):
+    """Keeps the first page of a database's main file. A WAL, which older servers add, is not read."""
+
+    def __init__(self, database: str) -> None:
+        self.database = database
+        self.page = b""
+
+    def wants(self, database: str, number: int) -> bool:
+        return (database, number) == (self.database, 1)
+
+    def take(self, _database: str, _number: int, page: bytes) -> None:
+        self.page = page
+        raise _Found
