@@ -38,6 +38,11 @@ def run(cluster, database, tmp_path, monkeypatch):
         ("backup DB -o copy", "backup DB copy"),
         ("import DB books.csv books", "import DB books.csv --table books"),
         ("export DB books out.csv", "export DB books -o out.csv"),
+        ("import DB books books.csv", "import DB --table books books.csv"),
+        ("nodes --endpoints=http://NODE", "nodes -s NODE"),
+        ("DB --csv --header 'SELECT 1'", "DB -f csv -header 'SELECT 1'"),
+        ("DB --command 'SELECT 1'", "DB -e 'SELECT 1'"),
+        ("'SELECT 1' -d DB", "DB 'SELECT 1'"),
     ],
 )
 def test_the_line_that_is_named_works(guess, line, run, cluster, database):
@@ -47,7 +52,29 @@ def test_the_line_that_is_named_works(guess, line, run, cluster, database):
     assert run(f"{line} --dry-run" if "drain" in line else line).code == 0
 
 
-@pytest.mark.parametrize(("word", "meant"), [("version", "--version"), ("databases", ".databases"), ("xDB", "test")])
+@pytest.mark.parametrize(
+    ("guess", "line"),
+    [("transfer --to 127.0.0.1:1", "transfer 127.0.0.1:1"), ("shop restore copy.db", "restore copy.db shop")],
+)
+def test_the_line_that_is_named_means_the_same(guess, line):
+    assert within(*guess.split()).stderr.endswith(f"hint: Type: dqshell {line}\n")
+
+
+@pytest.mark.parametrize(
+    "guess", ["shop .dump -o dump.sql", "export shop books --input books.csv", "remove 127.0.0.1:1 127.0.0.1:2"]
+)
+def test_no_line_is_named_that_would_do_something_else(guess):
+    done = within(*guess.split())
+    assert (done.code, "Type:" in done.stderr) == (2, False)
+
+
+def test_help_shows_no_empty_default():
+    assert '""' not in within("import", "--help").stdout
+
+
+@pytest.mark.parametrize(
+    ("word", "meant"), [("tables", ".tables"), ("version", "--version"), ("databases", ".databases"), ("xDB", "test")]
+)
 def test_a_word_that_is_no_database_is_an_error_without_any_input(word, meant, run):
     assert run("DB 'SELECT * FROM books'").code == 0  # from now on, its name is known here
     done = run(word)

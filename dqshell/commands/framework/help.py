@@ -70,6 +70,12 @@ def _section(page: click.HelpFormatter, title: str, rows: Iterable[tuple[str, st
             page.write_dl(found)
 
 
+def _row(option: click.Option, ctx: click.Context) -> tuple[str, str] | None:
+    """An option and its help. An empty default is none, though recent releases of click show it."""
+    row = option.get_help_record(ctx)
+    return row and (row[0], row[1].removesuffix('  [default: ""]'))
+
+
 def overview(width: int) -> str:
     """The help for the whole program."""
     page = _Page(width)
@@ -93,11 +99,11 @@ def explanation(entry: Entry, width: int) -> str:
     page.write_usage(f"dqshell {entry.name}", f"[OPTIONS] {command.arguments}".rstrip())
     page.write_paragraph()
     _text(page, command.text)
-    own = [option.get_help_record(ctx) for option in command.options if not is_among(option, connection_options)]
+    own = [_row(option, ctx) for option in command.options if not is_among(option, connection_options)]
     _section(page, "Options", [*own, ("-h, --help", "show this help")])
     if entry.name == "sql":
         title = "For the connection and messages, also of other commands"
-        _section(page, title, [option.get_help_record(ctx) for option in options_of(connection_options)])
+        _section(page, title, [_row(option, ctx) for option in options_of(connection_options)])
     elif len(own) < len(command.options):
         page.write("\nFor the connection and messages (-C, -s, -q, ...): see dqshell sql --help\n")
     _section(

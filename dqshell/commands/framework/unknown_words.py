@@ -25,7 +25,8 @@ _COMMANDS = {
     **dict.fromkeys(("snapshot", "save"), "backup"),
     **dict.fromkeys(("shell", "connect", "open", "query", "exec"), "sql DATABASE"),
     "version": "--version",
-    "databases": "sql DATABASE .databases",
+    **{name: f"sql DATABASE .{name}" for name in ("databases", "tables")},
+    "completion": "completion bash",
 }
 # Other words that are typed at a prompt.
 _HINTS = {
@@ -51,15 +52,14 @@ def mistaken_words(words: Sequence[str], typed: Sequence[str]) -> ConfigurationE
         return None
     meant, command = probable_command(first), COMMANDS.get(second)
     if first == "help":
-        better = [*(probable_command(second).split()[:1] if probable_command(second)[:1].isalpha() else ()), "--help"]
+        better = [*(word for word in probable_command(second).split()[:1] if word in COMMANDS), "--help"]
     elif first in ("completion", "completions"):
-        line = f'eval "$(_DQSHELL_COMPLETE={second if second in ("zsh", "fish") else "bash"}_source dqshell)"'
-        return ConfigurationError(
-            f"{first!r} is not a command", advice=f"Put this into your shell's start file: {line}"
-        )
+        return ConfigurationError(f"{first!r} is not a command", advice=_how_to_complete(second))
     elif command is not None:
-        is_database = not meant and first != "get" and "DATABASE" in command.load().arguments.partition(" ")[0]
-        better = [second, *([first] if is_database else ()), *rest]
+        kinds = [one.type.name for one in command.load().positional]
+        if not meant and first != "get" and "DATABASE" in kinds:
+            rest.insert(kinds.index("DATABASE"), first)
+        better = [second, *rest]
     elif second.endswith(".sql") or os.path.isfile(second):
         better = [first, *(word for file in (second, *rest) for word in ("--read", file))]
     elif meant in COMMANDS:
@@ -75,6 +75,15 @@ def mistaken_words(words: Sequence[str], typed: Sequence[str]) -> ConfigurationE
     )
 
 
+def _how_to_complete(shell: str) -> str:
+    if shell not in ("bash", "zsh", "fish"):
+        return "Tab works in bash, zsh and fish. For the line that sets it up, type: dqshell completion bash"
+    command = f"_DQSHELL_COMPLETE={shell}_source dqshell"
+    return "Put this into your shell's start file: " + (
+        f"{command} | source" if shell == "fish" else f'eval "$({command})"'
+    )
+
+
 def mistaken_database(word: str, known: Sequence[str] = ()) -> ConfigurationError | None:
     """The error that there is no such database, if its name probably means something else, or a `known` one."""
     if os.path.isfile(word):
@@ -86,13 +95,19 @@ def mistaken_database(word: str, known: Sequence[str] = ()) -> ConfigurationErro
         advice = f"Type: {shell_command('dqshell', '-s', word, 'DATABASE')}"
         return ConfigurationError(f"{word!r} is a server, not a database", advice=advice)
     others = [name for name in known if name.rstrip(_DIGITS) != word.rstrip(_DIGITS)]  # shop2 is no mistake for shop
-    if meant := probable_command(word) or next(iter(get_close_matches(word, others, 1, 0.8)), ""):
+    near = get_close_matches(word, others, 1, 0.8) or [one for one in others if _letters(one) == _letters(word)]
+    if meant := probable_command(word) or next(iter(near), ""):
         create = shell_command("dqshell", "sql", "--", word)
         return ConfigurationError(
             f"{word!r} is neither a command nor a database",
             advice=f"Did you mean {meant}? For a new database of that name: {create}",
         )
     return None
+
+
+def _letters(name: str) -> list[str]:
+    """What stays the same if keys are swapped, or Shift is held."""
+    return sorted(name.lower())
 
 
 def unknown_at_prompt(word: str, commands: Collection[str]) -> InterfaceError:
