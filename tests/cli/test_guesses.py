@@ -12,12 +12,13 @@ from tests.cli.program import within
 @pytest.fixture
 def run(cluster, database, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     (tmp_path / "mig.sql").write_text("INSERT INTO books VALUES ('Emma');\n")
     (tmp_path / "books.csv").write_text("Emma\n")
 
-    def run(line, stdin=""):
+    def run(line, stdin="", **more):
         words = shlex.split(line.replace("DB", database).replace("NODE", cluster.addresses[0]))
-        return within(*words, stdin=stdin, DQSHELL_SERVERS=cluster.addresses[0], XDG_STATE_HOME=str(tmp_path))
+        return within(*words, stdin=stdin, DQSHELL_SERVERS=cluster.addresses[0], XDG_STATE_HOME=str(tmp_path), **more)
 
     assert run("DB 'CREATE TABLE books (title)'").code == 0
     return run
@@ -76,7 +77,7 @@ def test_help_shows_no_empty_default():
     ("word", "meant"), [("tables", ".tables"), ("version", "--version"), ("databases", ".databases"), ("xDB", "test")]
 )
 def test_a_word_that_is_no_database_is_an_error_without_any_input(word, meant, run):
-    assert run("DB 'SELECT * FROM books'").code == 0  # from now on, its name is known here
+    assert run("DB 'SELECT * FROM books'", DQSHELL_CREATE="").code == 0  # from now on, its name is known here
     done = run(word)
     assert done.code == 2
     assert meant in done.stderr.partition("Did you mean")[2]

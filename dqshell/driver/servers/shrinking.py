@@ -70,4 +70,7 @@ class Shape:
         """The advice that makes DUMP safe."""
         ends = "ends auto_vacuum, and " if self.auto_vacuum else ""
         command = shell_command("dqshell", "sql", "--yes", "--", database, f"{_FIXED_SIZE}; {GROW}" if ends else GROW)
-        return f"This {ends}makes copies safe until the next VACUUM. It leaves 4 MB of free pages:\n  {command}"
+        return (
+            f"This {ends}makes copies safe until the next VACUUM. It leaves 4 MB of free pages. Add your -C or -s:\n"
+            f"  {command}"
+        )
