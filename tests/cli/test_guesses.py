@@ -55,14 +55,14 @@ def test_the_line_that_is_named_works(guess, line, run, cluster, database):
 
 @pytest.mark.parametrize(
     ("guess", "line"),
-    [("transfer --to 127.0.0.1:1", "transfer 127.0.0.1:1"), ("shop restore copy.db", "restore copy.db shop")],
+    [("transfer --to a.invalid:9001", "transfer a.invalid:9001"), ("shop restore copy.db", "restore copy.db shop")],
 )
 def test_the_line_that_is_named_means_the_same(guess, line):
     assert within(*guess.split()).stderr.endswith(f"hint: Type: dqshell {line}\n")
 
 
 @pytest.mark.parametrize(
-    "guess", ["shop .dump -o dump.sql", "export shop books --input books.csv", "remove 127.0.0.1:1 127.0.0.1:2"]
+    "guess", ["shop .dump -o dump.sql", "export shop books --input books.csv", "remove a.invalid:9001 b.invalid:9001"]
 )
 def test_no_line_is_named_that_would_do_something_else(guess):
     done = within(*guess.split())
