@@ -86,3 +86,5 @@ def test_an_open_segment_of_an_older_copy_is_left_out_as_inspect_does(sign: str,
     assert [one.kind for one in read_directory(str(home)).damage] == ["misplaced"]
     done = within("--directory", str(home), "library", "SELECT sum(length(a)) FROM t")
     assert (done.stdout, done.stderr) == ("33000\n", Facts("open-1 is left out"))
+    if sign != "snapshot":
+        assert within("history", "--directory", str(home)).stderr == Facts("open-1 is left out")

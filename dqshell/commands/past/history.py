@@ -195,6 +195,8 @@ class _Watch:
         """Returns FAILED if damage has made the list shorter. Raises Error if it has made rows unknown."""
         log = self._log
         lost = [log.loss.described(selection.database)] if log.loss else []
+        for notice in log.left_out():
+            console.notice(notice)
         if self._is_empty:
             console.notice(f"no changes in entries {log.first} to {log.last} match")
         if self._has_masked:
