@@ -196,7 +196,7 @@ def test_what_cannot_be_meant_is_refused_before_anything_is_done(into: Into) -> 
         done = into.run("a,b,A\n1,2,3\n", *words)
         assert (done.code, done.first) == (2, Facts("error: the column 'a'", "more than once"))
     done = into.run("1,2\n", "--table", "")
-    assert (done.code, done.first) == (2, Facts("table", "no name"))
+    assert (done.code, done.stderr) == (2, Facts("error: the table", "no name"))
     into.sql("DROP TABLE t")
     many = ",".join(map(str, range(256)))
     for data, name in ((f"{many}\n", "data.csv"), (json.dumps({str(key): 1 for key in range(256)}), "data.jsonl")):
