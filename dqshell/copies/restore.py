@@ -138,7 +138,7 @@ class Restore:
     def __str__(self) -> str:
         tables = [table for table in self.source.tables if not table.is_shadow]
         count = f"{len(tables)} table" + "s" * (len(tables) != 1)
-        rows = sum(table.count for table in tables)
+        rows = self._total  # a virtual table has its rows in shadow tables
         how = "in batches" if self.in_batches else "in one transaction"
         text = f"{self.source.path} ({count}, {rows} row{'s' * (rows != 1)}) is restored into {self.database}, {how}"
         if self.replaces:
