@@ -18,6 +18,10 @@ from .dialect import Form, check_header
 from .records import Record, Records, Tell
 from .source import ImportSource
 
+_GET_IT = (
+    "Save the sheet as csv. Or install openpyxl 3.1.3 or newer: pip install -U openpyxl, pipx inject dqshell openpyxl, "
+    "or, from Debian 13 on, apt install python3-openpyxl."
+)
 _MOST_TEXTS = 1 << 28  # bytes of unpacked texts, which are loaded together
 _MOST = 1 << 30  # bytes of an unpacked sheet
 _MUCH = 1 << 26  # bytes that take several seconds
@@ -91,13 +95,12 @@ def _read(source: ImportSource, name: str, skip_lines: int, width: int, tell: Te
     from zipfile import ZipFile
 
     try:
-        from openpyxl import load_workbook
+        from openpyxl import __version__, load_workbook
         from openpyxl.utils import get_column_letter
     except ImportError:
-        raise InterfaceError(
-            "reading spreadsheets needs openpyxl, which is not installed",
-            advice="Install it: pip install openpyxl, or pipx inject dqshell openpyxl. Or save it as csv.",
-        ) from None
+        raise InterfaceError("reading spreadsheets needs openpyxl, which is not installed", advice=_GET_IT) from None
+    if [int(part) for part in re.findall(r"\d+", __version__)] < [3, 1, 3]:
+        raise InterfaceError(f"openpyxl {__version__} is too old: it reads durations as dates", advice=_GET_IT)
     # openpyxl warns about parts that it ignores, and about a number that it replaces with the text #VALUE!.
     warnings.filterwarnings("ignore", module="openpyxl")
     warnings.filterwarnings("error", r"Cell \w+ is marked as a date")
