@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator, Sequence
 from contextlib import closing
 from itertools import pairwise
@@ -41,7 +42,7 @@ def check_archive(
             progress(f"checking entries {base + 1} to {end}")
             with closing(Copies()) as copies:
                 found = read_and_check(files.during(base, end), copies, progress)
-            problems += [f"{one.file}: {one.what}" for one in found.damage if one.kind != "behind"]
+            problems += [f"{_name(files, one.file)}: {one.what}" for one in found.damage if one.kind != "behind"]
         if len(problems) > known:
             continue
         part = part_of(files, run)
@@ -59,7 +60,12 @@ def _check_files(files: PackedFolder, run: Sequence[Closed], base: int) -> Itera
             if error.errno:
                 raise
             if segment.last <= base:  # the others are reported with their moments
-                yield f"{segment.file}: {str(error).rpartition(f'{SUFFIX}: ')[2]}"
+                yield f"{segment.file}{SUFFIX}: {str(error).rpartition(f'{SUFFIX}: ')[2]}"
             continue
         if ends != sorted(ends) or ends[-1:] != [segment.last] or ends[0] < segment.first:
-            yield f"{segment.file}: it is damaged: its first lines name other entries"
+            yield f"{segment.file}{SUFFIX}: it is damaged: its first lines name other entries"
+
+
+def _name(files: PackedFolder, name: str) -> str:
+    """The name that a file has in the archive."""
+    return name + SUFFIX if os.path.exists(os.path.join(files.path, name + SUFFIX)) else name

@@ -12,7 +12,7 @@ trigger rolls back earlier, these tables are gone, and all statements that chang
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from ...driver.statement import fold
 from ...render.literals import expression, identifier
@@ -27,6 +27,7 @@ from .terms import exists, has_key, has_values, is_back, joined, key_of, label, 
 _SCHEMA = "'the schema'"
 _FAILED = "nothing was taken back: see the list above; --partial takes back what it can"
 _STALE = "nothing was taken back: the tables or triggers are not those in the data directory"
+_TOGETHER = 1 << 14  # characters of checks in one statement
 _EVENTS = {"INSERT": [("new", 1)], "DELETE": [("old", -1)], "UPDATE": [("old", -1), ("new", 1)]}
 
 
@@ -53,7 +54,8 @@ class Script:
         yield "CREATE TEMP TABLE undo_differs(what PRIMARY KEY, why);"
         yield "-- 1. Check that the rows are as they were left."
         yield from self._check_schema()
-        yield from self._check_rows()
+        yield from _record("undo_stays", self._check_rows())
+        yield from self._hold_dependents()
         yield from map(_ended, plan.first)
         yield from self._watch()
         yield "-- 2. Change them."
@@ -61,17 +63,14 @@ class Script:
             yield from self._changes(one)
         yield from map(_ended, plan.last)
         yield "-- 3. Check that they are as before, and that no others have changed."
-        yield from self._check_result()
+        yield from _record("undo_differs", self._check_result())
+        yield from self._check_others()
         yield "-- 4. List what is wrong, and decide."
         yield from self._verdict()
         yield "COMMIT;"
 
     def _stays(self, what: str, why: str, condition: str = "1") -> str:
-        text = expression(f" stays as it is: {why}" if self._partial else f": {why}")
-        return f"INSERT OR IGNORE INTO undo_stays SELECT {what}, {text} WHERE {condition};"
-
-    def _differs(self, what: str, why: str, condition: str) -> str:
-        return f"INSERT OR IGNORE INTO undo_differs SELECT {what}, {expression(f': {why}')} WHERE {condition};"
+        return _finding(what, f" stays as it is: {why}" if self._partial else f": {why}", condition)
 
     def _check_schema(self) -> Iterator[str]:
         """The plan holds only for the tables, triggers and foreign keys that it was made for."""
@@ -106,6 +105,9 @@ class Script:
         for one in plan.dropped:
             has_more = f"(SELECT count(*) FROM {identifier(one.table.name)}) > {len(one.rows)}"
             yield self._stays(expression(one.table.name), "the new table has later rows", has_more)
+
+    def _hold_dependents(self) -> Iterator[str]:
+        """Let each row stay that needs one that stays."""
         if self._partial and self._checks.needs:
             labels = [[label(self._tables[row.table], row) for row in pair] for pair in self._checks.needs]
             pairs = ", ".join(f"({row}, {other})" for row, other in labels)
@@ -177,21 +179,14 @@ class Script:
                 back = is_back(table, row)
                 if self._partial and row.after is None and table.rowid in key_of(table, row):
                     back = exists(table.name, has_values(table, row.before or {}))
-                yield self._differs(label(table, row), why, f"NOT ({back})")
+                yield _differs(label(table, row), why, f"NOT ({back})")
         for one in plan.shadows:
             for row in one.rows:
                 why = "the triggers of the virtual table do not take it back"
-                yield self._differs(label(one.table, row), why, f"NOT ({is_back(one.table, row)})")
+                yield _differs(label(one.table, row), why, f"NOT ({is_back(one.table, row)})")
         for sql in plan.last:
             missing = f"NOT EXISTS (SELECT 1 FROM sqlite_master WHERE sql = {expression(sql)})"
-            yield self._differs(expression(" ".join(sql.split())), "it failed", missing)
-        if self._watched:
-            yield from self._check_others()
-
-    def _check_others(self) -> Iterator[str]:
-        """Find the rows that have changed, and were not to."""
-        plan = self._plan
-        ours = [label(one.table, row) for one in plan.changed if one.table.name in self._watched for row in one.rows]
+            yield _differs(expression(" ".join(sql.split())), "it failed", missing)
         for table in plan.watched:
             if table.uniques:
                 prefix, name = expression(f"{identifier(table.name)} "), expression(table.name)
@@ -200,7 +195,14 @@ class Script:
                     f"SELECT total(iif(version IS NULL, -count, count)) FROM undo_written WHERE what = {name} OR {own}"
                 )
                 differs = f"(SELECT count(*) FROM {identifier(table.name)}) != ({expected})"
-                yield self._differs(name, "a trigger replaces one of its rows", differs)
+                yield _differs(name, "a trigger replaces one of its rows", differs)
+
+    def _check_others(self) -> Iterator[str]:
+        """Find the rows that have changed, and were not to."""
+        if not self._watched:
+            return
+        plan = self._plan
+        ours = [label(one.table, row) for one in plan.changed if one.table.name in self._watched for row in one.rows]
         yield (
             "INSERT OR IGNORE INTO undo_differs SELECT what, ': a trigger or a foreign key changes it, too' "
             f"FROM undo_written WHERE version NOT NULL AND what NOT IN ({', '.join(ours)}) "
@@ -219,6 +221,30 @@ class Script:
             yield from [f"DROP TRIGGER temp.undo_{event.lower()}_{number};" for event in _EVENTS]
         for name in ("stays", "differs", "written")[: 3 if self._watched else 2]:
             yield f"DROP TABLE temp.undo_{name};"
+
+
+def _finding(what: str, text: str, condition: str) -> str:
+    return f"({what}, {expression(text)}, {condition})"
+
+
+def _differs(what: str, why: str, condition: str) -> str:
+    return _finding(what, f": {why}", condition)
+
+
+def _record(table: str, findings: Iterable[str]) -> Iterator[str]:
+    """Yield the lines that put the findings whose condition holds into a table, many with each statement."""
+    groups: list[list[str]] = []
+    size = _TOGETHER
+    for finding in findings:
+        if size >= _TOGETHER:
+            groups.append([])
+            size = 0
+        groups[-1].append(finding)
+        size += len(finding)
+    for *some, last in groups:
+        yield f"INSERT OR IGNORE INTO {table} SELECT column1, column2 FROM (VALUES"
+        yield from [f"  {one}," for one in some]
+        yield f"  {last}) WHERE column3;"
 
 
 def _version(table: Table, side: str) -> str:
