@@ -29,6 +29,7 @@ GOALS = {
         ("read   read_sql, connection", "s", ">=", 80),
     ],
     "archive": [("500 small writes a second", "CPU time each,", "<=", 10)],  # percent of a core
+    "archived_history": [("--table rare", "1:", "<=", 5)],  # seconds
     "kube": [("ten times the rows", "take", "<=", 10)] * 2 + [("restore of", "took", "<=", 100)],  # milliseconds
     "growth": [("ten times the size", "at most", "<=", 15)],
     "failover": [("in the median", "", "<=", 100)],  # milliseconds
