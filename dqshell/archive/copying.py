@@ -16,6 +16,7 @@ from ..errors import Error
 from ..past.log import elections, open_log
 from ..storage.chain import chain
 from ..storage.configuration import decode_snapshot_meta
+from ..storage.contents import Fingerprint
 from ..storage.damage import Damaged, Finding, entries
 from ..storage.directory import read_directory
 from ..storage.files import Folder, HeldFolder
@@ -27,7 +28,7 @@ from ..storage.source import ByteSource
 from ..storage.start import FIRST_IDS
 from .store import Store
 
-_Entries = dict[int, tuple[int, int]]  # term and checksum, by index
+_Entries = dict[int, Fingerprint]  # by index
 
 _FIRST_FILES = "metadata1", "metadata2", "info.yaml", LOCK
 

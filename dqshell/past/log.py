@@ -85,6 +85,9 @@ class Log:
     Raises OSError.
     """
 
+    last: int
+    _watch: StaleWatch
+
     def __init__(self, place: DataPlace, files: Folder, is_lazy: bool = False) -> None:
         self.place = place
         self.files = files
