@@ -17,6 +17,7 @@ from .driver.foreign_keys import turns_on
 from .driver.statement import Statement
 from .errors import Refused
 
+_MIGRATED = "dqshell_migrated"
 _log = logging.getLogger("alembic.ddl.dqlite")
 _ForSQLite: Any = DefaultImpl.get_by_dialect(SQLiteDialect())  # Alembic's own class, unless the program has another
 
@@ -44,7 +45,15 @@ def _stop_enforcing(connection: object) -> None:
         return  # the transaction has written
     if not event.contains(connection, "before_cursor_execute", _keep_off):
         event.listen(connection, "before_cursor_execute", _keep_off, retval=True)
-        connection.detach()  # the pool must not hand it to the application
+        connection.info[_MIGRATED] = True
+    if not event.contains(connection.engine.pool, "checkin", _discard):
+        event.listen(connection.engine.pool, "checkin", _discard)
+
+
+def _discard(_: object, record: Any) -> None:
+    """Close a connection that has migrated, so that the pool does not hand it to the application."""
+    if record.info.pop(_MIGRATED, False):
+        record.invalidate()
 
 
 def _keep_off(_: Connection, cursor: Any, sql: str, parameters: Any, *_rest: Any) -> tuple[str, Any]:

@@ -98,6 +98,20 @@ def test_a_migration_may_write_first_and_set_the_pragma_itself(projects, caplog)
     assert "no effect" in caplog.text
 
 
+def test_a_migration_may_have_an_autocommit_block(projects):
+    steps = """
+    with op.get_context().autocommit_block():
+        op.execute("UPDATE users SET name = upper(name)")
+    with op.batch_alter_table("users") as batch:
+        batch.alter_column("name", nullable=False)
+    """
+    for project in projects:
+        with open(command.revision(project.config).path, "a") as script:
+            script.write(f"\ndef upgrade():{steps}")
+        command.upgrade(project.config, "head")
+    assert projects[0].rows() == projects[1].rows()
+
+
 def test_a_revision_that_fails_leaves_nothing_and_the_one_before_it_stays(projects):
     project = projects[0]
     for steps in 'op.drop_table("bills")', 'op.drop_table("orders"); op.execute("nonsense")':
@@ -113,8 +127,9 @@ def alter(connection):
         batch.alter_column("name", nullable=False)
 
 
-def test_the_application_never_gets_a_connection_without_foreign_keys(projects):
-    engine = sa.create_engine(projects[0].engine.url, pool_size=1, max_overflow=0)
+@pytest.mark.parametrize("pool", [sa.QueuePool, sa.StaticPool, sa.SingletonThreadPool])
+def test_the_application_never_gets_a_connection_without_foreign_keys(pool, projects):
+    engine = sa.create_engine(projects[0].engine.url, poolclass=pool)
     with engine.begin() as connection:
         alter(connection)
     with engine.connect() as connection:
