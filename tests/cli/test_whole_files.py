@@ -77,6 +77,8 @@ def test_a_row_is_not_taken_for_names(text: str) -> None:
         "wann,was/ 2024-01-31,regen",
         "first_one,second_one/ left,right",
         "key,value/ color,value",
+        "Q9,Q10/ yes,no",
+        "haus_nr,Notiz/ Ost,Alt",
         "Prénom,Ville/ Jean,Paris",
         "Имя,Город/ Иван,Москва",
         "名前,都市/ 太郎,東京",

@@ -6,7 +6,7 @@ Each field is compared with those below it:
     a number, a date or an address           a value; but several years or dates above numbers are names
     another word above numbers or dates      a name, unless it stands for a missing value
     a text that its column has again         a value
-    other texts                              names only if one is usual, or all are spelled as programs spell names
+    other texts                              names if one is usual or like_this, or all are spelled as programs do
 
 The first line of this table that fits a field decides.
 """
@@ -71,9 +71,11 @@ def _are_texts_names(columns: Sequence[tuple[str, Sequence[str]]]) -> bool:
     if any(is_usual_name(field) and not (below and all(map(is_usual_name, below))) for field, below in columns):
         return True
     spelled = [_is_spelled_as_name(field, below) for field, below in columns]
+    if any(is_name and "_" in field for is_name, (field, _) in zip(spelled, columns, strict=True)):
+        return True
     if any(len(field) == 1 for field, _ in columns):  # as in a list of grades
         return all(spelled)
-    return any(spelled) and all(_spelling(field) for field, _ in columns)
+    return any(spelled) and all(_spelling(field.rstrip("0123456789")) or _is_numbered(field) for field, _ in columns)
 
 
 def _kind(text: str) -> str:
@@ -81,8 +83,13 @@ def _kind(text: str) -> str:
     return next((kind for kind, pattern in _KINDS.items() if re.fullmatch(pattern, text)), "")
 
 
+def _is_numbered(text: str) -> bool:
+    """Whether it is like "a" or "Q12"."""
+    return re.fullmatch(r"[a-zA-Z]\d*", text) is not None
+
+
 def _is_spelled_as_name(field: str, below: Sequence[str]) -> bool:
-    if re.fullmatch(r"[a-zA-Z]\d?", field):
+    if _is_numbered(field):
         return len(field) == 1 or not any(text[0] == field[0] for text in below)
     spelling = _spelling(field)
     return spelling != "" and spelling not in map(_spelling, below)
