@@ -34,6 +34,8 @@ def read_time(text: str, now: float) -> tuple[float, float]:
     words = _LATE_YEAR.sub(r"\1 \3 \2", " ".join(text.lstrip("~").lower().split()))
     if re.fullmatch(r"@\d+(\.\d+)?", words):
         return float(words[1:]), float(words[1:])
+    if found := re.fullmatch(r"-?\s*(\d+)\s*M(\s+ago)?", text.strip()):
+        raise ValueError(f"{text!r} may mean minutes or months; write {found[1]}m, or {int(found[1]) * 30}d")
     if found := _AGO.fullmatch(words):
         then = now - int(found[1]) * SECONDS[found[2][0]]
         return then, then

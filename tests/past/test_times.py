@@ -68,7 +68,7 @@ def test_times_are_understood(typed: str, meant: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "typed", ["", "soon", "25:00", "2026-13-01", "03/04/2026", "02:13 Mars/Base", "12", "next week"]
+    "typed", ["", "soon", "25:00", "2026-13-01", "03/04/2026", "02:13 Mars/Base", "12", "next week", "1M"]
 )
 def test_what_is_no_time_is_refused(typed: str) -> None:
     with pytest.raises(ValueError, match=r"."):
