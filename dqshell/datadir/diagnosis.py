@@ -26,6 +26,7 @@ WRONG_PAGES = "wrong-pages"
 ODD_ENTRY = "odd-entry"
 """The kind of finding for the first entry that differs from the one in most other directories."""
 
+_UNDONE = ("renamed", "packed")  # what somebody did, and can take back
 _CHECK = "Check the disk: it may be failing."
 
 
@@ -88,7 +89,7 @@ class Diagnostician:
         if not found or (not any(one.is_loss for one in found) and self._mend(found)):
             return found
         return [
-            one if one.advice == _CHECK or one.finding.kind == "renamed" else self._give_up(one.finding, one.means)
+            one if one.advice == _CHECK or one.finding.kind in _UNDONE else self._give_up(one.finding, one.means)
             for one in found
         ]
 
@@ -119,6 +120,10 @@ class Diagnostician:
             return self._give_up(finding, self._verdict if self.start.fails_at else means)
         if finding.kind == "renamed":
             return self._renamed(finding)
+        if finding.kind == "packed":
+            return Diagnosis(
+                finding, self._verdict, "Unpack it before the node starts, and inspect the directory again."
+            )
         if finding.kind in ("overlap", "misplaced"):
             return self._stray(finding)
         if finding.file in METADATA:

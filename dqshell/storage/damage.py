@@ -36,6 +36,7 @@ class Finding:
         overlap     another segment has entries with the same indexes
         misplaced   an open segment that does not follow the other segments
         renamed     the log needs it, but no node reads it under this name
+        packed      the log needs it, but somebody has compressed it
         missing     a file that belongs to it is not there
         behind      older than the file that it belongs to
         put-aside   a node found it corrupt, and renamed it

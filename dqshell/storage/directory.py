@@ -32,6 +32,8 @@ from .pages import Collector, is_compressed, read_entry, read_snapshot
 from .segments import CONFIGURATION, Entry
 from .source import ByteSource
 
+_PACKED = (".gz", ".bz2", ".xz", ".zst", ".lz4", ".zip")
+
 
 @dataclass(frozen=True, order=True)
 class Position:
@@ -354,8 +356,17 @@ class _DirectoryReader:
                 if segment and name in found.foreign and segment.first <= closed + 1 <= segment.last:
                     what = f"it has {entries(segment.first, segment.last)}, but no node reads it under this name"
                     found.damage.append(Finding(name, "renamed", what))
+            elif segment and name.endswith(_PACKED) and segment.last > found.last.index:
+                self.lose_packed(segment)
         differing = {one.file for one in found.left_out}
         found.damage += [_stray(one, found, differs=one.file in differing) for one in strays]
+
+    def lose_packed(self, segment: Closed) -> None:
+        """Count the entries of a segment that was compressed, for example to make room on a full disk."""
+        found = self.found
+        what = f"it has {entries(segment.first, segment.last)}, but no node reads a compressed segment"
+        found.damage.append(Finding(segment.file, "packed", what))
+        found.lost = self.reader.loss(found.last.index, max(segment.last, found.lost.last if found.lost else 0))
 
     def take(self, source: ByteSource, entry: Entry) -> None:
         found = self.found

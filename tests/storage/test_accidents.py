@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ctypes
+import gzip
 import os
 import platform
 import shutil
@@ -203,6 +204,18 @@ def test_an_open_segment_with_a_smaller_database_is_left_out(home: Home) -> None
     older = [OTHER, command("library", [1], [first_page(4)])]
     (home.path / "open-1").write_bytes(segment([(1, COMMAND, data) for data in older]) + bytes(4096))
     assert (pages(home), kinds(read(home))) == (list(range(1, 11)), {"open-1": "misplaced"})
+
+
+def test_a_compressed_segment_counts_as_lost_until_it_is_unpacked(home: Home) -> None:
+    home.closed(1, 8)
+    last = home.closed(9, 12)
+    packed = last.with_suffix(".gz")
+    packed.write_bytes(gzip.compress(last.read_bytes()))
+    assert read(home).damage == []
+    last.unlink()
+    found = read(home)
+    assert kinds(found) == {packed.name: "packed"}
+    assert found.lost and found.lost.described() == "entries 9 to 12 (up to 4 transactions)"
 
 
 def test_a_recovery_that_loses_more_than_it_announced_is_noticed(home: Home, tmp_path: Path) -> None:
