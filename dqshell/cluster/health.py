@@ -101,7 +101,8 @@ def _problems(view: View, max_latency: float | None, leaderless: float) -> list[
     elif view.leader is None:
         found.append(nobody_leads(view, leaderless))
     elif not view.leader_is_confirmed:
-        found.append(f"{view.leader.address} says that it leads, but no majority of the voters agrees")
+        remedy = "" if answering(view).works else f": {for_a_majority(view)}"
+        found.append(f"{view.leader.address} says that it leads, but no majority of the voters agrees{remedy}")
     elif view.leader.role != VOTER:
         found.append(f"{view.leader.address} leads, though it is a {view.leader.role_name}: transfer the leadership")
     if several := several_clusters(view):

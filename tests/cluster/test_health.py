@@ -50,6 +50,13 @@ def test_a_majority_that_is_gone_leaves_no_quorum_even_while_a_leader_claims_to_
     assert health.problems[0] == Facts("n1.invalid:1 says that it leads", "no majority")
 
 
+def test_a_leader_that_has_lost_its_majority_does_not_hide_the_remedy() -> None:
+    cluster = voters(3)
+    cluster.kill(2)
+    cluster.kill(3)
+    assert judge(cluster).problems[0] == Facts("says that it leads", "start n2.invalid:1", "dqshell recover")
+
+
 def test_where_nobody_knows_of_a_cluster_nothing_is_reckoned() -> None:
     silent = Cluster(VOTER)
     silent.kill(1)
