@@ -22,7 +22,7 @@ from ..storage.damage import Damaged, Finding
 from ..storage.files import Folder
 from ..storage.log import LogReader, Segment
 from ..storage.metadata import decode_metadata
-from ..storage.names import META, Closed, complete_snapshots
+from ..storage.names import META, Closed, complete_snapshots, is_read_by_nodes, segment_in
 from ..storage.pages import Sizes, read_snapshot
 from ..storage.segments import Entry, Frames
 from ..storage.source import ByteSource
@@ -173,8 +173,12 @@ class Log:
         return f"{self.first} to {self.last}"
 
     def left_out(self) -> list[str]:
-        """A notice for each stale segment."""
-        return [f"{one.file} is left out: {one.what}" for one in self.stale]
+        """A notice for each segment that is no part of the log, although it may have other transactions."""
+        found = {one.file: one.what for one in (*self.stale, *self.damage) if one.kind in ("misplaced", "behind")}
+        for name in () if isinstance(self.files, PackedFolder) else self.files.names():
+            if not is_read_by_nodes(name) and (segment := segment_in(name)) and segment.last > self.last:
+                found[name] = "no node reads it under this name"
+        return [f"{name} is left out: {why}" for name, why in found.items()]
 
     @property
     def certain_from(self) -> int:

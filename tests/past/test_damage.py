@@ -88,3 +88,12 @@ def test_an_open_segment_of_an_older_copy_is_left_out_as_inspect_does(sign: str,
     assert (done.stdout, done.stderr) == ("33000\n", Facts("open-1 is left out"))
     if sign != "snapshot":
         assert within("history", "--directory", str(home)).stderr == Facts("open-1 is left out")
+
+
+def test_a_renamed_last_segment_is_named(node: RecordedNode) -> None:
+    last = max(node.path.glob("0*"))
+    for other in node.path.glob("open-*"):
+        other.unlink()
+    last.rename(f"{last}.bak")
+    for words in ["history"], ["library", "SELECT count(*) FROM books"]:
+        assert within("--directory", str(node.path), *words).stderr == Facts(f"{last.name}.bak is left out")

@@ -106,6 +106,8 @@ def history(
         raise InterfaceError("--partial needs --undo")
     selection = replace(selection, hides_noise=not (heartbeats or summary or format or table or key))
     with find_data([directory]) as places, selection.open(places) as (log, found, left_out):
+        for notice in log.left_out():
+            console.notice(notice)
         is_damaged = log.loss or log.follows_damage
         if log.last < log.first and not is_damaged:
             raise Error(f"{directory} has no entries")
@@ -195,8 +197,6 @@ class _Watch:
         """Returns FAILED if damage has made the list shorter. Raises Error if it has made rows unknown."""
         log = self._log
         lost = [log.loss.described(selection.database)] if log.loss else []
-        for notice in log.left_out():
-            console.notice(notice)
         if self._is_empty:
             console.notice(f"no changes in entries {log.first} to {log.last} match")
         if self._has_masked:
