@@ -215,7 +215,8 @@ def test_a_compressed_segment_counts_as_lost_until_it_is_unpacked(home: Home) ->
     last.unlink()
     found = read(home)
     assert kinds(found) == {packed.name: "packed"}
-    assert found.lost and found.lost.described() == "entries 9 to 12 (up to 4 transactions)"
+    assert found.lost
+    assert found.lost.described() == "entries 9 to 12 (up to 4 transactions)"
 
 
 def test_a_recovery_that_loses_more_than_it_announced_is_noticed(home: Home, tmp_path: Path) -> None:
