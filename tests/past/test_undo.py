@@ -139,6 +139,13 @@ def test_a_row_that_a_trigger_changes_again_is_named(tmp_path: Path, partial: bo
     assert (said, values(dump)) == (Facts("t 1", "trigger"), [row])
 
 
+@pytest.mark.parametrize(("then", "value", "now"), [("TEXT", "'007'", "INT"), ("INT", "7", "TEXT"), ("", "7", "REAL")])
+def test_a_value_that_a_later_type_would_convert_stays_away(tmp_path: Path, then: str, value: str, now: str) -> None:
+    statements = f"CREATE TABLE t(a {then})", f"INSERT INTO t VALUES ({value})", "DELETE FROM t"
+    [said], dump = taken_back(tmp_path, *statements, ("DROP TABLE t", f"CREATE TABLE t(a {now})"), later=1)
+    assert (said, values(dump)) == (Facts("t 1", "as it was"), [])
+
+
 def test_a_row_of_a_very_wide_table_is_taken_back(tmp_path: Path) -> None:
     table = f"CREATE TABLE t({','.join(f'c{number}' for number in range(1100))})"
     trigger = "CREATE TRIGGER g AFTER DELETE ON t BEGIN DELETE FROM t WHERE c0; END"

@@ -23,11 +23,11 @@ _WRITES = sqlite3.SQLITE_INSERT, sqlite3.SQLITE_UPDATE, sqlite3.SQLITE_DELETE
 
 @dataclass(frozen=True)
 class Column:
-    """`default` is SQL. `is_untyped`: it keeps 5 and 5.0 apart."""
+    """`default` is SQL. `affinity`: the type to which it converts values, if they allow it."""
 
     name: str
     default: str
-    is_untyped: bool
+    affinity: type | None
 
 
 @dataclass(frozen=True)
@@ -116,7 +116,7 @@ class Present:
 
     def _read(self, name: str, sql: str) -> Table:
         found = self.rows(f"PRAGMA table_xinfo({quoted(name)})")
-        columns = {row[1]: Column(row[1], row[4] or "NULL", _is_untyped(row[2])) for row in found if not row[6]}
+        columns = {row[1]: Column(row[1], row[4] or "NULL", _affinity(row[2])) for row in found if not row[6]}
         keys = tuple([row[1] for row in sorted(found, key=lambda row: row[5]) if row[5]])
         uniques, has_key_index, has_rowid = [], False, True
         for _, index, is_unique, origin, is_partial in self.rows(f"PRAGMA index_list({quoted(name)})"):
@@ -176,5 +176,17 @@ class Present:
         return by_triggers, others
 
 
-def _is_untyped(declared: str) -> bool:
-    return fold(declared) in ("", "any") or "blob" in fold(declared)
+def _affinity(declared: str) -> type | None:
+    """By SQLite's rules (https://sqlite.org/datatype3.html). NUMERIC converts as INTEGER does."""
+    words = {
+        "int": int,
+        "char": str,
+        "clob": str,
+        "text": str,
+        "blob": None,
+        "real": float,
+        "floa": float,
+        "doub": float,
+    }
+    otherwise = None if fold(declared) in ("", "any") else int
+    return next((kind for word, kind in words.items() if word in fold(declared)), otherwise)

@@ -174,7 +174,7 @@ class Script:
         plan = self._plan
         for one in plan.changed:
             table = one.table
-            why = "a trigger or a constraint keeps it from being as it was"
+            why = "a trigger, a constraint or a column's type keeps it from being as it was"
             for row in one.rows:
                 back = is_back(table, row)
                 if self._partial and row.after is None and table.rowid in key_of(table, row):

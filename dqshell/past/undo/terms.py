@@ -11,6 +11,7 @@ from ..changes import Fields
 from .present import Table
 from .rows import UndoneRow
 
+_TYPES: dict[type, str] = {int: "integer", float: "real", str: "text"}
 _MOST_IN_A_ROW = 100  # operators; SQLite refuses an expression that is more than 1,000 deep
 
 
@@ -25,13 +26,12 @@ def exists(table: str, condition: str) -> str:
 
 
 def equals(table: Table, name: str, value: Value) -> str:
-    """The condition that a column has exactly this value, whatever its collation."""
-    condition = f"{identifier(name)} IS {expression(value)}"
-    if isinstance(value, str):
-        return f"{condition} COLLATE BINARY"
-    if isinstance(value, (int, float)) and name in table.columns and table.columns[name].is_untyped:
-        return f"{condition} AND typeof({identifier(name)}) = '{'real' if isinstance(value, float) else 'integer'}'"
-    return condition
+    """The condition that a column has exactly this value, whatever its collation and its declared type are by now."""
+    condition = f"{identifier(name)} IS {expression(value)}" + " COLLATE BINARY" * isinstance(value, str)
+    column = table.columns.get(name)
+    if column is None or type(value) not in _TYPES or type(value) is (column.affinity or str):
+        return condition
+    return f"{condition} AND typeof({identifier(name)}) = '{_TYPES[type(value)]}'"  # IS converts the value, too
 
 
 def matches(columns: Iterable[str], values: Iterable[Value]) -> str:
