@@ -112,7 +112,7 @@ def _compare_versions(found: Findings, product: Product, membership: Membership,
     if not members:
         return
     if not all(member.version for member in members):
-        found.unchecked.append(f"the members' versions: dqshell does not know where {product.title} keeps them")
+        found.unchecked.append(f"the members' versions: it is not known where {product.title} keeps them")
         return
     newest = max(members, key=lambda member: list(member.version.values()))
     for member in members:

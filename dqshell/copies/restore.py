@@ -76,7 +76,7 @@ def _check_name(session: Session) -> None:
     found = find(session.database, session.node or session.addresses[0], session.members, session.network)
     if found not in ("", session.database):
         raise Refused(
-            f"this server would confuse a database {session.database!r} for {found!r}",
+            f"this server would confuse a database {session.database!r} with {found!r}",
             advice="Choose another name. Servers since 1.15.0 compare whole names.",
         )
 

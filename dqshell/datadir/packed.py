@@ -9,6 +9,7 @@ from contextlib import contextmanager, suppress
 from typing import BinaryIO
 
 from ..errors import Error, reason_of
+from ..shell_command import shell_command
 from ..storage.damage import entries
 from ..storage.files import Folder
 from ..storage.names import META, Closed, SnapshotName, closed_segments, complete_snapshots, runs, snapshot_names
@@ -58,7 +59,8 @@ class PackedFolder(Folder):
         run = runs[self._choose(runs)]
         if run[0].first > 1 and not self.bases(run):
             first, last = self.missing() or (1, run[0].first - 1)
-            before = f" dqshell sql --at {first - 1} has what was before the gap." if first > 1 else ""
+            opening = shell_command("dqshell", "sql", "--at", str(first - 1))
+            before = f" {opening} has what was before the gap." if first > 1 else ""
             raise Error(
                 f"{self.path} has a gap: without {entries(first, last)}, no later moment can be rebuilt",
                 advice=f"Run dqshell archive again: it copies what the node still has.{before}",

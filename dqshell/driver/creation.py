@@ -136,7 +136,7 @@ class Creation:
             raise ProgrammingError(f"there is no database {self._database!r}{reason}", advice=advice)
         if self._other:
             raise Refused(
-                f"this server would confuse a database {self._database!r} for {self._other!r}",
+                f"this server would confuse a database {self._database!r} with {self._other!r}",
                 advice="Choose another name. Servers since 1.15.0 compare whole names.",
             )
         self._announce()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from ..shell_command import shell_command
 from ..storage.configuration import StoredMember
 
 Tables = Mapping[str, Collection[str]]
@@ -35,7 +36,7 @@ class Service:
 
     @classmethod
     def snap(cls, name: str) -> Service:
-        return cls(f"snap start {name}", f"snap stop {name}", f"snap restart {name}")
+        return cls(*(shell_command("snap", verb, name) for verb in ("start", "stop", "restart")))
 
 
 @dataclass(frozen=True)

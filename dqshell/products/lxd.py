@@ -121,7 +121,8 @@ class _Family(Product):
         if "/snap/" in directory:
             return Service.snap(self.name)
         unit = self.name
-        return Service(f"systemctl start {unit}", f"systemctl stop {unit}.socket {unit}", f"systemctl restart {unit}")
+        stop = shell_command("systemctl", "stop", f"{unit}.socket", unit)
+        return Service(shell_command("systemctl", "start", unit), stop, shell_command("systemctl", "restart", unit))
 
     def add_command(self) -> str:
         return f"{self.tool} cluster add NAME"

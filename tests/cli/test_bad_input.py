@@ -266,16 +266,20 @@ def test_a_very_long_line_and_a_very_long_error_are_no_problem(cluster: Sandbox,
         (["status"], "nodes"),
         (["list"], "nodes"),
         (["members"], "nodes"),
-        (["member", "list"], "nodes"),
         (["switchover"], "transfer"),
         (["failover"], "transfer"),
-        (["endpoint", "health"], "health"),
     ],
 )
 def test_the_commands_of_other_tools_are_known(words: list[str], meant: str, cluster: Sandbox) -> None:
     done = within("-s", cluster.addresses[0], *words)
     assert (done.code, done.first) == (2, Facts(f"error: '{words[0]}' is neither", "command", "database"))
     assert f"Did you mean {meant}?" in done.stderr
+
+
+@pytest.mark.parametrize(("words", "meant"), [(["member", "list"], "nodes"), (["endpoint", "health"], "health")])
+def test_their_commands_of_two_words_are_known(words: list[str], meant: str) -> None:
+    done = within(*words)
+    assert (done.code, done.stderr.splitlines()[-1]) == (2, f"hint: Type: dqshell {meant}")
 
 
 def test_swapped_arguments_are_noticed(cluster: Sandbox, tmp_path: Path) -> None:

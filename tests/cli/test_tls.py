@@ -75,7 +75,8 @@ def test_whom_to_trust_can_be_said_apart(trust: list[str], pair: Pair, servers: 
 @pytest.mark.parametrize("option", ["--cert", "--key", "--ca", "--pin", "--server-name"])
 def test_an_empty_demand_is_not_taken_for_none(option: str, pair: Pair, servers: str) -> None:
     done = within("-s", servers, "-c", pair.cert, "-k", pair.key, option, "", "leader")
-    assert (done.code, done.stdout, done.stderr) == (ExitCode.USAGE, "", f"error: {option}: it is empty\n")
+    assert (done.code, done.stdout) == (ExitCode.USAGE, "")
+    assert done.stderr.splitlines()[-1] == f"error: {option}: it is empty"
 
 
 def test_whom_to_trust_is_not_dropped_where_there_is_no_tls(pair: Pair, servers: str) -> None:

@@ -18,7 +18,6 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from dqshell.driver import Connection
-from dqshell.driver import connection as connection_module
 from dqshell.driver.transport.stream import Stream
 from dqshell.errors import (
     ConnectionLost,
@@ -542,7 +541,7 @@ def test_a_late_answer_is_never_taken_for_the_next_one(peer: Peer) -> None:
 
 def test_an_answer_that_came_while_we_were_stopped_counts(peer: Peer, monkeypatch: pytest.MonkeyPatch) -> None:
     clock = itertools.count(step=2 * LIMIT)
-    monkeypatch.setattr(connection_module, "monotonic", lambda: next(clock))
+    monkeypatch.setattr("dqshell.driver.exchange.monotonic", lambda: next(clock))
     peer.says(LEADS)
     assert peer.connection.leader() == LEADS
     peer.says(messages.encode(LEADS)[:5])
@@ -698,7 +697,7 @@ RESPONSES: dict[str, tuple[bytes, Callable[[Connection], object]]] = {
     "open": (messages.encode(Db(0)) + bytes(0), lambda connection: connection.open("db")),
     "dump": (
         struct.pack("<IBBxxQ8sQ8s", 4, 9, 0, 1, b"name", 8, b"content!"),
-        lambda connection: list(connection.dump("db")),
+        lambda connection: b"".join(part for part in connection.dump("db") if isinstance(part, bytes)),
     ),
 }
 

@@ -72,7 +72,7 @@ def _sqlite3(flag: str, name: str = "ignored", **more: Any) -> Decorator:
 def _elsewhere(flag: str, ours: str) -> Decorator:
     def refuse(ctx: click.Context, _: click.Parameter, is_given: bool) -> None:
         if is_given and not ctx.resilient_parsing:
-            raise InterfaceError(f"dqshell has no option {flag}", advice=f"Here it is {ours}.")
+            raise InterfaceError(f"{ctx.command_path.rstrip()} has no option {flag}", advice=f"Here it is {ours}.")
 
     return _sqlite3(flag, f"sqlite3_{flag[1:]}", callback=refuse, is_eager=True)
 

@@ -208,7 +208,7 @@ def _library(call: Call) -> Finding:
 
 def _compiled(call: Call) -> Finding:
     """Whether the module that writes long results was built (see packages/hatch_build.py)."""
-    return OK, "compiled" if are_compiled() else "plain Python, slower: installed without a compiler", ""
+    return OK, "compiled" if are_compiled() else "plain Python, slower: the compiled module is not installed", ""
 
 
 def _state_directory(call: Call) -> Finding:

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 
 from ...driver.exactly_once.token import TABLE as SESSIONS
 from ...errors import InterfaceError
+from ...shell_command import shell_command
 from ..changes import SCHEMA, UNKNOWN, UNREADABLE, Change, Fields, Key, changed_columns, rows_at
 from ..history import Step, history
 from ..log import Log
@@ -137,7 +138,8 @@ def _check_known(log: Log, step: Step) -> None:
             advice = f"Entries from {log.certain_from} on can."
             raise InterfaceError(f"{what}: the node has removed what its rows were before", advice=advice)
         if lost := _lost(change):
-            advice = f"The old values are there: open the database with dqshell sql --at {index - 1}."
+            opening = shell_command("dqshell", "sql", "--at", str(index - 1))
+            advice = f"The old values are there: open the database with {opening}."
             raise InterfaceError(f"{what}: it has dropped or renamed {lost}", advice=advice)
 
 
