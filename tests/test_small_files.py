@@ -60,7 +60,7 @@ def stranger(request: pytest.FixtureRequest, tmp_path: Path) -> str:
         ["-s", NOBODY, "--ca", "STRANGER", "leader"],
         ["-s", NOBODY, "--pin", "STRANGER", "leader"],
     ],
-    ids=" ".join,
+    ids=lambda words: " ".join(words).replace(NOBODY, "NOBODY"),
 )
 def test_another_thing_in_its_place_is_refused_quickly(arguments: list[str], stranger: str) -> None:
     config = stranger if "STRANGER" not in " ".join(arguments) else ""
