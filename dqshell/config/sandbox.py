@@ -97,8 +97,6 @@ def read(directory: str | Path) -> SandboxRecord:
     path = os.path.join(home, STATE_FILE)
     try:
         text = small_files.read(path)
-        import json
-
         state = json.loads(text)
         nodes = [SandboxNode(**node) for node in state["nodes"]]
         return SandboxRecord(home, nodes, state["latency_ms"], state["launcher"], state["tls"])

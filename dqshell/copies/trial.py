@@ -11,9 +11,10 @@ from collections.abc import Iterable
 from ..driver import Connection
 from ..errors import Error, ProgrammingError
 from ..shell_command import shell_command
+from ..sql_text import QUOTED_NAME, STRING
 
 _BEFORE_NAME = re.compile(r"CREATE (?:VIRTUAL TABLE|TABLE|UNIQUE INDEX|INDEX) ")  # as SQLite stores it
-_NAMED = re.compile(r"""CREATE (?:VIRTUAL |UNIQUE )?(\w+) ("(?:[^"]|"")*"|'[^']*'|`[^`]*`|\[[^]]*]|[^\s(]+)""")
+_NAMED = re.compile(rf"CREATE (?:VIRTUAL |UNIQUE )?(\w+) ({QUOTED_NAME}|{STRING}|[^\s(]+)")
 
 
 def try_schema(leader: Connection, statements: Iterable[str], path: str, database: str) -> None:

@@ -58,8 +58,10 @@ from .servers import (
     KEEPS_LOCK_AFTER_FAIL,
     check_statement,
     holds_anyway,
+    partial_effects,
     spills,
 )
+from .servers.autocommit import change_rows, delete_database
 from .servers.many_parameters import with_values
 from .signals import is_from_handler, with_outcome
 from .state import GIVEN_UP, RUN_AGAIN, State
@@ -288,8 +290,6 @@ class Run:
         commits = transaction.would_commit(statement) and (not transaction.is_open or transaction.may_have_written)
         send = partial(self._send, connection, params, Phase.COMMITTING if commits else Phase.HARMLESS)
         if statement.deletes_database:
-            from .servers.autocommit import delete_database
-
             result = delete_database(connection, send)
             state.drop("the database was deleted", quietly=True)  # the node keeps it as long as a connection is open
             return result
@@ -299,8 +299,6 @@ class Run:
             return self._once.run(connection, statement, params, transaction, send)
         locks_up = not state.unsafe and state.link.kind.may(KEEPS_LOCK_AFTER_FAIL)
         if statement.changes_rows and not transaction.is_open and locks_up:
-            from .servers.autocommit import change_rows
-
             return change_rows(connection, statement, send)
         try:
             return send()
@@ -404,8 +402,6 @@ class Run:
         `is_taken_back`: the caller rolls back whatever remains.
         """
         state, statement = self._state, self._statement
-        from .servers import partial_effects
-
         verdict = judge(error, statement, state.transaction, self._commits)
         ends = state.transaction.would_commit(statement)
         was_open = state.transaction.is_open
@@ -452,8 +448,6 @@ class Run:
 
     def _check_still_open(self, connection: Connection, surprise: str, quietly: bool) -> None:
         """Check whether an error has ended the transaction. After a `surprise`, run nothing that was meant for it."""
-        from .servers import partial_effects
-
         try:
             if partial_effects.is_open(connection):
                 return

@@ -18,13 +18,14 @@ from ..datadir.packed import LAST, PackedFolder
 from ..driver.statement import fold
 from ..errors import Error, InterfaceError
 from ..render.values import text_literal
+from ..sql_text import CLOSED_STRING
 from .changes import DELETE, INSERT, UNKNOWN, UNREADABLE, UPDATE, Change, Key, RowChanges, changed_columns
 from .history import Step, history
 from .log import Log, open_newest
 from .moment import Moment
 from .times import SECONDS, read_time
 
-_PART = re.compile(r"(\s*'(?:[^']|'')*'\s*|[^,]*),")  # of a key
+_PART = re.compile(rf"(\s*{CLOSED_STRING}\s*|[^,]*),")  # of a key
 _MORE = 8  # how much further back to look if too few transactions were found
 
 ESTIMATE = "that entry is an estimate: `dqshell history` shows what came before and after it"

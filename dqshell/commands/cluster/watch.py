@@ -20,6 +20,7 @@ from ...cluster.probe import Watcher
 from ...cluster.target import Target
 from ...interrupts import wait
 from ...output.console import Console, safe
+from .on_event import OnEvent
 
 _HISTORY = 300  # number of stored views
 _LOG = 200  # events
@@ -50,8 +51,6 @@ def watch(console: Console, target: Target, interval: float, command: str | None
     with ExitStack() as stack:
         on_event = None
         if command is not None:
-            from .on_event import OnEvent
-
             output = None if is_screen else environment.stderr.fileno()
             on_event = stack.enter_context(OnEvent(command, cluster, notice, output))
         watcher = stack.enter_context(Watcher(target, interval))

@@ -15,6 +15,7 @@ from ...errors import InterfaceError
 from ...render.settings import MODE_NAMES, Settings
 from ...shell_command import shell_command
 from .parsing import Decorator, Kind, given_options, together
+from .words import split_words
 
 MOST_PARAMETERS = 32766  # the highest number that SQLite accepts by default
 
@@ -254,8 +255,6 @@ OF_MODES = (
 
 def choose(settings: Settings, text: str) -> None:
     """Set the mode from a text like "box --wrap 20". Raises InterfaceError without changing anything."""
-    from .words import split_words
-
     options, arguments = given_options(split_words(text, "mode"), list(map(dot_option, OF_MODES)), ".mode")
     if len(arguments) > 2:
         raise InterfaceError(f"{arguments[2]!r}: a mode is one word, and a table's name follows only in insert mode")

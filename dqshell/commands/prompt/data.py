@@ -12,6 +12,8 @@ from ...errors import InterfaceError
 from ...output.console import Cell
 from ...output.output_file import OutputFile
 from ...render.settings import Settings
+from ...sql.references import references
+from ...sql.schema import create_statements, indented, index_lines, table_lines
 from ..framework.call import run_at_prompt
 from ..framework.dot_command import Shell, check_free, dot_command, on_off
 from ..framework.options import OF_MODES
@@ -24,8 +26,6 @@ _output = partial(dot_command, "Output", offline=True, sets=True)
 @_database("tables [PATTERN]")
 def _tables(shell: Shell, pattern: str = "%") -> None:
     """The names of tables and views."""
-    from ...sql.schema import table_lines
-
     lines = list(table_lines(shell.session, pattern))
     for line in lines:
         shell.console.line(line)
@@ -36,8 +36,6 @@ def _tables(shell: Shell, pattern: str = "%") -> None:
 @_database("indexes [TABLE]")
 def _indexes(shell: Shell, table: str = "%") -> None:
     """The names of indexes, of one table or all."""
-    from ...sql.schema import index_lines
-
     for line in index_lines(shell.session, table):
         shell.console.line(line)
 
@@ -65,8 +63,6 @@ def _schema(shell: Shell, *patterns: str, indent: bool = False, nosys: bool = Fa
       .schema
       .schema --indent people
     """
-    from ...sql.schema import create_statements, indented
-
     for pattern in patterns or [None]:
         for statement in create_statements(shell.session, pattern and pattern.removeprefix("main."), own=not nosys):
             shell.console.line(indented(statement) if indent else statement)
@@ -94,8 +90,6 @@ def _references(shell: Shell, table: str, *key: str) -> None:
       .references people 7
       .references people name=Ada
     """
-    from ...sql.references import references
-
     found = references(shell.session, table, key)
     if not found:
         shell.console.notice("no row refers to it by a foreign key")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ... import directories, small_files
@@ -18,8 +19,6 @@ _NAME = re.compile(r"[\w-]+")
 
 
 def directory() -> Path:
-    from pathlib import Path
-
     return Path(directories.data(), "queries")
 
 

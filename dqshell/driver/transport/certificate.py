@@ -6,6 +6,7 @@ The standard library shows these fields only after it has verified the certifica
 from __future__ import annotations
 
 import binascii
+import calendar
 import hashlib
 import os
 import socket
@@ -80,8 +81,6 @@ class Certificate:
     @property
     def days_left(self) -> float:
         """Days until it expires; negative if it has expired."""
-        import calendar
-
         parts = [int(self.not_after[place : place + 2]) for place in range(4, 14, 2)]
         return (calendar.timegm((int(self.not_after[:4]), *parts)) - time.time()) / 86400
 

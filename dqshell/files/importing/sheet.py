@@ -9,6 +9,7 @@ from datetime import datetime, time, timedelta
 from functools import partial
 from itertools import chain, islice
 from typing import IO, Any
+from zipfile import BadZipFile, ZipFile
 
 from ...driver import Value
 from ...errors import InterfaceError
@@ -45,8 +46,6 @@ def is_workbook(path: str) -> bool:
                 return False
     except (OSError, ValueError):
         return False
-    from zipfile import BadZipFile, ZipFile
-
     try:
         with ZipFile(path) as archive:
             return "xl/workbook.xml" in archive.namelist()
@@ -92,8 +91,6 @@ def _undamaged(records: Iterator[Record], name: str) -> Iterator[Record]:
 def _read(source: ImportSource, name: str, skip_lines: int, width: int, tell: Tell) -> Iterator[Record]:
     if not source.path:
         raise InterfaceError("a spreadsheet must be a file, not a stream")
-    from zipfile import ZipFile
-
     try:
         from openpyxl import __version__, load_workbook
         from openpyxl.utils import get_column_letter
@@ -167,8 +164,6 @@ def _records(rows: Iterable[tuple[int, Sequence[object]]], is_ours: bool, tell: 
 def _checked(path: str) -> tuple[int, bool]:
     """The size of the largest part when unpacked, and whether we wrote the file. Raises InterfaceError if there is too
     much."""
-    from zipfile import ZipFile
-
     largest = 0
     with ZipFile(path) as archive:
         for part in archive.infolist():

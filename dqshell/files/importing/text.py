@@ -11,6 +11,7 @@ import re
 from codecs import BOM_UTF8, getincrementaldecoder, lookup
 from importlib import import_module
 from io import BufferedIOBase
+from zipfile import BadZipFile, ZipFile
 
 from ...errors import InterfaceError
 from ...sql.script_file import wide_encoding
@@ -95,8 +96,6 @@ def unpacked(source: ImportSource) -> Peeked:
 
 
 def _only_member(source: ImportSource) -> BufferedIOBase:
-    from zipfile import BadZipFile, ZipFile
-
     name = source.name
     if not source.path:
         raise InterfaceError(f"{name} is a zip archive, which must be a file", advice="Unpack it: unzip -p FILE | ...")
