@@ -12,10 +12,12 @@ from contextlib import closing
 from typing import Any, BinaryIO
 
 from ..driver import Connection
-from ..driver.servers.shrinking import Shape
+from ..driver.servers.shrinking import Shape, when_unlocked
 from ..driver.statement import fold, quoted
 from ..errors import Error, ProgrammingError
 from ..interrupts import look
+from ..wire.rows import Rows
+from ..wire.values import Params
 
 _WIDE = 250  # pages in a row of the result; a server sends each row by itself, which costs more than a page
 _AT_ONCE = 8 * _WIDE  # pages in a result; an interrupt waits for its end
@@ -31,10 +33,14 @@ _SELECTED = "CASE typeof({0}) WHEN 'text' THEN hex({0}) ELSE {0} END AS _"
 _INSERTED = "CASE typeof(?{0}) WHEN 'text' THEN CAST(from_hex(?{0}) AS TEXT) ELSE ?{0} END"
 
 
+def _query(leader: Connection, sql: str, params: Params = ()) -> Rows:
+    return when_unlocked(leader, lambda: leader.query(sql, params))
+
+
 def sends_pages(leader: Connection) -> bool:
     """Whether `copy_pages` works with this server. Raises DatabaseError."""
     try:
-        leader.query("SELECT 1 FROM sqlite_dbpage WHERE pgno = 0").fetchall()
+        _query(leader, "SELECT 1 FROM sqlite_dbpage WHERE pgno = 0").fetchall()
     except ProgrammingError:
         return False
     return True
@@ -46,7 +52,7 @@ def copy_pages(leader: Connection, shape: Shape, file: BinaryIO, copied: Callabl
     sql = _PAGES.format(wide, ",".join(map(_PAGE.format, range(wide))))
     size = 0
     for first in range(1, shape.pages + 1, _AT_ONCE):
-        for rows in leader.query(sql, (first, min(first + _AT_ONCE - 1, shape.pages))):
+        for rows in _query(leader, sql, (first, min(first + _AT_ONCE - 1, shape.pages))):
             for row in rows:
                 size += file.write(b"".join([page for page in row if isinstance(page, bytes)]))  # NULL after the last
             copied(size)
@@ -115,9 +121,9 @@ class _RowCopy:
         self._copy.executemany(insert, self._rows(select))
 
     def _rows(self, sql: str) -> Iterator[Any]:
-        for rows in self._leader.query(sql):
+        for rows in _query(self._leader, sql):
             look()
             yield from rows
 
     def _ask(self, sql: str, *params: str) -> list[Any]:
-        return self._leader.query(sql, params).fetchall()
+        return _query(self._leader, sql, params).fetchall()

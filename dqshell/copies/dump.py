@@ -25,8 +25,9 @@ from ..driver.crashes import may_ask_another, suspected
 from ..driver.current import Voters
 from ..driver.databases import apply_log, found_by
 from ..driver.servers import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, check_database, identify
-from ..driver.servers.shrinking import Shape
+from ..driver.servers.shrinking import Shape, when_unlocked
 from ..errors import (
+    Busy,
     DatabaseClosed,
     DatabaseError,
     EndangersServer,
@@ -45,6 +46,7 @@ from .by_sql import copy_pages, copy_rows, sends_pages
 _TELL = 0.1  # seconds between two progress messages
 _LINGER = 15.0  # seconds to read the rest of a result after an interrupt (see servers.HANGS_ON_CUT_RESULTS)
 _PAUSE = 0.1  # seconds before the voters are asked again
+_BUSY = 5  # SQLite's code
 
 
 def dump(
@@ -189,10 +191,10 @@ class _Copy:
         try:
             if not apply_log(database, connection, kind):
                 raise no_database(connection, database)
-            answer = connection.ask(QuerySql(0, "SELECT 1"))
-            leads = not isinstance(answer, Failure)
-            if must_lead and isinstance(answer, Failure):
-                raise _not_leading(connection, answer.message)
+            refusal = when_unlocked(connection, self._refusal_of_sql)
+            leads = refusal is None
+            if must_lead and refusal is not None:
+                raise _not_leading(connection, refusal.message)
             if kind.may(CRASHES_ON_DUMP) and not unsafe:
                 if not leads:
                     self._check(self._ask_its_leader())
@@ -206,6 +208,15 @@ class _Copy:
             raise cannot("write", str(self._files[0].name), error) from None
         finally:
             connection.timeout = self._network.timeout
+
+    def _refusal_of_sql(self) -> Failure | None:
+        """Why the node runs no query; None if it does, and so leads. Raises Busy."""
+        answer = self._connection.ask(QuerySql(0, "SELECT 1"))
+        if not isinstance(answer, Failure):
+            return None
+        if answer.code == _BUSY:
+            raise Busy(answer.message, code=answer.code, node=self._connection.address)
+        return answer
 
     def _check(self, shape: Shape) -> None:
         """Refuse a DUMP that is not known to be safe."""
@@ -300,9 +311,9 @@ def _reading(leader: Connection) -> Iterator[None]:
     """A read transaction. It holds checkpoints up, so it must not outlive a failure. Raises NotLeader."""
     leader.linger = _LINGER
     try:
-        leader.exec("BEGIN")
+        when_unlocked(leader, lambda: leader.exec("BEGIN"))
         yield
-        leader.exec("ROLLBACK")
+        when_unlocked(leader, lambda: leader.exec("ROLLBACK"))
     except (NotLeader, DatabaseClosed, LeadershipLost) as error:
         leader.close()
         raise _not_leading(leader, error.message) from None

@@ -127,13 +127,13 @@ def test_backups_are_whole_while_the_database_shrinks_and_grows(nodes, database,
     with Running("-s", ",".join(nodes.addresses), "--yes", database) as writer:
         writer.say(script)
         writer.stdin.close()
+        writer.process.stdin = None  # or the end of the run flushes it
         for number in count():
             done = run(nodes, "backup", database, f"{tmp_path}/{number}.db")
             assert done.code == 0, done
             assert rows(tmp_path / f"{number}.db") in ([(300,)], [(1200,)])
             if writer.process.poll() is not None:
                 break
-        writer.process.stdin = None
     assert writer.process.returncode == 0
 
 

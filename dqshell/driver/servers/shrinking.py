@@ -11,13 +11,20 @@ danger out in two cases, unless auto_vacuum is on, with which any transaction ca
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from time import monotonic
+from typing import TypeVar
 
+from ...errors import Busy
+from ...interrupts import sleep
 from ...shell_command import shell_command
 from ..connection import Connection
 
+_T = TypeVar("_T")
+
 CHECKPOINT = 1000  # pages
+_PAUSE = 0.02  # seconds
 
 GROW = "CREATE TABLE dqshell_pad AS SELECT zeroblob(4200000); DROP TABLE dqshell_pad"
 """Brings a checkpoint about on every node, and leaves more than CHECKPOINT pages, so that we can tell later."""
@@ -30,6 +37,18 @@ SHAPE = """SELECT page_count, page_size, auto_vacuum, schema_version, user_versi
     (SELECT count(*) FROM sqlite_master WHERE type = 'table' AND NOT rootpage)
     FROM pragma_page_count, pragma_page_size, pragma_auto_vacuum, pragma_schema_version, pragma_user_version,
     pragma_application_id"""
+
+
+def when_unlocked(leader: Connection, request: Callable[[], _T]) -> _T:
+    """Repeat a request while it raises Busy. During a VACUUM, a leader refuses even readers, and BEGIN and ROLLBACK."""
+    end = monotonic() + leader.timeout
+    while True:
+        try:
+            return request()
+        except Busy:
+            if leader.closed or monotonic() > end:
+                raise
+        sleep(_PAUSE)
 
 
 @dataclass(frozen=True)
@@ -45,7 +64,7 @@ class Shape:
     @classmethod
     def of(cls, leader: Connection) -> Shape:
         """Ask about the open database. Raises DatabaseError."""
-        return cls.from_row(leader.query(SHAPE).fetchall()[0])
+        return cls.from_row(when_unlocked(leader, lambda: leader.query(SHAPE)).fetchall()[0])
 
     @classmethod
     def from_row(cls, row: Sequence[object]) -> Shape:
