@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import logging
 from typing import Any
+from weakref import WeakSet
 
 from alembic.ddl.impl import DefaultImpl
 from sqlalchemy import Connection, event
@@ -18,6 +19,8 @@ from .driver.statement import Statement
 from .errors import Refused
 
 _MIGRATED = "dqshell_migrated"
+# The connections and pools that have our listeners. `event.contains` goes by id(), and takes a new one for a freed one.
+_heard: WeakSet[object] = WeakSet()
 _log = logging.getLogger("alembic.ddl.dqlite")
 _ForSQLite: Any = DefaultImpl.get_by_dialect(SQLiteDialect())  # Alembic's own class, unless the program has another
 
@@ -43,11 +46,12 @@ def _stop_enforcing(connection: object) -> None:
         connection.connection.cursor().execute("PRAGMA foreign_keys=OFF")
     except Refused:
         return  # the transaction has written
-    if not event.contains(connection, "before_cursor_execute", _keep_off):
+    connection.info[_MIGRATED] = True
+    if connection not in _heard:
         event.listen(connection, "before_cursor_execute", _keep_off, retval=True)
-        connection.info[_MIGRATED] = True
-    if not event.contains(connection.engine.pool, "checkin", _discard):
+    if connection.engine.pool not in _heard:
         event.listen(connection.engine.pool, "checkin", _discard)
+    _heard.update((connection, connection.engine.pool))
 
 
 def _discard(_: object, record: Any) -> None:

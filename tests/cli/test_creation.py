@@ -164,7 +164,7 @@ def test_a_new_database_is_never_taken_for_another(servers: str, new: str) -> No
     assert within("-s", servers, f"{new}-orders", "CREATE TABLE t (a); INSERT INTO t VALUES (1)").code == 0
     done = within("-s", servers, new, "CREATE TABLE u (a)")
     if done.code:
-        assert (done.code, f" for '{new}-orders'" in done.stderr) == (ExitCode.REFUSED, True)
+        assert (done.code, f" with '{new}-orders'" in done.stderr) == (ExitCode.REFUSED, True)
     assert within("-s", servers, f"{new}-orders", ".tables").stdout.split() == ["t"]
 
 
