@@ -12,8 +12,8 @@ No time limit can do that: a statement may be silent for hours. So two sources o
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from time import monotonic
+from typing import NamedTuple
 
 from ..errors import ConnectionDropped
 from .event import Inbox
@@ -25,8 +25,7 @@ LOOK_AGAIN = 1.0  # seconds between two checks
 Inquiry = Callable[[], str]
 
 
-@dataclass(frozen=True)
-class Awaited:
+class Awaited(NamedTuple):
     """The answer that a connection waits for."""
 
     is_made: bool  # a copy of a database, or the rest of a frame: a node makes those before it answers anybody else

@@ -13,7 +13,6 @@ import os
 import shutil
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import closing, contextmanager
-from tempfile import NamedTemporaryFile
 from typing import TYPE_CHECKING, Any, ClassVar
 from urllib.parse import quote
 
@@ -218,6 +217,8 @@ def _local_file(files: Folder) -> Iterator[str]:
     if files.path:
         yield _beside(files.path)
         return
+    from tempfile import NamedTemporaryFile
+
     with files.open(_Family.beside) as packed, NamedTemporaryFile(prefix="dqshell-") as copy:
         shutil.copyfileobj(packed, copy)
         copy.flush()

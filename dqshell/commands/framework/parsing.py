@@ -162,9 +162,8 @@ def _as_typed(options: Sequence[click.Option], words: list[str]) -> list[_Given]
         if takes_value(option):
             found += [_Given(str(option.name), value)] if value is not None else []
         else:
-            found += [
-                _Given(str(option.name), option.flag_value if isinstance(option.flag_value, str) else None)
-            ] * value
+            fixed = option.flag_value if isinstance(option.flag_value, str) else None  # as -csv has
+            found += [_Given(str(option.name), fixed)] * value
     return found
 
 

@@ -12,9 +12,8 @@ danger out in two cases, unless auto_vacuum is on, with which any transaction ca
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 from time import monotonic
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from ...errors import Busy
 from ...interrupts import sleep
@@ -51,8 +50,7 @@ def when_unlocked(leader: Connection, request: Callable[[], _T]) -> _T:
         sleep(_PAUSE)
 
 
-@dataclass(frozen=True)
-class Shape:
+class Shape(NamedTuple):
     """What the leader tells about a database. `is_blank`: nothing was ever written to it."""
 
     pages: int

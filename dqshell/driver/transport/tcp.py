@@ -11,9 +11,9 @@ import errno
 import os
 import socket
 import struct
-from dataclasses import dataclass
 from select import POLLOUT
 from time import monotonic
+from typing import NamedTuple
 
 from ...interrupts import wait
 
@@ -30,8 +30,7 @@ _RESET, _ORDERLY = struct.pack("ii", 1, 0), struct.pack("ii", 0, 0)  # struct li
 _INFO = struct.Struct("=2x B B 20x I 28x I 8x I 48x Q 16x I 4x I")
 
 
-@dataclass(frozen=True)
-class Counters:
+class Counters(NamedTuple):
     """What the kernel has counted for one connection."""
 
     retransmits: int  # of the oldest packet that is not acknowledged
