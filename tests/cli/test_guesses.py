@@ -110,3 +110,8 @@ def test_a_script_that_fails_in_a_transaction_has_one_error(run):
     assert (done.code, done.stderr.count("error:")) == (1, 1)
     assert "rolled back" in done.stderr
     assert run("DB 'SELECT count(*) FROM books'").stdout == "0\n"
+
+
+def test_a_wrong_option_beside_help_is_a_plain_error():
+    done = within("nodes", "--json", "-h")
+    assert (done.code, done.stdout, done.first) == (2, "", "error: dqshell nodes has no option --json")
