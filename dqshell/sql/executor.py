@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import chain, groupby
 from operator import itemgetter
+from time import sleep
 from typing import TYPE_CHECKING
 
 from ..driver import Result, Session, Value
@@ -27,8 +28,11 @@ if TYPE_CHECKING:
 
 
 # Queries that are sent along with another one, and their characters. The kernel accepts this much without waiting.
-_AHEAD = 100
+_AHEAD = 400
 _AHEAD_SIZE = 1 << 14
+# While more than _MANY answers are still to come, let them gather. Waking up for each costs more than showing it.
+_MANY = 30
+_GATHER = 0.001  # seconds
 _QUICK = 0.1  # seconds
 _MAY_DESTROY = ("DELETE", "UPDATE", "DROP")
 
@@ -254,6 +258,8 @@ class Executor:
                 done = RecentStatement(statement)
                 done.node, done.rows = node, len(page)
                 self.recent.add(done, transaction)
+        if len(self._sent) > _MANY:
+            sleep(_GATHER)
         return len(results)
 
     # Results.

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
 _BEGINNING = 4000  # characters of the input by which a script for another database is recognized
 _DEEPEST = 25  # levels of nested scripts, the same as in sqlite3
-_NEXT = 100  # following items that a statement is told about
+_NEXT = 400  # following items that a statement is told about
 
 
 class Interpreter(Executor):
