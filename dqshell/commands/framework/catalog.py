@@ -117,9 +117,10 @@ def split(arguments: Sequence[str]) -> tuple[str, list[str]]:
 
 def _take_word(arguments: Sequence[str], options: Sequence[click.Option]) -> tuple[str, list[str]]:
     """The first word that is neither one of the options nor its value, and the words without it; "" if none."""
-    left = peek(options, arguments, allow_interspersed_args=False).args
+    found = peek(options, arguments, allow_interspersed_args=False)
+    left, values = found.args, list(found.params.values())
     for number, word in enumerate(left):
         place = len(arguments) - len(left) + number
-        if (word == "-" or not word.startswith("-")) and "--" not in arguments[:place]:
+        if (word == "-" or not word.startswith("-")) and arguments[:place].count("--") <= values.count("--"):
             return word, [*arguments[:place], *arguments[place + 1 :]]
     return "", list(arguments)
