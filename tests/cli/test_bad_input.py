@@ -308,8 +308,11 @@ def test_a_file_is_no_database(cluster: Sandbox, tmp_path: Path) -> None:
         (["-readonly", "-tabs"], "1\tx\n"),
     ],
 )
-def test_the_options_of_sqlite3_mean_what_they_mean_there(options: list[str], shown: str, cluster: Sandbox) -> None:
-    done = within("-s", cluster.addresses[0], *options, "library", "SELECT 1 AS a, 'x' AS b")
+def test_the_options_of_sqlite3_mean_what_they_mean_there(
+    options: list[str], shown: str, cluster: Sandbox, database: str
+) -> None:
+    assert within("-s", cluster.addresses[0], database, "CREATE TABLE t (a)").code == 0
+    done = within("-s", cluster.addresses[0], *options, database, "SELECT 1 AS a, 'x' AS b")
     assert (done.code, done.stdout) == (0, shown), done
 
 

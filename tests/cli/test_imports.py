@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.cli.program import command, surroundings
+from tests.cli.program import command, surroundings, within
 from tests.limits import LIMIT
 
 if TYPE_CHECKING:
@@ -75,6 +75,8 @@ def test_cluster_commands_do_without_the_prompt(words: list[str], cluster: Sandb
 
 
 def test_the_first_prompt_waits_for_little(cluster: Sandbox, database: str, tmp_path: Path) -> None:
+    # On a missing database, the background imports sqlite3 to find out whether its query would create one.
+    assert within("-s", cluster.addresses[0], database, "CREATE TABLE t (a)").code == 0
     ours, its = os.openpty()
     try:
         tty.setraw(its)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fcntl
 import os
 import shutil
 import socket
@@ -142,6 +143,15 @@ def go_node(tmp_path_factory: pytest.TempPathFactory) -> GoNode:
         pytest.skip("golang-go and golang-github-canonical-go-dqlite-dev are not installed (./dev peers)")
     home = tmp_path_factory.mktemp("go")
     return GoNode(_build(home), make(home, "cluster", "DNS:cluster"))
+
+
+@pytest.fixture(autouse=True, scope="module")
+def _one_program_of_go_dqlite_at_a_time(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Its first node always binds the same abstract socket, so tests in other processes must wait."""
+    with Path(__file__).open("rb") as lock:
+        if any(item.module is request.module and "go_node" in item.fixturenames for item in request.session.items):
+            fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
 
 
 class GoNode(NamedTuple):
