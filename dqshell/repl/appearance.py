@@ -1,14 +1,13 @@
-"""Write what surrounds the input: the prompt, those of further lines, and the toolbar."""
+"""Write what surrounds the input: the prompt and the toolbar."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from ..driver import Session
 from ..driver.state import Transaction, TransactionState
 from ..output.console import safe
-from ..sql.splitter import Splitter
 
 if TYPE_CHECKING:
     from prompt_toolkit.formatted_text import StyleAndTextTuples
@@ -17,7 +16,6 @@ if TYPE_CHECKING:
 
 
 _MARKS = {TransactionState.OPEN: "*", TransactionState.LOST: "!"}
-_OPEN = {"string": "string", "identifier": "name", "comment": "comment", "parenthesis": "(", "trigger": "trigger"}
 
 
 def prompt(
@@ -54,31 +52,6 @@ def prompt(
 
 def text_of(parts: StyleAndTextTuples) -> str:
     return "".join(part[1] for part in parts)
-
-
-class Continuation:
-    """The prompts of further lines. Each shows what the lines above leave open.
-
-    It remembers earlier lines, so that typing at the end of a long statement scans nothing again.
-    """
-
-    def __init__(self) -> None:
-        self._seen: Sequence[str] = ()  # the lines of the last call
-        self._above: Sequence[str] = ()
-        self._open: list[str] = []  # for the end of each line
-
-    def text(self, lines: Sequence[str], number: int, width: int) -> str:
-        """The prompt for line `number`, counted from 0, right-aligned to this width."""
-        if lines is not self._seen and lines[:-1] != self._above:
-            self._above = lines[:-1]
-            splitter = Splitter()
-            self._open = []
-            for line in self._above:
-                splitter.feed(line + "\n")
-                self._open.append(splitter.open)
-        self._seen = lines
-        what = _OPEN.get(self._open[number - 1], "") if number else ""
-        return f"{what}...> ".rjust(width)
 
 
 # The toolbar.
