@@ -1,0 +1,73 @@
+"""The check passes a sound cluster, and notices each kind of harm."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import pytest
+
+from .check import Damage, check, leader, newest_snapshot, on_leader, running_cluster
+from .client import QUERY_SQL, Client, Failure
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from dqshell.sandbox.local import Sandbox
+
+DATABASE = "shop"
+_FILL = """CREATE TABLE t(v, b); CREATE TABLE other(n);
+    WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 1200)
+    INSERT INTO t SELECT 2, zeroblob(4000) FROM s"""
+
+
+@pytest.fixture
+def nodes() -> Iterator[Sandbox]:
+    with running_cluster() as cluster:
+        on_leader(cluster, DATABASE, lambda client: client.execute(_FILL), "fill")
+        yield cluster
+
+
+def test_a_sound_cluster_passes_and_one_with_a_dead_node_does_not(nodes: Sandbox) -> None:
+    assert not any(map(newest_snapshot, nodes.nodes))
+    check(nodes, DATABASE)
+    assert all(map(newest_snapshot, nodes.nodes))
+    nodes.kill(2)
+    with pytest.raises(Damage, match=f"{nodes.addresses[1]} has ended"):
+        check(nodes, DATABASE)
+
+
+@pytest.mark.servers(since="1.18.2")
+def test_a_row_that_breaks_its_constraint_is_noticed(nodes: Sandbox) -> None:
+    sql = "CREATE TABLE c(n CHECK (n > 0)); PRAGMA ignore_check_constraints = 1; INSERT INTO c VALUES (0)"
+    on_leader(nodes, DATABASE, lambda client: client.execute(sql), "break a constraint")
+    with pytest.raises(Damage, match="SQLite finds faults"):
+        check(nodes, DATABASE)
+
+
+@pytest.mark.servers(since="1.18.2")
+def test_a_result_that_was_cut_off_is_noticed(nodes: Sandbox) -> None:
+    first = leader(nodes)
+    with Client(nodes, first.address, DATABASE) as client:
+        client.ask(QUERY_SQL, 0, "SELECT * FROM t, t AS u")
+    with pytest.raises(Damage, match=f"{first.address} has ended"):
+        check(nodes, DATABASE)
+
+
+@pytest.mark.servers(since="1.18.3")
+def test_a_large_commit_that_lost_its_leader_is_noticed(nodes: Sandbox) -> None:
+    first = leader(nodes)
+    followers = [node for node in nodes.nodes if node is not first]
+    with Client(nodes, first.address, DATABASE) as client:
+        client.execute("BEGIN; UPDATE t SET v = 3")
+        for node in followers:
+            nodes.kill(node.number)
+        with pytest.raises(Failure):
+            client.execute("COMMIT")
+    nodes.pause(first.number)
+    for node in followers:
+        nodes.start(node.number)
+    with Client(nodes, leader(nodes, followers).address, DATABASE) as client:
+        client.execute("INSERT INTO other VALUES (1)")
+    nodes.resume(first.number)
+    with pytest.raises(Damage, match=r"differ in t$"):
+        check(nodes, DATABASE)
