@@ -57,9 +57,11 @@ def running_cluster(*, tls: bool = False, latency_ms: int = UNHURRIED_MS) -> Ite
     launcher = snapshots.launcher(shlex.split(os.environ.get(LAUNCHER_VARIABLE, "")), _SNAPSHOT_AFTER, _SNAPSHOT_AFTER)
     janitor = processes.Janitor(directory)
     try:
-        with reserved_ports() as port:
-            with Sandbox.create(directory, port=port, latency_ms=latency_ms, launcher=launcher, tls=tls) as cluster:
-                yield cluster
+        with (
+            reserved_ports() as port,
+            Sandbox.create(directory, port=port, latency_ms=latency_ms, launcher=launcher, tls=tls) as cluster,
+        ):
+            yield cluster
     finally:
         janitor.dismiss()
 
@@ -202,5 +204,5 @@ def demand_alive(cluster: Sandbox) -> None:
     running = processes.find(cluster.directory)
     for node in cluster.nodes:
         if node.home not in running:
-            said = node.log.read_text(errors="replace").rpartition("ready\n")[2].strip()
-            raise Damage(f"{node.address} has ended: {said[:400] or 'its log gives no reason'}")
+            said = node.log.read_text(errors="replace").rpartition("ready\n")[2].strip().splitlines()
+            raise Damage(f"{node.address} has ended: {said[-1] if said else 'its log gives no reason'}")

@@ -1,0 +1,157 @@
+"""The ways in which the campaign ends or disturbs what it runs."""
+
+from __future__ import annotations
+
+import signal
+import time
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from tests.limits import LIMIT
+
+from . import check
+from .client import BUSY, TRANSFER, Client, Failure
+from .shop import DATABASE
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from dqshell.config.sandbox import SandboxNode
+    from dqshell.sandbox.local import Sandbox
+
+    from .process import Process
+
+TIMEOUT = 0.4  # seconds, for the ending "timeout"
+_READING_ON = 1.0  # seconds in which dqshell is to notice that its reader stalls
+
+
+@dataclass
+class Scene:
+    """A process in the middle of its work. `leader` is the node that led when it began."""
+
+    cluster: Sandbox
+    process: Process
+    leader: SandboxNode
+    followers: list[SandboxNode]
+    traffic: Callable[[], int]  # the bytes that the leader has read and written
+
+
+def _normal(scene: Scene) -> None:
+    pass
+
+
+def _close_pipe(scene: Scene) -> None:
+    scene.process.close_pipe()
+
+
+def _signal(number: int) -> Callable[[Scene], None]:
+    return lambda scene: scene.process.signal(number)
+
+
+def _interrupt_twice(scene: Scene) -> None:
+    scene.process.signal(signal.SIGINT)
+    scene.process.wait(0.01, poll=0.001)
+    scene.process.signal(signal.SIGINT)
+
+
+def _time_out(scene: Scene) -> None:
+    """The leader is silent for longer than the process waits, but not for so long that another one is elected."""
+    scene.cluster.pause(scene.leader.number)
+    scene.process.wait(2 * TIMEOUT)
+    scene.cluster.resume(scene.leader.number)
+
+
+def _stall(scene: Scene) -> None:
+    """Nobody reads the output, while others write and connect."""
+    scene.process.is_read = False
+    deadline = time.monotonic() + LIMIT
+    while time.monotonic() < deadline:  # until it no longer reads on, however slow the machine is
+        before = scene.traffic()
+        scene.process.wait(_READING_ON + 0.2)
+        if scene.traffic() - before < 50_000 or scene.process.code is not None:
+            break
+    try:
+        with Client(scene.cluster, check.leader(scene.cluster).address, DATABASE) as client:
+            client.execute("BEGIN IMMEDIATE; ROLLBACK")
+    except Failure as failure:
+        if failure.code == BUSY:
+            return  # its transaction has written, and so nobody else can
+    check.write_pages(scene.cluster, DATABASE)
+
+
+def _transfer(scene: Scene) -> None:
+    with suppress(Failure, OSError):  # the process may be moving the leadership itself
+        check.transfer(scene.cluster, scene.followers[0])
+
+
+def _slow_transfer(scene: Scene) -> None:
+    """The next leader is frozen, so that the present one refuses commits for a while, and then may lead on."""
+    scene.cluster.pause(scene.followers[0].number)
+    with suppress(OSError), Client(scene.cluster, scene.leader.address) as client:
+        client.send(TRANSFER, scene.followers[0].id)
+        scene.process.wait(1.0)
+        scene.cluster.resume(scene.followers[0].number)
+        with suppress(Failure):
+            client.receive()
+
+
+def _kill_leader(scene: Scene) -> None:
+    scene.cluster.kill(scene.leader.number)
+    scene.process.wait(0.5)
+    scene.cluster.start(scene.leader.number)
+
+
+def _freeze_leader(scene: Scene) -> None:
+    scene.cluster.pause(scene.leader.number)
+    _wait_for_election(scene)
+    scene.cluster.resume(scene.leader.number)
+
+
+def _kill_followers(scene: Scene) -> None:
+    """What the leader commits from now on reaches no other log, and the next leader is one of the others."""
+    scene.process.signal(signal.SIGSTOP)  # so that it is still at the same point afterwards
+    for node in scene.followers:
+        scene.cluster.kill(node.number)
+    scene.process.signal(signal.SIGCONT)
+    scene.process.wait(6.0, lambda: not check.leads(scene.cluster, scene.leader), poll=0.1)
+    scene.process.wait(0.1)
+    scene.cluster.pause(scene.leader.number)
+    for node in scene.followers:
+        scene.cluster.start(node.number)
+    _wait_for_election(scene)
+    scene.cluster.resume(scene.leader.number)
+
+
+def _wait_for_election(scene: Scene) -> None:
+    """Not for ever: after a change of the members, the followers may be no majority."""
+    deadline = time.monotonic() + 8.0
+    while time.monotonic() < deadline and not any(check.leads(scene.cluster, node) for node in scene.followers):
+        scene.process.wait(0.1)
+        time.sleep(0.1)
+
+
+# Any client can end cleanly after these, if its result is finite. Nobody may be told to restart a node then.
+CLEAN: dict[str, Callable[[Scene], None]] = {
+    "normal": _normal,
+    "closed-pipe": _close_pipe,
+    "sigint": _signal(signal.SIGINT),
+    "sigterm": _signal(signal.SIGTERM),
+    "sighup": _signal(signal.SIGHUP),
+    "stall": _stall,
+}
+LOST_LEADER = {
+    "transfer": _transfer,
+    "slow-transfer": _slow_transfer,
+    "leader-killed": _kill_leader,
+    "leader-frozen": _freeze_leader,
+    "followers-killed": _kill_followers,
+}
+ENDINGS = {
+    **CLEAN,
+    **LOST_LEADER,
+    "timeout": _time_out,
+    "sigint-twice": _interrupt_twice,
+    "sigkill": _signal(signal.SIGKILL),
+}
+END_THE_ENDLESS = ("closed-pipe", "sigint", "sigterm", "sighup", "sigint-twice", "sigkill")

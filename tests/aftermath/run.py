@@ -1,0 +1,226 @@
+"""One run of the campaign: use dqshell, end it in some way, follow its advice, and check the cluster."""
+
+from __future__ import annotations
+
+import re
+import shlex
+import subprocess
+import sys
+from contextlib import ExitStack, suppress
+from dataclasses import dataclass
+from pathlib import Path
+from random import Random
+from tempfile import TemporaryDirectory
+from typing import TYPE_CHECKING
+
+from dqshell.errors import SandboxError
+from dqshell.sandbox import processes
+from tests.cli.program import command, surroundings
+from tests.conftest import server_version
+from tests.limits import LIMIT
+
+from . import check, shop
+from .client import ADD, ASSIGN, VOTER, WEIGHT, Client, Failure
+from .endings import CLEAN, END_THE_ENDLESS, ENDINGS, LOST_LEADER, TIMEOUT, Scene
+from .process import Process
+from .uses import USES
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from dqshell.config.sandbox import SandboxNode
+    from dqshell.sandbox.local import Sandbox
+
+SOUND, ADVISED, LIMITED, FAILED = "sound", "sound after advice", "sound after a listed limit", "FAILED"
+_ELECTION = (3, 4, 5)  # the exit codes after an election, which a busy machine may cause at any time
+_ESCAPES = re.compile(r"\x1b\[[\d;?]*[A-Za-z]")
+_MESSAGE_BEGINS = re.compile(rf"^(?=error:|warning:|notice:)|{shop.DATABASE}@\S+>", re.MULTILINE)  # or a prompt
+
+
+@dataclass(frozen=True)
+class Plan:
+    """What a seed stands for. `moment`: how far the process has come when it is ended, from 0 to 1."""
+
+    seed: int
+    use: str
+    ending: str
+    tls: bool
+    moment: float
+
+    @classmethod
+    def of(cls, seed: int, uses: Sequence[str] = (), endings: Sequence[str] = ()) -> Plan:
+        """Choose among these uses and endings, or among all. Uses that move much data come more often."""
+        chance = Random(seed)
+        tls, moment = chance.random() < 1 / 4, 0.02 + 0.9 * chance.random() ** 2  # more often early
+        pairs = [
+            (use, ending)
+            for use in uses or USES
+            for ending in endings or ENDINGS
+            if ending in END_THE_ENDLESS or not USES[use].is_endless
+        ]
+        [(use, ending)] = chance.choices(pairs, [3 if USES[use].traffic else 1 for use, _ in pairs])
+        return cls(seed, use, ending, tls, moment)
+
+    def __str__(self) -> str:
+        return f"seed {self.seed}: {self.use}, {self.ending} at {self.moment:.0%}{', TLS' if self.tls else ''}"
+
+
+@dataclass
+class Report:
+    """What came of a plan. `was_late`: the process had ended before its ending came."""
+
+    plan: Plan
+    verdict: str = SOUND
+    was_late: bool = False
+    problem: str = ""
+    code: int | None = None
+    said: str = ""
+
+    def __str__(self) -> str:
+        said = "".join(f"\n    | {line[:300]}" for line in self.said.splitlines()[-12:] if line.strip())
+        return f"{self.plan}: {self.verdict} {self.problem} (exit code {self.code}){said}"
+
+
+class Runner:
+    """Runs one plan after another. It keeps a cluster with TLS and one without, for as long as they are sound."""
+
+    def __init__(self) -> None:
+        self._files = TemporaryDirectory(prefix="dqshell-aftermath-")
+        self._clusters: dict[bool, tuple[Sandbox, ExitStack]] = {}
+        shop.write_files(Path(self._files.name))
+
+    def close(self) -> None:
+        for _, stack in self._clusters.values():
+            stack.close()
+        self._files.cleanup()
+
+    def run(self, plan: Plan) -> Report:
+        if plan.tls not in self._clusters:
+            stack = ExitStack()
+            self._clusters[plan.tls] = stack.enter_context(check.running_cluster(tls=plan.tls)), stack
+        cluster, stack = self._clusters[plan.tls]
+        report = Report(plan)
+        try:
+            with TemporaryDirectory(dir=self._files.name) as home:
+                _run(cluster, Path(home), report)
+        except (AssertionError, SandboxError, OSError, subprocess.SubprocessError) as error:
+            report.verdict, report.problem = FAILED, str(error)
+            del self._clusters[plan.tls]
+            stack.close()
+        return report
+
+
+def _run(cluster: Sandbox, home: Path, report: Report) -> None:
+    plan, use = report.plan, USES[report.plan.use]
+    check.on_leader(cluster, shop.DATABASE, shop.fill, "fill the database")
+    leader = check.leader(cluster)
+    followers = [node for node in cluster.nodes if node is not leader]
+    names = {"leader": leader.address, "follower": followers[1].address, "id": followers[1].id, "files": home.parent}
+    if use.before:
+        words = command(*shlex.split(use.before.format(**names)))
+        done = subprocess.run(words, env=_variables(cluster, home), capture_output=True, timeout=LIMIT, check=False)
+        assert done.returncode in (0, *_ELECTION), f"{use.before} has failed: {done.stderr!r}"
+
+    words = shlex.split(use.words.format(**names))
+    if plan.ending == "timeout" and (use.face == "library" or words[0] in ("sql", "export")):
+        words += ["--statement-timeout", str(TIMEOUT)]
+    words = [sys.executable, "-m", "tests.aftermath.programs", *words] if use.face == "library" else command(*words)
+    variables = _variables(cluster, home, f"?timeout={TIMEOUT}" if plan.ending == "timeout" else "")
+    pid = processes.find(cluster.directory)[leader.home]
+    with Process(words, variables, home, use.input.format(**names), on_terminal=use.face == "prompt") as process:
+        try:
+            _end(Scene(cluster, process, leader, followers, lambda: _traffic(pid)), report)
+        finally:
+            report.code, report.said = process.code, _ESCAPES.sub("", process.said.decode(errors="replace"))
+
+    advised = advised_nodes(cluster.nodes, report.said)
+    limited = [leader] if _is_listed_limit(report) else []
+    if limited or advised:
+        report.verdict = ADVISED if advised else LIMITED
+    for node in dict.fromkeys(advised + limited):
+        _restart(cluster, node)
+    check.on_leader(cluster, "", lambda client: _readmit(cluster, client), "make all nodes voters again")
+    check.check(cluster, shop.DATABASE)
+
+    assert not advised or plan.ending not in CLEAN or use.is_endless, "it demands a restart that it could have avoided"
+    assert use.face == "library" or "Traceback" not in report.said, "it ended with a traceback"
+    assert plan.ending != "normal" or report.code in (*use.codes, *_ELECTION), "it failed although nothing disturbed it"
+
+
+def _variables(cluster: Sandbox, home: Path, settings: str = "") -> dict[str, str]:
+    return surroundings(
+        HOME=str(home),
+        TMPDIR=str(home),
+        DQSHELL_SERVERS=f"dqlite://{','.join(cluster.addresses)}/{settings}",
+        DQSHELL_DATABASE=shop.DATABASE,
+        **({"DQSHELL_CERT": cluster.cert, "DQSHELL_KEY": cluster.key} if cluster.tls else {}),
+    )
+
+
+def _traffic(pid: int) -> int:
+    """The bytes that a node has read and written, mostly on sockets: rchar and wchar in proc(5)."""
+    try:
+        words = Path(f"/proc/{pid}/io").read_text("ascii").split()
+    except OSError:
+        return 0
+    return int(words[1]) + int(words[3])
+
+
+def _end(scene: Scene, report: Report) -> None:
+    """Wait for the planned moment, bring the ending about, and wait for the process."""
+    plan, use, process = report.plan, USES[report.plan.use], scene.process
+    if plan.ending != "normal":
+        before = scene.traffic()
+        process.wait(LIMIT, process.has_socket, poll=0.002)
+        if use.traffic:
+            # A use may move less than it once did, so do not wait for long.
+            process.wait(5.0, lambda: scene.traffic() - before >= plan.moment * use.traffic, poll=0.001)
+        else:
+            process.wait(plan.moment * 0.02, poll=0.001)
+        report.was_late = process.code is not None
+    if not report.was_late:
+        ENDINGS[plan.ending](scene)
+    process.finish()
+
+
+def advised_nodes(nodes: Sequence[SandboxNode], said: str) -> list[SandboxNode]:
+    """The nodes that are to be restarted: those in a line that says so, or else those in the rest of its message."""
+    found = []
+    for message in _MESSAGE_BEGINS.split(said):
+        if lines := "".join(line for line in message.splitlines() if "restart" in line.lower()):
+            named = [node for node in nodes if node.address in lines]
+            found += named or [node for node in nodes if node.address in message]
+    return found
+
+
+def _is_listed_limit(report: Report) -> bool:
+    """Whether no client could have protected the leader, so that docs/servers.md says to restart it."""
+    if report.was_late:
+        return False
+    if report.plan.ending == "sigkill":
+        return True
+    if report.plan.ending in ("sigterm", "sighup"):
+        return USES[report.plan.use].face == "library"  # Python ends at once, without an exception
+    # Old servers crash if they lose the leadership during a result, and 1.18.2 keeps what was open then.
+    return report.plan.ending in LOST_LEADER and (server_version() <= (1, 14, 0) or server_version() == (1, 18, 2))
+
+
+def _restart(cluster: Sandbox, node: SandboxNode) -> None:
+    if node.home in processes.find(cluster.directory):
+        if check.leads(cluster, node):
+            with suppress(Failure, OSError):  # it only saves the time of an election
+                check.transfer(cluster, next(other for other in cluster.nodes if other is not node))
+        cluster.kill(node.number)  # a node with a reader does not stop in an orderly way
+    cluster.start(node.number)
+
+
+def _readmit(cluster: Sandbox, leader: Client) -> None:
+    """Take back what commands such as `remove` and `drain` have done."""
+    roles = leader.roles()
+    for node in cluster.nodes:
+        if node.id not in roles:
+            leader.ask(ADD, node.id, node.address)
+        if roles.get(node.id) != VOTER:
+            leader.ask(ASSIGN, node.id, VOTER)
+        with Client(cluster, node.address) as client:
+            client.ask(WEIGHT, 0)

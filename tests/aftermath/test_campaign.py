@@ -1,0 +1,87 @@
+"""A short version of the campaign that `./dev soak` runs for as long as one likes."""
+
+from __future__ import annotations
+
+from contextlib import closing
+from typing import TYPE_CHECKING
+
+import pytest
+
+from dqshell.commands.framework.catalog import COMMANDS, split
+from dqshell.config.sandbox import SandboxNode
+
+from . import campaign
+from .endings import ENDINGS
+from .run import FAILED, Plan, Runner, advised_nodes
+from .uses import USES, WITHOUT_NODES
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+# The seed gives the moment, and says whether with TLS. To repeat one:
+# ./dev soak --aftermath --runs 1 --seed SEED --use USE --ending ENDING
+SHORT = [
+    (2, "program-exits", "normal"),
+    (4, "connection-closed", "normal"),
+    (5, "transaction-fails", "normal"),
+    (7, "select", "closed-pipe"),
+    (1, "dot-dump", "closed-pipe"),
+    (15, "prompt-select", "closed-pipe"),
+    (3, "select-csv", "sigint"),
+    (10, "cursor-read", "sigint"),
+    (22, "backup", "sigterm"),
+    (26, "export", "sighup"),
+    (28, "select", "stall"),
+    (37, "prompt-select", "stall"),
+    (29, "script-reads", "transfer"),
+    (30, "transaction-writes", "slow-transfer"),
+    (31, "import", "leader-killed"),
+    (34, "large-commit", "leader-frozen"),
+    (38, "restore", "followers-killed"),
+    (41, "script-writes", "followers-killed"),
+    (42, "select", "timeout"),
+    (43, "select-endless", "sigint-twice"),
+    (46, "select", "sigkill"),
+]
+
+
+@pytest.fixture(scope="module")
+def runner() -> Iterator[Runner]:
+    with closing(Runner()) as runner:
+        yield runner
+
+
+@pytest.mark.servers(since="1.18.2")
+@pytest.mark.parametrize(("seed", "use", "ending"), SHORT)
+def test_no_node_is_harmed(runner: Runner, seed: int, use: str, ending: str) -> None:
+    report = runner.run(Plan.of(seed, [use], [ending]))
+    assert report.verdict != FAILED, str(report)
+
+
+def test_the_short_version_has_every_ending_and_runs_with_and_without_tls() -> None:
+    assert {ending for _, _, ending in SHORT} == set(ENDINGS)
+    assert {Plan.of(seed).tls for seed, _, _ in SHORT} == {True, False}
+
+
+def test_every_command_that_talks_to_nodes_is_used() -> None:
+    lines = [use.words.split() for use in USES.values() if use.face == "command"]
+    used = {words[0] for words in lines} | {split(words)[0] for words in lines}
+    assert {name for name in COMMANDS if name.split()[0] not in WITHOUT_NODES} == used
+
+
+def test_the_campaign_prints_a_summary(capsys: pytest.CaptureFixture[str]) -> None:
+    assert campaign.main("--runs 1 --seed 2 --workers 1 --use leader --ending normal".split()) == 0
+    assert "0 of 1 runs have failed" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("said", "numbers"),
+    [
+        ("notice: b.invalid:1 leads now\nwarning: a result was cut off. Restart a.invalid:1", [1]),
+        ("error: no answer (node b.invalid:1)\nhint: Restart that node.", [2]),
+        ("hint: kube restore needs no restart.\nerror: interrupted (node a.invalid:1)", []),
+    ],
+)
+def test_advice_to_restart_is_recognised(said: str, numbers: list[int]) -> None:
+    nodes = [SandboxNode(1, 1, "a.invalid:1", ""), SandboxNode(2, 2, "b.invalid:1", "")]
+    assert [node.number for node in advised_nodes(nodes, said)] == numbers

@@ -1,0 +1,126 @@
+"""What the campaign runs: commands, scripts, lines at the prompt, and programs that use the library."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from .programs import READ, WRITE
+from .shop import DATABASE
+
+MB = 1_000_000
+
+# These commands talk to no node of a cluster: they work on files, or on the processes of a sandbox.
+WITHOUT_NODES = {"archive", "config", "errors", "history", "inspect", "profiles", "recover", "sandbox"}
+
+
+@dataclass(frozen=True)
+class Use:
+    """One way to use dqshell.
+
+    words       the arguments, with {leader}, {follower}, {id} (the follower's), and {files} for those of shop.py
+    traffic     about how many bytes the leader reads and writes; the ending comes somewhere within them
+    input       a script on stdin, or what is typed at the prompt
+    face        "command", "prompt" or "library"; then `words` names a function in programs.py
+    before      the arguments of a command that prepares it, undisturbed
+    codes       its exit codes if nothing disturbs it
+    is_endless  its result has no end
+    """
+
+    words: str
+    traffic: int = 0
+    input: str = ""
+    face: str = "command"
+    before: str = ""
+    codes: tuple[int, ...] = (0,)
+    is_endless: bool = False
+
+
+def _script(text: str, traffic: int = 16 * MB, options: str = "", codes: tuple[int, ...] = (0,)) -> Use:
+    return Use(f"sql {options}", traffic, text, codes=codes)
+
+
+def _typed(text: str, traffic: int = 16 * MB) -> Use:
+    return Use("sql", traffic, text, "prompt")
+
+
+def _program(name: str, traffic: int = 16 * MB, codes: tuple[int, ...] = (0,)) -> dict[str, Use]:
+    return {name.replace("_", "-"): Use(name, traffic, face="library", codes=codes)}
+
+
+_COUNT = "SELECT count(*) FROM t;\n"
+_ENDLESS = "WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s) SELECT i, hex(zeroblob(500)) FROM s"
+_DELETE_MAP = "kube delete configmap map1 -n default --yes"
+
+USES = {
+    "health": Use("health", codes=(0, 6)),
+    "health-write": Use(f"health --write {DATABASE}", codes=(0, 6)),
+    "health-prove": Use("health --prove --yes", codes=(0, 6)),
+    "nodes": Use("nodes"),
+    "leader": Use("leader"),
+    "describe": Use("describe {follower}"),
+    "report": Use("report"),
+    "doctor": Use("doctor"),
+    "plan": Use("plan drain {leader}"),
+    "drain": Use("drain {leader} --yes"),
+    "undrain": Use("undrain {follower} --yes", before="drain {follower} --yes --no-proof"),
+    "transfer": Use("transfer {follower} --yes"),
+    "add": Use("add {follower} --id {id} --role voter --yes", before="remove {follower} --yes --force --no-proof"),
+    "remove": Use("remove {follower} --yes --force"),
+    "assign": Use("assign {follower} standby --yes --force"),
+    "weight": Use("weight {follower} 3"),
+    "settle": Use("settle"),
+    "sessions": Use(
+        f"sessions {DATABASE} --expire 0 --yes", before=f"sql --exactly-once --yes -e '{WRITE} WHERE id = 1'"
+    ),
+    "size": Use("size", 12 * MB),
+    "compare": Use("compare", 12 * MB),
+    "backup": Use(f"backup {DATABASE} copy.db", 12 * MB),
+    "backup-follower": Use(f"backup {DATABASE} copy.db --node {{follower}}"),
+    "dump": Use(f"dump --leader {DATABASE}", 12 * MB),
+    "restore": Use(f"restore {{files}}/shop.db {DATABASE} --force --yes", 12 * MB),
+    "export": Use(f"export {DATABASE} t -f csv", 8 * MB),
+    "export-file": Use(f"export {DATABASE} --query '{READ}' -o rows.jsonl", 16 * MB),
+    "import": Use(f"import {DATABASE} {{files}}/rows.csv --table more --columns n,b", 10 * MB),
+    "models": Use(f"models --query '{READ}'", 32 * MB),
+    "kube-top": Use("kube top"),
+    "kube-get": Use("kube get configmaps -A -o json", 2 * MB),
+    "kube-history": Use("kube history configmaps -A -o json", 2 * MB),
+    "kube-export": Use("kube export manifests -A", 2 * MB),
+    "kube-delete": Use(_DELETE_MAP),
+    "kube-undelete": Use("kube undelete configmap map1 -n default --yes", before=_DELETE_MAP),
+    "kube-restore": Use("kube restore {files}/shop.db --yes", 6 * MB),
+    "select": Use(f"sql -e '{READ}'", 16 * MB),
+    "select-csv": Use(f"sql -f csv -e '{READ}'", 16 * MB),
+    "select-table": Use("sql -f table -e 'SELECT * FROM t'", 8 * MB),
+    "select-fresh": Use(f"sql --fresh --readonly -e '{READ}'", 16 * MB),
+    "select-endless": Use(f"sql -e '{_ENDLESS}'", 16 * MB, is_endless=True),
+    "dot-dump": _script(".dump\n", 12 * MB),
+    "dot-backup": _script(".backup copy.db\n", 12 * MB),
+    "dot-import": _script(".import --csv {files}/rows.csv more\n", 10 * MB),
+    "dot-once": _script(f".once rows.txt\n{READ};\n.tables\n.schema\n"),
+    "script-reads": _script(f"{_COUNT * 3}{READ};\n{READ};\n{_COUNT}", 32 * MB),
+    "script-fails": _script(f"{_COUNT * 3}SELECT misspelt FROM t;\n{READ};\n", 0, codes=(1,)),
+    "script-writes": _script(f"{READ};\n{WRITE};\n"),
+    "script-once": _script(f"{READ};\n{WRITE};\n", options="--exactly-once --yes"),
+    "transaction-reads": _script(f"BEGIN;\n{READ};\n{_COUNT}COMMIT;\n"),
+    "transaction-writes": _script(f"BEGIN;\n{WRITE};\n{READ};\nCOMMIT;\n"),
+    "transaction-fails": _script(f"BEGIN;\n{WRITE};\n{_COUNT * 3}SELECT misspelt FROM t;\n{READ};\n", 0, codes=(1,)),
+    "prompt-select": _typed(f"{READ};\n"),
+    "prompt-dump": _typed(".dump\n", 12 * MB),
+    "prompt-transaction": _typed(f"BEGIN;\n{WRITE} WHERE id > 0;\n{READ};\nCOMMIT;\n"),
+    **_program("cursor_read"),
+    **_program("cursor_closed"),
+    **_program("cursor_dropped"),
+    **_program("connection_closed"),
+    **_program("connection_dropped"),
+    **_program("connection_idle", 0),
+    **_program("program_exits"),
+    **_program("program_raises", codes=(1,)),
+    **_program("large_commit"),
+    **_program("large_executemany", 6 * MB),
+    **_program("session_read"),
+    **_program("session_left"),
+    **_program("session_write"),
+    **_program("sqlalchemy_read"),
+    **_program("sqlalchemy_left"),
+}
