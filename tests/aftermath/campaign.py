@@ -69,7 +69,8 @@ def summary(reports: list[Report]) -> str:
             counts[row, late] += report.was_late
     lines = ["  ".join([f"{'ending':16}", *verdicts, late])]
     for row in *ENDINGS, "all":
-        lines.append("  ".join([f"{row:16}", *(f"{counts[row, title]:{len(title)}}" for title in (*verdicts, late))]))
+        cells = [str(counts[row, title]).rjust(len(title)) for title in (*verdicts, late)]
+        lines.append("  ".join([row.ljust(16), *cells]))
     lines += [f"{report.plan}: {report.problem}" for report in reports if report.verdict == FAILED]
     return "\n".join(lines)
 
