@@ -16,7 +16,6 @@ from sqlalchemy.dialects.sqlite.base import SQLiteDialect
 
 from .driver.foreign_keys import turns_on
 from .driver.statement import Statement
-from .errors import Refused
 
 _MIGRATED = "dqshell_migrated"
 # The connections and pools that have our listeners. `event.contains` goes by id(), and takes a new one for a freed one.
@@ -42,16 +41,21 @@ class Migrations(_ForSQLite):  # type: ignore[misc]
 def _stop_enforcing(connection: object) -> None:
     if not isinstance(connection, Connection) or connection.dialect.driver != "dqlite":
         return  # a script is being written, or it is another database
-    try:
-        connection.connection.cursor().execute("PRAGMA foreign_keys=OFF")
-    except Refused:
-        return  # the transaction has written
+    cursor: Any = connection.connection.cursor()
+    if _is_too_late(cursor):
+        return
+    cursor.execute("PRAGMA foreign_keys=OFF")
     connection.info[_MIGRATED] = True
     if connection not in _heard:
         event.listen(connection, "before_cursor_execute", _keep_off, retval=True)
     if connection.engine.pool not in _heard:
         event.listen(connection.engine.pool, "checkin", _discard)
     _heard.update((connection, connection.engine.pool))
+
+
+def _is_too_late(cursor: Any) -> bool:
+    """Whether PRAGMA foreign_keys would have no effect, because the transaction has done more than read."""
+    return bool(cursor.connection.in_transaction and not cursor.connection.has_only_read)
 
 
 def _discard(_: object, record: Any) -> None:
@@ -61,8 +65,8 @@ def _discard(_: object, record: Any) -> None:
 
 
 def _keep_off(_: Connection, cursor: Any, sql: str, parameters: Any, *_rest: Any) -> tuple[str, Any]:
-    """Warn of the PRAGMA foreign_keys=ON with which many migrations end, instead of failing at it."""
-    if "foreign_keys" in sql.lower() and cursor.connection.in_transaction and not cursor.connection.has_only_read:
+    """Many migrations end with PRAGMA foreign_keys=ON. Say in Alembic's log that it has no effect."""
+    if "foreign_keys" in sql.lower() and _is_too_late(cursor):
         name, argument = Statement(sql).pragma or ("", None)
         if name == "foreign_keys" and turns_on(argument or ""):
             _log.warning("%s has no effect inside a transaction; other connections enforce foreign keys", sql)

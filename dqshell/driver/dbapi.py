@@ -22,14 +22,15 @@ from warnings import warn
 
 from .. import errors
 from ..config.schema import FLAG
-from ..errors import BusySnapshot, ConfigurationError, Error, InterfaceError, ProgrammingError, Refused, counted
+from ..errors import BusySnapshot, ConfigurationError, Error, InterfaceError, ProgrammingError, counted
 from .adapting import sql_parameters
 from .configured import choose, credentials, network_of, usable
 from .connection import Connection as NodeConnection
 from .fetching import Unfetched, row_maker
-from .foreign_keys import turns_on
+from .foreign_keys import ignored_pragma, turns_on
 from .many_rows import ManyRows, after_changes
 from .network import Limits
+from .postponed import PostponedPragma
 from .pragmas import without_effect
 from .reply import Result
 from .servers import LOSES_RETURNING
@@ -133,6 +134,7 @@ class Connection:
         self._autocommit = autocommit
         self._begin = begin
         self._level = ""
+        self._foreign_keys = PostponedPragma(session)
         self._arriving: Unfetched | None = None
         self._many: ManyRows | None = None  # of a running executemany, whose iterator may run statements
         self._is_closed = False
@@ -242,11 +244,10 @@ class Connection:
         self._receive()
         if self._many is not None:
             self._many.flush()
+        self._foreign_keys.before(statement)
         transaction = self.session.transaction
         if transaction.is_open or (transaction.is_lost and not transaction.unbegun):
             if not statement.reads and self.has_only_read:
-                if statement.pragma and statement.pragma[0] == "foreign_keys":  # it works only outside a transaction
-                    self.session.run(COMMIT)
                 self.has_only_read = statement.is_local and bool(statement.pragma) and transaction.is_open
             return
         self.has_only_read = False
@@ -296,19 +297,18 @@ class Connection:
         session = self.session
         if name == "busy_timeout" and (argument is None or argument.isdecimal()):  # it is the client that waits
             session.limits.busy = session.limits.busy if argument is None else int(argument) / 1000
-            result = Result(session.node)
-            result.columns, result.pages = ["timeout"], iter([[(round(session.limits.busy * 1000),)]])
-            return result
+            return _answer(session, "timeout", round(session.limits.busy * 1000))
+        if name == "foreign_keys" and session.transaction.is_open:
+            if argument is None and self._foreign_keys.value is not None:
+                return _answer(session, name, self._foreign_keys.value)
+            if argument is not None and self.has_only_read:
+                self._foreign_keys.set(argument)
+                return Result(session.node)
+            if argument is not None and session.run("PRAGMA foreign_keys").fetchall() != [(turns_on(argument),)]:
+                warn(ignored_pragma(turns_on(argument)), RuntimeWarning, stacklevel=5)
         result = session.run(statement)
         if not result.columns and (reason := without_effect(session, statement)):
             warn(reason, RuntimeWarning, stacklevel=5)
-        is_late = name == "foreign_keys" and turns_on(argument or "") and session.transaction.is_open
-        if is_late and session.run("PRAGMA foreign_keys").fetchall() == [(0,)]:
-            raise Refused(
-                "PRAGMA foreign_keys=ON has no effect inside a transaction: they stay off",
-                advice="Commit first.",
-                statement=statement.sql,
-            )
         return result
 
     def run_many(self, work: ManyRows, rows: Iterable[Parameters]) -> None:
@@ -331,6 +331,13 @@ class Connection:
                 if is_part and session.transaction.is_open:
                     self._receive()
                     session.run("RELEASE dqshell_rows")
+
+
+def _answer(session: Session, column: str, value: int) -> Result:
+    """The result of a PRAGMA that the client answers itself."""
+    result = Result(session.node)
+    result.columns, result.pages = [column], iter([[(value,)]])
+    return result
 
 
 def _statement(sql: object) -> Statement:

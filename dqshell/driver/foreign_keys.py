@@ -31,6 +31,13 @@ def turns_on(argument: str) -> bool:
     return int(digits[1]) % 256 != 0 if digits else argument in ("on", "yes", "true")
 
 
+def ignored_pragma(on: bool) -> str:
+    """The warning for a PRAGMA foreign_keys that comes too late to change the setting."""
+    if on:
+        return "PRAGMA foreign_keys=ON has no effect inside a transaction: they stay off"
+    return "PRAGMA foreign_keys=OFF has no effect inside a transaction: they are still enforced, and ON DELETE acts"
+
+
 class ForeignKeys:
     """Checks the statements of one session. `is_deferring`: PRAGMA defer_foreign_keys waits for its transaction."""
 
@@ -59,7 +66,7 @@ class ForeignKeys:
                     "PRAGMA foreign_keys=OFF has no effect inside a transaction: foreign keys are still enforced",
                     advice=f"{_OUTSIDE}.",
                 )
-            self._link.listener.notice("PRAGMA foreign_keys=ON has no effect inside a transaction: they stay off")
+            self._link.listener.notice(ignored_pragma(on=True))
 
     def prepare(self, connection: Connection, statement: Statement, is_open: bool) -> str:
         """Call this last before a statement that may write is sent. Returns a notice for after its success, or "".

@@ -9,7 +9,7 @@ import pytest
 
 from dqshell import driver
 from dqshell.driver.foreign_keys import turns_on
-from dqshell.errors import Refused
+from dqshell.errors import BusySnapshot, Error, Refused
 
 SCHEMA = """CREATE TABLE users (id INTEGER PRIMARY KEY, name);
     CREATE TABLE orders (user REFERENCES Users ON DELETE {});
@@ -36,7 +36,7 @@ def notices(program):
 
 
 @pytest.mark.parametrize("action", ["CASCADE", "SET NULL"])
-@pytest.mark.parametrize("script", [REBUILD, f"BEGIN; {REBUILD}", RENAME_FIRST, "BEGIN; PRAGMA foreign_keys=0"])
+@pytest.mark.parametrize("script", [REBUILD, f"BEGIN; {REBUILD}", RENAME_FIRST])
 def test_a_script_that_would_lose_rows_is_stopped(program, action, script):
     program.executescript(SCHEMA.format(action))
     with pytest.raises(Refused, match="foreign keys"):
@@ -65,16 +65,41 @@ def test_the_pragma_works_after_queries_as_in_sqlite3(program):
         assert program.execute("PRAGMA foreign_keys").fetchall() == [(value,)]
 
 
-@pytest.mark.parametrize("value", [0, 1])
-def test_after_a_write_the_pragma_raises_unless_it_holds(program, value):
+@pytest.mark.parametrize("first", ["ON", "OFF"])
+@pytest.mark.parametrize("value", ["ON", "OFF"])
+def test_the_pragma_between_a_read_and_a_write_loses_no_update(program, cluster, database, first, value):
+    program.executescript(f"CREATE TABLE t (balance); INSERT INTO t VALUES (100); PRAGMA foreign_keys={first}")
+    program.execute("SELECT balance FROM t")
+    with closing(driver.connect(cluster.addresses, database, autocommit=True)) as other:
+        other.execute("UPDATE t SET balance = balance + 50")
     program.execute(f"PRAGMA foreign_keys={value}")
-    program.execute("SELECT 1")
-    program.execute("CREATE TABLE t (a)")
-    program.execute(f"PRAGMA foreign_keys={value}")
-    with pytest.raises(Refused, match="no effect"):
-        program.execute(f"PRAGMA foreign_keys={1 - value}")
+    assert program.execute("SELECT balance FROM t").fetchall() == [(100,)]
+    with pytest.raises(BusySnapshot):
+        program.execute("UPDATE t SET balance = 101")
+    with pytest.raises(Error):
+        program.execute("UPDATE t SET balance = 101")
     program.rollback()
-    assert program.execute("SELECT * FROM sqlite_master").fetchall() == []
+    assert program.execute("SELECT * FROM t, pragma_foreign_keys").fetchall() == [(150, value == "ON")]
+
+
+@pytest.mark.parametrize("between", ["SELECT 1", "BEGIN", "COMMIT", "ROLLBACK", "SAVEPOINT s", "PRAGMA cache_size=99"])
+def test_the_pragma_after_a_query_holds_for_the_next_write(program, between):
+    program.executescript(SCHEMA.format("CASCADE"))
+    for sql in "SELECT * FROM users", "PRAGMA foreign_keys=OFF", between, "DELETE FROM users":
+        program.execute(sql)
+    assert program.execute("SELECT * FROM orders").fetchall() == [(1,)]
+    program.rollback()
+    assert program.execute("SELECT id FROM users").fetchall() == [(1,)]
+
+
+def test_a_table_is_rebuilt_between_the_two_pragmas(program):
+    program.executescript(SCHEMA.format("CASCADE"))
+    for sql in f"PRAGMA foreign_keys=OFF; {REBUILD}".split(";"):
+        program.execute(sql)
+    with pytest.warns(RuntimeWarning, match="no effect"):
+        program.execute("PRAGMA foreign_keys=ON")
+    program.commit()
+    assert program.execute("SELECT * FROM orders, users").fetchall() == [(1, 1, "a")]
 
 
 def test_a_session_is_told_that_foreign_keys_stay_off(program):
