@@ -10,6 +10,7 @@ from io import BufferedReader, BufferedWriter, FileIO, TextIOWrapper
 from select import POLLIN, POLLOUT, poll
 from typing import Any, BinaryIO, TextIO
 
+from .backlog import Backlog
 from .errors import Error, Interrupted
 from .interrupts import sleep, wait
 
@@ -21,7 +22,8 @@ class Environment:
 
     Invalid UTF-8 is kept in text as lone surrogates, and written unchanged. `is_ending`: a signal asked the program to
     end. `has_failed`: something failed besides the actual work, and was reported. `in_flight`: returns the outcome of
-    the running statement if the program ends now.
+    the running statement if the program ends now. `is_pressed`: returns whether a wait for the reader of the results
+    would endanger a node.
     """
 
     def __init__(
@@ -33,7 +35,9 @@ class Environment:
     ) -> None:
         own = _Input(_target(0))  # created first, because a newly opened file takes the number of a closed stream
         self.stdin = stdin or BufferedReader(own)
-        self.stdout = own.output = stdout or _Output(1, "standard output")
+        self.is_pressed: Callable[[], bool] = bool
+        self.stdout = stdout or _Output(1, "standard output", lambda: self.is_pressed())  # noqa: PLW0108
+        own.environment = self
         self.stderr = stderr or _Output(2, "standard error")
         self.is_ending = False
         self.has_failed = False
@@ -42,6 +46,14 @@ class Environment:
         self.stdin_is_terminal = self.stdin.isatty()
         self.stdout_is_terminal = self.stdout.isatty()
         self.stderr_is_terminal = self.stderr.isatty()
+
+    def deliver(self) -> None:
+        """Flush stdout, and wait for its reader even if that holds the server. Raises OSError, Cancelled."""
+        is_pressed, self.is_pressed = self.is_pressed, bool
+        try:
+            self.stdout.flush()
+        finally:
+            self.is_pressed = is_pressed
 
     @property
     def interactive(self) -> bool:
@@ -86,10 +98,18 @@ class Reader(FileIO):
 
 
 class Writer(FileIO):
-    """A file to write. Interrupts end only a wait for its reader, so that they do not cut off an error message."""
+    """A file to write. Interrupts end only a wait for its reader, so that they do not cut off an error message.
 
-    def __init__(self, target: int | str, mode: str = "w", closefd: bool = True) -> None:
+    While `is_pressed` says so, it does not wait. What the reader does not take goes into a temporary file, as long as
+    there is room, and follows later.
+    """
+
+    def __init__(
+        self, target: int | str, mode: str = "w", closefd: bool = True, is_pressed: Callable[[], bool] = bool
+    ) -> None:
+        self._backlog = Backlog()  # first, because `close` is called even if opening fails
         super().__init__(target, mode, closefd=closefd, opener=_open_to_write)
+        self._is_pressed = is_pressed
         self._may_wait = not stat.S_ISREG(os.fstat(self.fileno()).st_mode)
         self._room = poll()
         self._room.register(self, POLLOUT)
@@ -98,6 +118,35 @@ class Writer(FileIO):
         """Write some of it, or all. Raises Cancelled."""
         if not self._may_wait:
             return super().write(data) or 0
+        self.flush()
+        if (self._backlog or not self._room.poll(0)) and self._is_pressed():
+            try:
+                self._backlog.append(data)
+                return len(data)
+            except OSError:
+                self._catch_up()
+        return self._write_some(data)
+
+    def flush(self) -> None:
+        """Pass on what is in the temporary file: all of it, or if pressed what the reader takes. Raises Cancelled."""
+        while self._backlog and self._room.poll(0):
+            self._backlog.remove(self._write_some(self._backlog.peek(_AT_ONCE)))
+        if self._backlog and not self._is_pressed():
+            self._catch_up()
+
+    def close(self) -> None:
+        """Wait until the reader has everything, and close. Raises OSError, Cancelled."""
+        self._is_pressed = bool
+        try:
+            super().close()  # flushes first
+        finally:
+            self._backlog = Backlog()
+
+    def _catch_up(self) -> None:
+        while self._backlog:
+            self._backlog.remove(self._write_some(self._backlog.peek(_AT_ONCE)))
+
+    def _write_some(self, data: Any) -> int:
         while True:
             if not self._room.poll(0):
                 wait(self.fileno(), POLLOUT)
@@ -121,13 +170,15 @@ class _Input(Reader):
     """Standard input. Flushes our output before it waits, because another program may wait for that before it writes
     more."""
 
-    output: TextIO
+    environment: Environment
 
     def __init__(self, target: int | str) -> None:
         super().__init__(target, closefd=target is os.devnull)
 
     def readinto(self, buffer: Any, /) -> int | None:
-        self.output.flush()
+        self.environment.stdout.flush()
+        if not wait(self.fileno(), POLLIN, 0.0):
+            self.environment.deliver()
         return super().readinto(buffer)
 
 
@@ -138,10 +189,10 @@ class _Output(TextIOWrapper):
     bytes are written: an interrupt between the write and the buffer's update would write the bytes twice.
     """
 
-    def __init__(self, descriptor: int, called: str) -> None:
+    def __init__(self, descriptor: int, called: str, is_pressed: Callable[[], bool] = bool) -> None:
         target = _target(descriptor)
-        raw = Writer(target, closefd=target is os.devnull)
-        super().__init__(BufferedWriter(raw, 1 << 16), "utf-8", "surrogateescape", "\n")
+        self._raw = Writer(target, closefd=target is os.devnull, is_pressed=is_pressed)
+        super().__init__(BufferedWriter(self._raw, 1 << 16), "utf-8", "surrogateescape", "\n")
         self._called = called
 
     def write(self, text: str, /) -> int:
@@ -154,6 +205,7 @@ class _Output(TextIOWrapper):
     def flush(self) -> None:
         try:
             super().flush()
+            self._raw.flush()
         except OSError as error:
             error.filename = self._called
             raise

@@ -12,6 +12,7 @@ The effect of an interrupt depends on what the program is doing:
     a statement that commits           `wait` gives the answer MOMENT more seconds. If it comes: applied, and the next
                                        statement is Interrupted. If not: Abandoned; the outcome is unknown
     a result is being shown            Interrupted; the result is incomplete
+    its rest is being discarded        the first interrupt waits for the end; the second names the node to restart
     a change of the cluster            an error that tells which steps were done
     an error is being reported         nothing: the error and its exit code stay. With --keep-going, the run ends
     a pager or another program runs    nothing: it got the signal, too
@@ -46,8 +47,8 @@ if TYPE_CHECKING:
 
 MOMENT = 0.5  # seconds for the answer to a statement that commits
 LATE = 2.0  # seconds after which a second Ctrl-C ends the program
+ONCE = 0.05  # seconds; a second signal within this time was forwarded by another program, and counts as the same
 
-_ONCE = 0.05  # seconds; a second Ctrl-C within this time was forwarded by another program, and counts as the same
 _LONGEST = 0.5  # seconds between two checks, in case another library replaced the descriptor that signals wake
 
 
@@ -81,7 +82,7 @@ def listen(end: Callable[[], int] | None = None) -> None:
 def on_signal(_number: int = 0, _frame: FrameType | None = None) -> None:
     """Handle SIGINT: note it."""
     now = monotonic()
-    if now - _ear.pressed < _ONCE:
+    if now - _ear.pressed < ONCE:
         return
     _ear.pressed = now
     if _ear.noted:

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 
 from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER, ServerInfo
 from ..driver.leader import ELECTION, if_lost, nobody_elected, shared
+from ..driver.restarts import RestartMark
 from ..shell_command import shell_command
 from .node import Node, View, leads_its_own
 from .proving import Proof
@@ -122,8 +123,21 @@ def _problems(view: View, max_latency: float | None, leaderless: float) -> list[
                 found.append(f"{node.address} answers, but {node.said}, so its vote does not count")
         elif node.role == VOTER and max_latency is not None and node.latency is not None and node.latency > max_latency:
             found.append(f"{node.address} took {node.latency:.1f} ms to answer, more than {max_latency:g}")
+    found += [_about_a_restart(node) for node in view.nodes if node.restart_reason and node.is_online]
     found += _about_certificates(view, lambda days: days < 0)
     return found
+
+
+def _about_a_restart(node: Node) -> str:
+    problem = f"{node.address} must be restarted: {node.restart_reason}"
+    if not node.is_leader:
+        return f"{problem}. Restart it before it leads again"
+    if node.restart_mark is RestartMark.CUT_RESULT:
+        return f"{problem}. Run dqshell transfer, and then restart it"
+    return (
+        f"{problem}. It leads again, so its writes may have damaged the data. Run dqshell transfer, restart it, and "
+        "then run PRAGMA integrity_check"
+    )
 
 
 def nobody_leads(view: View, seconds: float) -> str:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from ..driver import ROLE_NAMES, SPARE, VOTER, ServerInfo
 from ..driver.leader import how_to_reach, only_unlisted, out_of_reach
+from ..driver.restarts import RestartMark
 from ..driver.transport.via import Via
 from ..errors import Error, InterfaceError, NoLeader
 from .quorum import DRAINED_WEIGHT, Member, majority
@@ -36,6 +37,7 @@ class Node:
     named_id          that leader's id
     members           its own list of members
     certificate_days  how long its certificate is valid; None without one
+    restart_mark      what a client has noted on it, besides the weight
     """
 
     address: str
@@ -52,6 +54,15 @@ class Node:
     listed_as: str | None = None
     members: list[ServerInfo] = field(default_factory=list)
     certificate_days: float | None = None
+    restart_mark: RestartMark | None = None
+
+    @property
+    def restart_reason(self) -> str:
+        """Why it must be restarted before it leads again; "" if nothing is known against it."""
+        mark = self.restart_mark
+        if mark is None or (mark is RestartMark.COMMITTING and self.claims_to_lead):
+            return ""
+        return mark.reason
 
     @property
     def claims_to_lead(self) -> bool:
@@ -186,6 +197,7 @@ class View:
                 drained=node.weight == DRAINED_WEIGHT and not node.is_replaced,
                 replaced=node.is_replaced,
                 cut_off=node in cut_off,
+                needs_restart=bool(node.restart_reason),
             )
             for node in self.nodes
             if node.id is not None and node.role is not None

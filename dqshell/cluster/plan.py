@@ -111,6 +111,8 @@ class TransferStep:
         return [member.changed(leads=member.id == self.id) for member in members]
 
     def dangers(self, members: Members) -> list[str]:
+        if any(member.id == self.id and member.needs_restart for member in members):
+            return [f"{self.address} must be restarted before it leads again"]
         able = any(member.id == self.id and member.role == VOTER and member.online for member in members)
         return [] if able else [f"{self.address} is not a voter that answers, so it cannot lead"]
 
@@ -161,6 +163,9 @@ class Plan:
             found += step.dangers(members)
         if self.leaves is not None and Standing(self.before).works and not Standing(self.meanwhile).works:
             found.append(f"{_while_down(self.after, self.leaves)}, the quorum is lost: {Standing(self.meanwhile)}")
+        if any(member.id == self.leaves and member.leads for member in self.after):  # an election would follow
+            unfit = [member.address for member in self.after if member.needs_restart and member.id != self.leaves]
+            found += [f"{address} must be restarted before it leads again" for address in unfit]
         return list(dict.fromkeys(found))
 
     @property
@@ -260,12 +265,13 @@ def undrain(members: Members, node: Member, roles: Mapping[int, int]) -> Plan:
 
 
 def best_leader(members: Members, excluded: Collection[int] = ()) -> Member | None:
-    """The best new leader among the voters that answer; None if there is none.
+    """The best new leader among the voters that answer and need no restart; None if there is none.
 
     Prefer one that is not drained, then one in another failure domain than the leader, then the fastest.
     """
     leader = next((member for member in members if member.leads), None)
     able = [m for m in members if m.role == VOTER and m.online and not m.leads and m.id not in excluded]
+    able = [member for member in able if not member.needs_restart]
     here = leader.domain if leader else None
     return min(able, key=lambda m: (m.drained, m.domain == here, *_distance(m)), default=None)
 
@@ -296,6 +302,11 @@ _REMEDIES: Sequence[tuple[str, Callable[[Member], bool], Callable[[Members], Mem
         "mend the network between the leader and {}",
         lambda one: one.cut_off,
         lambda members: [one.changed(online=True, cut_off=False) if one.cut_off else one for one in members],
+    ),
+    (
+        "restart {}",
+        lambda one: one.needs_restart,
+        lambda members: [one.changed(needs_restart=False) for one in members],
     ),
     (
         "undrain {}",

@@ -12,6 +12,7 @@ from time import monotonic
 from ..driver import VOTER, Connection, Listener, Network
 from ..driver.event import Inbox, start_thread
 from ..driver.leader import believed, is_same
+from ..driver.restarts import split_weight
 from ..driver.transport.dial import Dial, split_address
 from ..errors import Error, InterfaceError, NodeUnreachable, NoLeader
 from ..interrupts import sleep
@@ -53,7 +54,8 @@ class Question:
                 node.latency = (monotonic() - begun) * 1000
                 metadata = connection.describe()
                 node.named_leader, node.named_id = named.address, named.id
-                node.failure_domain, node.weight = metadata.failure_domain, metadata.weight
+                node.failure_domain = metadata.failure_domain
+                node.weight, node.restart_mark = split_weight(metadata.weight)
                 if connection.certificate is not None:
                     node.certificate_days = connection.certificate.days_left
         except Error as error:

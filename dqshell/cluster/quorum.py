@@ -23,6 +23,8 @@ class Member:
     drained   it may go down at any time
     replaced  it is not online, and another node runs at its address
     cut_off   it is not online, although it answers: a voter that names no leader, or another one
+
+    `needs_restart`: it must not get the leadership before it was restarted.
     """
 
     id: int
@@ -37,6 +39,7 @@ class Member:
     drained: bool = False
     replaced: bool = False
     cut_off: bool = False
+    needs_restart: bool = False
 
     @property
     def answers(self) -> bool:

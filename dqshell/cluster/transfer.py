@@ -88,6 +88,9 @@ def plan(view: View, wanted: str | None, *, expected: str | None = None, away_fr
 def _best(view: View) -> Node:
     heir = best_leader(view.members())
     if heir is None:
+        for node in view.voters:
+            if node.restart_reason and node.is_online and not node.is_leader:
+                raise _needs_restart(node)
         if view.cut_off:
             raise Refused("no other voter follows the leader, so the leadership cannot move", advice=CHECK_THE_NETWORK)
         down = [node.address for node in view.voters if not node.is_online]
@@ -109,6 +112,15 @@ def _check_that_it_can_lead(node: Node, view: View) -> None:
         )
     if node in view.cut_off:
         raise Refused(f"{node.address} answers, but {node.said}, so it cannot lead", advice=CHECK_THE_NETWORK)
+    if node.restart_reason and not node.is_leader:
+        raise _needs_restart(node)
+
+
+def _needs_restart(node: Node) -> Refused:
+    return Refused(
+        f"{node.address} must not lead before it is restarted: {node.restart_reason}",
+        advice=f"Restart {node.address} first.",
+    )
 
 
 def likely_causes(heir: str) -> str:
@@ -168,6 +180,8 @@ def move(plan: TransferPlan, target: Target, listener: Listener, *, anywhere: bo
         next_step = f"trying {heir.address}" if anywhere else "once more"
         listener.notice(f"{node}{problem.message}; {next_step}")
         plan = TransferPlan(view, view.leader, view.find(heir.address))
+        if plan.heir.restart_reason and not plan.is_done:
+            raise _needs_restart(plan.heir)
         if plan.is_done:
             return plan.heir.address, None
     moved = [] if anywhere or plan.leader.address == first else [f"move the leadership to {plan.leader.address}"]

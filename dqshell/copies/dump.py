@@ -44,7 +44,6 @@ from ..wire.messages import Failure, QuerySql
 from .by_sql import copy_pages, copy_rows, sends_pages
 
 _TELL = 0.1  # seconds between two progress messages
-_LINGER = 15.0  # seconds to read the rest of a result after an interrupt (see servers.HANGS_ON_CUT_RESULTS)
 _PAUSE = 0.1  # seconds before the voters are asked again
 _BUSY = 5  # SQLite's code
 
@@ -309,7 +308,6 @@ class _Copy:
 @contextmanager
 def _reading(leader: Connection) -> Iterator[None]:
     """A read transaction. It holds checkpoints up, so it must not outlive a failure. Raises NotLeader."""
-    leader.linger = _LINGER
     try:
         when_unlocked(leader, lambda: leader.exec("BEGIN"))
         yield
@@ -320,8 +318,6 @@ def _reading(leader: Connection) -> Iterator[None]:
     except BaseException:
         leader.close()
         raise
-    finally:
-        leader.linger = 0.0
 
 
 def no_database(connection: Connection, database: str) -> ProgrammingError:

@@ -64,6 +64,11 @@ def product_of(chosen: ChosenSettings, variables: Mapping[str, str]) -> Product 
     return product.here(variables) if chosen.origin("servers").startswith("profile ") else product
 
 
+def idle_limit(chosen: ChosenSettings) -> float | None:
+    """The setting idle_timeout, as Limits takes it."""
+    return None if chosen["idle_timeout"] is None else chosen.seconds("idle_timeout")
+
+
 def usable(servers: GivenServers) -> list[str]:
     """The addresses that can be dialled. Adds the others to the `flaws` if they come from a file. Raises
     ConfigurationError."""

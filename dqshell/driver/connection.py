@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from abc import ABC
+from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING
@@ -58,7 +60,6 @@ class Connection(Exchange, ABC):
         self._decoder = RowDecoder()
         self._database: str | None = None
         self._query = ""  # the statement whose rows are awaited
-        self._is_streaming = False  # its first rows have arrived
         self._is_dumping = False
 
     @classmethod
@@ -186,7 +187,7 @@ class Connection(Exchange, ABC):
             request = messages.encode_sql(messages.QuerySql, sql, params)
             for each in behind:
                 request += messages.encode_sql(messages.QuerySql, each)
-            self._send(request, reply_timeout)
+            self._send(request, reply_timeout, has_queries=True)
             self._ahead.extend(behind)
         return self._rows(sql, reply_timeout)
 
@@ -195,6 +196,8 @@ class Connection(Exchange, ABC):
 
         It never waits, and ends before the first answer that is not a whole, plain result. `query` reads that one.
         """
+        if self._spool is not None and self._spool.frames:
+            return
         reader, decoder = self._reader, self._decoder
         for sql in queries:
             frame = None
@@ -253,7 +256,7 @@ class Connection(Exchange, ABC):
         """Run a prepared statement that returns rows."""
         self._check_prepared(prepared)
         request = messages.encode_prepared(messages.Query, prepared.db, prepared.id, params)
-        self._send(request, self.reply_timeout)
+        self._send(request, self.reply_timeout, has_queries=True)
         return self._rows(sql, self.reply_timeout)
 
     def finalize(self, prepared: messages.Stmt) -> None:
@@ -325,9 +328,21 @@ class Connection(Exchange, ABC):
         encoded = [messages.encode(request, schema) for request, schema in requests]
         if [*self._ahead][: len(encoded)] == encoded:
             return  # they were foreseen before
-        self._send(b"".join(encoded), None)
+        has_queries = any(isinstance(request, messages.QuerySql) for request, _ in requests)
+        self._send(b"".join(encoded), None, has_queries)
         self._awaiting = False
         self._ahead.extend(encoded)
+
+    @contextmanager
+    def aside(self) -> Iterator[None]:
+        """Allow requests while answers wait in the temporary file, which must have all of them (see `read_on`)."""
+        assert not self.has_unread_results
+        paused = self._awaiting, self._has_queries, self._ahead, self._spool, self._decoder, self._query
+        self._awaiting, self._ahead, self._spool, self._decoder = False, deque(), None, RowDecoder()
+        try:
+            yield
+        finally:
+            self._awaiting, self._has_queries, self._ahead, self._spool, self._decoder, self._query = paused
 
     def _expect(
         self,
@@ -364,9 +379,8 @@ class Connection(Exchange, ABC):
     def _rows(self, sql: str, reply_timeout: Patience | None) -> Rows:
         """Read the next answer as a result set, up to its first page."""
         self._decoder.begin()
-        self._query, self._is_streaming = sql, False
+        self._query, self.is_streaming = sql, False
         page, complete = self._page(sql, reply_timeout)
-        self._is_streaming = not complete
         return Rows(self._decoder, page, complete, partial(self._page, sql, reply_timeout), self.close)
 
     def _page(self, sql: str, reply_timeout: Patience | None) -> tuple[Page | str, bool]:
@@ -375,15 +389,16 @@ class Connection(Exchange, ABC):
             raise ConnectionLost("the connection was closed before the result was complete", node=self.address)
         frame = self._frame(reply_timeout)
         if frame.type != messages.Rows.type:
-            self._awaiting, self._query = False, ""
+            self._awaiting, self._query, self.is_streaming = False, "", False
             self._check(messages.Rows, frame, "query", sql)
         try:
             page, complete = self._decoder.decode(frame.body)
-        except LocalProtocolError:
-            self.close()
+        except LocalProtocolError as error:  # this result has no end, and its query has read nothing
+            self._close(error)
             raise
         except RemoteProtocolError as error:
             raise self._broken(error) from None
+        self.is_streaming = not complete
         if complete:
             self._awaiting, self._query = False, ""
         return page, complete
@@ -393,7 +408,7 @@ class Connection(Exchange, ABC):
         if self.witness is None or not (is_made or self._query):
             return None
         tcp = self._stream.tcp
-        awaited = Awaited(is_made, self._query, self._is_streaming, self._database, tcp.endpoint if tcp else None)
+        awaited = Awaited(is_made, self._query, self.is_streaming, self._database, tcp.endpoint if tcp else None)
         return partial(self.witness, self.address, awaited)
 
     def _check(

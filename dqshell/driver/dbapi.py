@@ -24,7 +24,7 @@ from .. import errors
 from ..config.schema import FLAG
 from ..errors import BusySnapshot, ConfigurationError, Error, InterfaceError, ProgrammingError, counted
 from .adapting import sql_parameters
-from .configured import choose, credentials, network_of, usable
+from .configured import choose, credentials, idle_limit, network_of, usable
 from .connection import Connection as NodeConnection
 from .fetching import Unfetched, row_maker
 from .foreign_keys import ignored_pragma, turns_on
@@ -33,7 +33,7 @@ from .network import Limits
 from .postponed import PostponedPragma
 from .pragmas import without_effect
 from .reply import Result
-from .servers import LOSES_RETURNING
+from .servers import DIES_OF_READERS, LOSES_RETURNING
 from .session import Session
 from .statement import BEGIN, COMMIT, ROLLBACK, Statement, statements
 
@@ -92,7 +92,7 @@ def connect(
     session = Session(
         network.via.as_members(addresses),
         name,
-        limits=Limits(step, chosen.seconds("wait"), chosen.seconds("busy_timeout")),
+        limits=Limits(step, chosen.seconds("wait"), chosen.seconds("busy_timeout"), idle=idle_limit(chosen)),
         network=network,
         same_cluster_only=True,
         readonly=chosen.flag("read_only"),
@@ -234,6 +234,15 @@ class Connection:
         arriving, self._arriving = self._arriving, None
         if arriving is not None:
             arriving.receive()
+
+    def discard(self, rows: Unfetched) -> None:
+        """Read and discard the rows of a cursor that is closed, if the node must not wait for that."""
+        is_needed = rows is self._arriving and self.session.kind.may(DIES_OF_READERS)
+        if is_needed and self._process == getpid() and self._lock.acquire(blocking=False):
+            try:
+                rows.discard(self.session.limits.wait)
+            finally:
+                self._lock.release()
 
     def _prepare(self, statement: Statement, may_begin: bool) -> None:
         """Get ready for a statement: receive what is left of the last result, and begin a transaction if necessary."""
@@ -459,6 +468,8 @@ class Cursor:
         return list(self._left())
 
     def close(self) -> None:
+        if self._rows is not None:
+            self.connection.discard(self._rows)
         self._drop_rows()
         self._is_closed = True
 

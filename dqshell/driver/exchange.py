@@ -7,6 +7,7 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from time import monotonic
+from typing import Any, Protocol
 from weakref import WeakSet
 
 from ..errors import (
@@ -20,10 +21,11 @@ from ..errors import (
     RemoteProtocolError,
     reason_of,
 )
-from ..wire.framing import HANDSHAKE, ROWS, FilesStart, Frame, FrameReader
-from ..wire.rows import DONE
+from ..wire.framing import HANDSHAKE, METADATA, FilesStart, Frame, FrameReader, encode_frame
+from ..wire.messages import Describe, encode
 from .signals import is_from_handler
 from .silence import LOOK_AGAIN, Inquiry, Silence
+from .spool import Spool, is_last
 from .transport.stream import Stream
 from .transport.tcp import GIVEN_UP
 
@@ -34,6 +36,9 @@ _BUFFER_SIZE = 1 << 18
 _PAGE, _SECONDS_A_PAGE = 4096, 2.0  # a proxy may acknowledge a request at once, and pass it on this slowly
 _DROPPED = "the network loses the packets of this connection"
 _LARGE = 536  # bytes; every link passes a request up to this size in one packet
+_ROUND = 1 << 22  # bytes that `read_on` stores at most
+# The header of the answer to DESCRIBE, and the length of the whole answer.
+_DESCRIBED, _DESCRIBED_LENGTH = encode_frame(METADATA, 0, bytes(16))[:8], 24
 
 _all: WeakSet[Exchange] = WeakSet()
 
@@ -48,6 +53,16 @@ def _leave_all_to_parent() -> None:
 os.register_at_fork(after_in_child=_leave_all_to_parent)
 
 
+class Cleaner(Protocol):
+    """Sees to results that nobody reads, on servers that must send each to its end (see cut_results.py)."""
+
+    def before_close(self, connection: Any, failure: Error | None) -> None:
+        """The connection closes with unread results. `failure`: why nothing more can be read."""
+
+    def patience(self, silent: float) -> float:
+        """The Patience for a query that was sent in advance, and is skipped."""
+
+
 class Exchange:
     """The requests to the node at `address`, and its answers, as frames.
 
@@ -57,9 +72,9 @@ class Exchange:
         timeout    seconds for each step, unless a `reply_timeout` is given for the request
         last_used  when the last answer came
         requests   how many were sent, at least in part
-        linger     seconds for which `close` reads the answers that are left (see servers.HANGS_ON_CUT_RESULTS)
-        waiting    is told about that, like a Listener
-        was_cut    whether that failed, or the node was silent
+        cleanup    sees to results that nobody reads, if the server needs that
+
+    `is_streaming`: the first rows of a result have arrived, and more are to come.
     """
 
     def __init__(self, stream: Stream, address: str, timeout: float) -> None:
@@ -67,9 +82,8 @@ class Exchange:
         self.timeout = timeout
         self.last_used = monotonic()
         self.requests = 0
-        self.linger = 0.0
-        self.waiting: Callable[[str], object] = lambda _: None
-        self.was_cut = False
+        self.cleanup: Cleaner | None = None
+        self.is_streaming = False
         self._stream = stream
         self._step = timeout  # `timeout` is changed for single requests
         self._silence: Silence | None = None
@@ -78,6 +92,9 @@ class Exchange:
         self._buffer = memoryview(bytearray(_BUFFER_SIZE))
         self._greeting = HANDSHAKE
         self._awaiting = False  # whether the last request has no complete answer yet
+        self._has_queries = False  # whether what was sent last asks for rows
+        self._spool: Spool | None = None  # frames that `read_on` has stored
+        self._tail: bytes | None = None  # the last bytes that `discard` has read; None before it begins
         self._heard = False  # whether the node has ever answered
         self._closed = False
         # Requests that were sent in advance, and whose answers were not read yet: as bytes, or queries as their SQL.
@@ -93,26 +110,23 @@ class Exchange:
     def close(self) -> None:
         """Close the connection. The server rolls an open transaction back, but finishes the statement that it is
         running."""
-        linger, self.linger = self.linger, 0.0
+        self._close(None)
+
+    def _close(self, failure: Error | None) -> None:
+        """`failure`: why nothing more can be read."""
+        cleanup, self.cleanup = self.cleanup, None
         try:
-            if linger and not self._closed:
-                self.was_cut = True
-                self.waiting(f"discarding the result, so that no lock stays: at most {linger:g} s")
-                self._ahead.extendleft([b""] * self._awaiting)
-                self._skip_ahead(monotonic() + linger)
-                self.was_cut = False
-        except Error:
-            pass
+            if cleanup is not None and self.has_unread_results:
+                cleanup.before_close(self, failure)
         finally:
             self._closed = True
             self._stream.close()
             self._reader = FrameReader()  # frees the buffer, which may be very large
-            if linger:
-                self.waiting("")
+            self._spool = None
 
     def leave_to_parent(self) -> None:
         """Close the connection in a forked child, without reading or sending anything."""
-        self.linger = 0.0
+        self.cleanup = None
         self.close()
 
     @property
@@ -124,6 +138,22 @@ class Exchange:
         """Whether it is closed, and the node may not learn of that."""
         return self._stream.is_orphaned
 
+    @property
+    def is_relayed(self) -> bool:
+        """Whether it goes through a tunnel, so that it may end although the node lives."""
+        return self._stream.is_relayed
+
+    @property
+    def is_awaiting(self) -> bool:
+        """Whether somebody has asked for the next answer. If not, its request was only sent in advance."""
+        return self._awaiting
+
+    @property
+    def has_unread_results(self) -> bool:
+        """Whether the node may still have rows to send."""
+        stored = 0 if self._spool is None else self._spool.answers
+        return self._has_queries and not self._closed and self._awaiting + len(self._ahead) > stored
+
     def discard_at_end(self, on: bool) -> None:
         """Choose whether the end of the connection, or of the process, discards requests that were not delivered.
 
@@ -133,11 +163,11 @@ class Exchange:
             self._stream.tcp.discard_at_end(on)
 
     def _broken(self, error: Error) -> Error:
-        error.node, self.linger = self.address, 0.0
+        error.node, self.cleanup = self.address, None
         self.close()
         return error
 
-    def _send(self, request: bytes, reply_timeout: Patience | None) -> None:
+    def _send(self, request: bytes, reply_timeout: Patience | None, has_queries: bool = False) -> None:
         """Send a request, unless that was done in advance. Raises NotSent, ConnectionLost, and as `reply_timeout`."""
         if self._closed:
             raise NotSent("the connection is closed", node=self.address)
@@ -153,7 +183,7 @@ class Exchange:
         data = memoryview(self._greeting + request if self._greeting else request)
         sent = 0
         silent = 0.0
-        self._awaiting = True
+        self._awaiting, self._has_queries, self.is_streaming = True, has_queries, False
         self.requests += 1
         self._request_size = len(data)
         try:
@@ -172,7 +202,7 @@ class Exchange:
             if isinstance(error, OSError) and not is_from_handler(error):
                 lost = self._lost(error)
                 raise self._broken(lost if sent else NotSent(lost.message)) from None
-            self.linger = 0.0  # half a request has no answer
+            self.cleanup = None  # half a request has no answer
             self.close()
             raise
         self._greeting = b""
@@ -182,6 +212,8 @@ class Exchange:
         begun = 0.0
         was_late = False
         try:
+            if self._spool is not None and self._spool.frames:
+                return self._spool.take()
             while (frame := self._reader.next_frame()) is None:
                 begun = begun or monotonic()
                 silent = 0.0 if reply_timeout else monotonic() - begun
@@ -195,11 +227,7 @@ class Exchange:
             reads = sum(isinstance(one, str) for one in self._ahead)
             if isinstance(error, ConnectionLost) and reads:
                 error.message += f"; reads behind this one were on their way, too ({reads})"
-            if isinstance(error, (ConnectionLost, NoAnswer)):
-                # A silent node may wake up, and find the connection closed before it has lost the leadership.
-                self.was_cut = bool(self.linger and reply_timeout) and isinstance(error, NoAnswer)
-                self.linger = 0.0
-            self.close()
+            self._close(error if isinstance(error, (ConnectionLost, NoAnswer)) else None)
             raise
         self._heard = True
         self.last_used = monotonic()
@@ -298,21 +326,78 @@ class Exchange:
 
     # Answers that nobody reads.
 
-    def _skip_ahead(self, until: float = float("inf")) -> None:
-        """Read and discard the answers to requests that were sent in advance. Raises NotSent if that fails, or is not
-        done at the time `until`."""
-        while self._ahead:
-            self._ahead.popleft()
-            self._awaiting = True
+    def read_on(self) -> None:
+        """Store the frames of results that have arrived in a temporary file, without waiting for more.
+
+        Raises OSError if there is no room, and Error if the connection has failed. Neither closes it, or loses a frame.
+        """
+        spool = self._spool = self._spool or Spool()
+        left = _ROUND
+        while self.has_unread_results and left > 0:
+            frame = self._reader.next_frame()
+            if frame is None:
+                if not (data := self._arrived(0.0)):
+                    return
+                self._reader.feed(data)
+                continue
             try:
-                while (frame := self._frame(None)).type == ROWS and not frame.body.endswith(DONE):
-                    if monotonic() > until:
-                        raise NoAnswer("the result has no end")
+                spool.put(frame)
+            except OSError:
+                self._reader.put_back(frame)
+                raise
+            left -= len(frame.body)
+
+    def discard(self, seconds: float) -> bool:
+        """Discard what the node sends, for about this long. Returns whether it has sent everything. Afterwards, the
+        connection can only be closed. Raises ConnectionLost.
+
+        An exception may have come at any point of reading, so the frames cannot be counted. But requests are answered
+        in order: the answer to one more of them marks the end.
+        """
+        end = monotonic() + seconds
+        if self._tail is None:
+            self._tail = b""
+            try:
+                self._stream.send(memoryview(encode(Describe())), self.timeout)
+            except OSError as error:
+                raise self._lost(error) from None
+        while not self._tail.startswith(_DESCRIBED):
+            left = end - monotonic()
+            if left <= 0 or not (data := self._arrived(left)):
+                return False
+            self._tail = (self._tail + data[-_DESCRIBED_LENGTH:])[-_DESCRIBED_LENGTH:]
+            self.is_streaming = self.is_streaming or len(data) >= _PAGE
+            self.last_used = monotonic()
+        return True
+
+    def _arrived(self, seconds: float) -> memoryview:
+        """The data that arrives within this time, if any. Raises ConnectionLost."""
+        try:
+            received = self._stream.receive_into(self._buffer, seconds)
+        except OSError as error:
+            if is_from_handler(error):
+                raise
+            if isinstance(error, TimeoutError) and error.errno is None:
+                return self._buffer[:0]
+            raise self._lost(error) from None
+        if not received:
+            raise self._lost(None)
+        return self._buffer[:received]
+
+    def _skip_ahead(self) -> None:
+        """Read and discard the answers to requests that were sent in advance. Raises NotSent if that fails."""
+        while self._ahead:
+            is_query = isinstance(self._ahead.popleft(), str)
+            self._awaiting = True
+            patience = self.cleanup.patience if is_query and self.cleanup is not None else None
+            try:
+                while not is_last(frame := self._frame(patience)):
+                    self.is_streaming = True
                 if isinstance(frame, FilesStart):
                     self._discard_files(frame)
             except (ConnectionLost, NoAnswer, RemoteProtocolError) as error:
                 raise NotSent(error.message, node=self.address) from None
-            self._awaiting = False
+            self._awaiting = self.is_streaming = False
 
     def _discard_files(self, start: FilesStart) -> None:
         left = start.length - len(self._reader.take_body())

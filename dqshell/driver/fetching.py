@@ -6,7 +6,8 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from functools import lru_cache, partial
-from itertools import chain
+from itertools import chain, islice
+from time import monotonic
 from typing import Any, NoReturn
 
 from ..errors import Abandoned, Error, Interrupted, ReadCutOff
@@ -14,6 +15,8 @@ from ..wire.values import Value
 from .statement import quoted
 
 Values = tuple[Value, ...]
+
+_AT_ONCE = 100  # rows between two looks at the clock
 
 
 class Unfetched:
@@ -24,6 +27,16 @@ class Unfetched:
     def __init__(self, left: Iterator[Values]) -> None:
         self.left = left
         self.is_wanted = True
+
+    def discard(self, seconds: float) -> None:
+        """Read and discard them, for at most this long. Nobody is left to be told of an error."""
+        end = monotonic() + seconds
+        try:
+            while list(islice(self.left, _AT_ONCE)) and monotonic() < end:
+                pass
+        except Error as error:
+            if isinstance(error, (Interrupted, Abandoned)):
+                raise
 
     def receive(self) -> None:
         """Receive all of them, so that the node can answer something else. An error is raised when it is fetched."""

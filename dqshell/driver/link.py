@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from time import monotonic
 
 from ..errors import (
@@ -26,10 +27,11 @@ from ..wire.messages import ExecSql, Open, QuerySql, ServerInfo
 from .connection import Connection
 from .crashes import may_ask_another, suspected
 from .current import Vote, Voters
+from .cut_results import Cleanup
 from .event import ask_all
 from .leader import Search, another_cluster, search_with_others, shared
 from .network import Limits, Listener, Network
-from .servers import KINDS, QUESTIONS, check_statement, identify
+from .servers import HANGS_ON_CUT_RESULTS, KINDS, QUESTIONS, check_statement, identify
 from .statement import Statement
 
 MayOpen = Callable[[str, Sequence[ServerInfo]], bool]
@@ -50,12 +52,13 @@ class Link:
         before      the address that it went to
         settings    PRAGMAs that every new connection gets, too (see `keep`)
         may_open    says whether the database can be opened without creating it
+        has_lock    says whether the connection may hold the write lock
         is_bare     the connection has no open database yet, because it may not be created; `open` creates it
         kind        the kind of the connected server
         voters      those who can confirm that the node leads
         delay       seconds that opening the database took: a round trip to the server, or two
         vote        a vote that has begun while the connection was made, if the first statement is a read
-        questions   queries that follow each opening of the database, and are sent along
+        questions   returns the queries that follow each opening of the database, and are sent along
 
     `same_cluster_only`: raise an error, instead of a notice, if a later leader belongs to another cluster.
     """
@@ -87,8 +90,9 @@ class Link:
         self.voters: Voters | None = None
         self.vote: Vote | None = None
         self.delay = 0.0
-        self.questions: Sequence[str] = ()
+        self.questions: Callable[[], Sequence[str]] = tuple
         self.may_open: MayOpen = lambda *_: True
+        self.has_lock: Callable[[], bool] = bool
         self.is_told = False  # whether an error has named the cause
         self.was_dropped = False  # whether the network was the cause
         self._quiet = False
@@ -115,16 +119,11 @@ class Link:
         if self.connection is None:
             return
         self.connection.close()
-        self.before, was_cut = self.connection.address, self.connection.was_cut
+        self.before = self.connection.address
         self.connection = self.address = None
         self.lost = reason
         self.is_told = self.was_dropped = False
         self._quiet = quietly
-        if was_cut:
-            self.listener.notice(
-                f"a result was cut off inside a transaction, so {self.before} may keep the database locked. If it "
-                "still leads, transfer the leadership. Then restart that node"
-            )
 
     def _forget_voters(self) -> None:
         if self.voters is not None:
@@ -181,7 +180,9 @@ class Link:
 
     def other_leader(self) -> str | None:
         """The address of another node that says it leads, if there is one. Takes at most a second."""
-        current = self.address or ""
+        return self._leader_besides(self.address or "")
+
+    def _leader_besides(self, current: str) -> str | None:
         search = Search(self._last(current), self.network, members=self.members)
         try:
             with search.run(_LOOK) as found:
@@ -214,11 +215,14 @@ class Link:
                 self.voters = Voters(connection.server, members, self.network)
                 self.vote = self.voters.ask(search=self._latest) if is_for_reading else None
                 self.kind = identify(connection)
+                if self.kind.may(HANGS_ON_CUT_RESULTS):
+                    is_deposed = partial(self._leader_besides, connection.address)
+                    connection.cleanup = Cleanup(self.limits, self.listener, is_deposed, self.has_lock)
                 is_known = True
                 self.is_bare = not self.may_open(connection.address, members)
                 if self._database is not None and not self.is_bare:
                     opened = monotonic()
-                    _open(connection, self._database, self.questions)
+                    _open(connection, self._database, self.questions())
                     self.delay = min(monotonic() - opened, _FARTHEST)
                     self._restore_settings(connection)
             except OperationalError as error:  # the node has just failed or lost the leadership
@@ -305,7 +309,7 @@ class Link:
         """Open the database on a bare connection. This creates it."""
         assert self.connection is not None
         assert self._database is not None
-        _open(self.connection, self._database, self.questions)
+        _open(self.connection, self._database, self.questions())
         self._restore_settings(self.connection)
         self.is_bare = False
 

@@ -59,6 +59,7 @@ class Limits:
     busy       retries while another writer holds the database
     statement  a hard limit for a statement; None for none
     silence    the longest silence of a statement, if there is no hard limit
+    idle       how long an open transaction may be without a statement; 0 for ever, and None for the default of idle.py
     """
 
     step: float = 5.0
@@ -66,10 +67,20 @@ class Limits:
     busy: float = 5.0
     statement: float | None = None
     silence: float | None = SILENCE
+    idle: float | None = None
 
 
 class Listener:
-    """Receives messages other than results. This base class ignores them."""
+    """Receives messages other than results. This base class logs warnings, and ignores the rest."""
+
+    def warning(self, message: str) -> None:
+        """A node is in danger, and somebody must act. It may be called from another thread."""
+        import logging  # seldom needed
+
+        logging.getLogger("dqshell").warning("%s", message)
+
+    def idle(self, message: str) -> None:
+        """The open transaction will soon be rolled back for being idle, or was. It is called from another thread."""
 
     def notice(self, message: str) -> None:
         """Something that the user should know, in one line."""

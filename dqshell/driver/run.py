@@ -44,12 +44,15 @@ from ..errors import (
     unforeseen,
 )
 from ..interrupts import MOMENT, look, sleep
+from ..wire import messages
 from ..wire.rows import Page, Rows
 from ..wire.values import MAX_PARAMS, Encoded, ManyParams, Params, Value
 from .connection import Connection, Unsent
 from .crashes import may_ask_another, suspected
 from .creation import Creation
+from .cut_results import safe_to_send_ahead
 from .exchange import Patience
+from .keeper import Keeper
 from .outcome import judge, may_run_again
 from .reply import ReplyTimeout, Result
 from .servers import (
@@ -61,17 +64,18 @@ from .servers import (
     partial_effects,
     spills,
 )
-from .servers.autocommit import change_rows, delete_database
+from .servers.autocommit import delete_database, in_own_transaction
 from .servers.many_parameters import with_values
 from .signals import is_from_handler, with_outcome
 from .state import GIVEN_UP, RUN_AGAIN, State
-from .statement import BEGIN, COMMIT, ROLLBACK, SAVEPOINT, Statement, bound
+from .statement import BEGIN, COMMIT, ROLLBACK, SAVEPOINT, Statement, bound, terminated
 
 if TYPE_CHECKING:
     from .exactly_once.writes import ExactlyOnce
 
 
 _OPENERS = (BEGIN, SAVEPOINT)
+_CHANGES_SCHEMA = ("ALTER", "CREATE", "DROP", "REINDEX")
 
 # The answer of servers from 1.18.2 on to a query that could not begin, as RETURNING and EXPLAIN of a write cannot while
 # another one writes (gateway.c, handle_query_sql_done_cb). We never send a second statement that it could mean.
@@ -107,6 +111,7 @@ class Run:
     def __init__(
         self,
         state: State,
+        keeper: Keeper,
         creation: Creation,
         once: ExactlyOnce | None,
         statement: Statement,
@@ -115,6 +120,7 @@ class Run:
         meanwhile: Callable[[], bool] | None = None,
     ) -> None:
         self._state = state
+        self._keeper = keeper
         self._creation = creation
         self._once = once
         self._statement = statement
@@ -124,6 +130,7 @@ class Run:
         self._phase = Phase.UNSENT
         self._requests = 0  # sent on this connection before the statement
         self._begun = monotonic()
+        self._had_only_read = state.transaction.only_reads
         self._notice = ""  # for after the statement has succeeded
 
     def result(self, params: Params | Mapping[str, Value] | BulkWork) -> Result:
@@ -142,6 +149,8 @@ class Run:
                     if (state.transaction.unbegun or state.transaction.undone) and statement.control in _OPENERS:
                         state.transaction.ended(connected=state.link.is_open)
                     result = self._on_a_leader(params)
+                if not (statement.reads or state.transaction.is_open) and state.link.connection is not None:
+                    state.commits.finish(state.link.connection)
                 if not statement.reads and (state.temporary.are_there or statement.makes_temporary):
                     state.temporary.ran(statement, state.link.connection, state.transaction.is_open)
                 return result
@@ -259,7 +268,10 @@ class Run:
         """Make sure that the server survives the statement, and that we understand its answer. Returns a result if
         nothing must be sent."""
         state, statement, kind = self._state, self._statement, self._state.link.kind
+        if self._behind and kind.may(HANGS_ON_CUT_RESULTS):
+            self._behind = safe_to_send_ahead(self._behind, state.transaction.is_open)
         with Unsent(connection):
+            self._keeper.idle.resume(connection, statement)
             if not state.unsafe:
                 check_statement(statement, kind)
             if statement.pragma is not None:
@@ -289,6 +301,10 @@ class Run:
         # An open transaction that has written nothing leaves nothing in doubt.
         commits = transaction.would_commit(statement) and (not transaction.is_open or transaction.may_have_written)
         send = partial(self._send, connection, params, Phase.COMMITTING if commits else Phase.HARMLESS)
+
+        def commit() -> None:
+            state.commits.commit_open(connection, transaction.rewrites)
+
         if statement.deletes_database:
             result = delete_database(connection, send)
             state.drop("the database was deleted", quietly=True)  # the node keeps it as long as a connection is open
@@ -296,10 +312,13 @@ class Run:
         if self._once is not None and self._once.concerns(statement, transaction):
             self._phase = Phase.HARMLESS  # `once` knows by itself that a COMMIT is in doubt
             send = partial(self._send, connection, params, Phase.HARMLESS)
-            return self._once.run(connection, statement, params, transaction, send)
+            return self._once.run(connection, statement, params, transaction, send, commit)
         locks_up = not state.unsafe and state.link.kind.may(KEEPS_LOCK_AFTER_FAIL)
-        if statement.changes_rows and not transaction.is_open and locks_up:
-            return change_rows(connection, statement, send)
+        may_be_large = statement.verb in _CHANGES_SCHEMA and statement.lasts and state.commits.are_dangerous
+        if not transaction.is_open and ((statement.changes_rows and locks_up) or may_be_large):
+            return in_own_transaction(connection, statement, send, commit)
+        if statement.verb == "VACUUM":
+            return state.commits.vacuum(connection, send)
         try:
             return send()
         except NotSupportedError:
@@ -311,37 +330,55 @@ class Run:
             return result
 
     def _send(
-        self, connection: Connection, params: Params | BulkWork, phase: Phase, before: str = "", behind: str = ""
+        self,
+        connection: Connection,
+        params: Params | BulkWork,
+        phase: Phase,
+        before: str = "",
+        then_commit: bool = False,
     ) -> Result:
-        """Send the statement in one request, with the SQL `before` and `behind` it."""
+        """Send the statement in one request, with the SQL `before` it, and perhaps a COMMIT after it."""
         state, statement = self._state, self._statement
         is_confirmed = statement.reads and state.confirm_leader(self._begun)
         limit = ReplyTimeout(state.link, moment=MOMENT if state.transaction.would_commit(statement) else 0.0)
         self._phase, self._requests = phase, connection.requests
         state.transaction.sent(statement)
-        if self._once is not None and statement.lasts and not before:
-            state.transaction.may_hold_lock = True  # `once` has begun a transaction for it
-        has_lock = statement.returning or state.transaction.may_have_written
-        may_hang = has_lock and statement.yields_rows and state.link.kind.may(HANGS_ON_CUT_RESULTS)
-        connection.linger = state.link.limits.wait if may_hang else 0.0
-        connection.waiting = state.link.listener.waiting
+        if statement.returning or (self._once is not None and statement.lasts and not before):
+            state.transaction.may_hold_lock = True  # a transaction was begun for it
         if isinstance(params, BulkWork):
             params.send(connection, statement, partial(ReplyTimeout, state.link))
             return Result(connection.address)
         if statement.yields_rows:
             result = self._query(connection, params, limit, is_confirmed)
         else:
-            execute = connection.exec_again if self._is_repeated and not (before or behind) else connection.exec
-            answer = execute(before + statement.sql + behind, params, self._meanwhile, limit)
+            answer = self._execute(connection, params, limit, before, then_commit)
             state.transaction.succeeded(statement)
             if not state.has_written and statement.lasts and not statement.control:
                 state.wrote(connection)
             result = Result(connection.address)
             if statement.changes_rows:
                 result.rows_affected, result.last_insert_id = answer.rows_affected, answer.last_insert_id
+                state.commits.count(answer.rows_affected)
         if statement.is_local and statement.pragma is not None:
             state.link.keep(statement, statement.pragma[0], state.transaction.is_open)
         return result
+
+    def _execute(
+        self, connection: Connection, params: Params, limit: ReplyTimeout, before: str, then_commit: bool
+    ) -> messages.Result:
+        """Send a statement that returns no rows."""
+        statement, transaction, commits = self._statement, self._state.transaction, self._state.commits
+        execute = partial(connection.exec, meanwhile=self._meanwhile, reply_timeout=limit)
+        if then_commit:
+            first = before + terminated(statement.sql)
+            if statement.deletes_database:  # nothing may read the database after that
+                return execute(first + COMMIT, params)
+            return commits.commit(connection, execute, first, COMMIT, params, transaction.rewrites)
+        if transaction.is_open and transaction.may_have_written and transaction.would_commit(statement):
+            return commits.commit(connection, execute, before, statement.sql, params, transaction.rewrites)
+        if self._is_repeated and not before:
+            return connection.exec_again(statement.sql, params, self._meanwhile, limit)
+        return execute(before + statement.sql, params)
 
     def _query(self, connection: Connection, params: Params, limit: ReplyTimeout, is_confirmed: bool) -> Result:
         """Send a statement that returns rows, unless that was done in advance, and read the first ones."""
@@ -369,10 +406,14 @@ class Run:
             return result
         state.rows = rows
         # A statement that may write is applied only when its last row has arrived.
-        result.pages = self._pages(rows) if statement.reads else iter(list(rows))
+        result.pages = self._keeper.between(self._pages(rows)) if statement.reads else iter(list(rows))
         result._rows = rows
-        result._close = lambda: state.give_up(rows)
+        result._close = partial(self._give_up, rows)
         return result
+
+    def _give_up(self, rows: Rows) -> None:
+        with self._keeper:
+            self._state.give_up(rows)
 
     def _pages(self, rows: Rows) -> Iterator[Page]:
         """Yield the pages of a result after `result` has returned."""
@@ -406,8 +447,12 @@ class Run:
         ends = state.transaction.would_commit(statement)
         was_open = state.transaction.is_open
         state.drop_if_closed(error)
+        if isinstance(verdict, Busy) and not is_taken_back:
+            state.transaction.only_reads = self._had_only_read  # the statement did not get the lock
         if type(verdict) is Busy:
             state.link.network.lost_locks.explain(verdict, state.link.address, state.link.database)
+        if state.link.connection is not None and not was_open:
+            state.commits.finish(state.link.connection)  # rows that stay after FAIL were committed
         if was_open and state.link.connection is not None and not state.link.is_bare:
             # After COMMIT or OR ROLLBACK, nothing more is meant for the transaction. A full disk comes as a surprise.
             is_expected = ends or isinstance(verdict, IntegrityError)

@@ -15,12 +15,13 @@ from ..wire.rows import Page
 from ..wire.values import Params, Value
 from .creation import Creation, is_new
 from .current import VOTER_TIMEOUT, Look
+from .keeper import Keeper
 from .link import Link
 from .network import Limits, Listener, Network
 from .remembered import Databases
 from .reply import Result
 from .run import BulkWork, Run
-from .servers import KEEPS_TRANSACTIONS, Releases, check_database
+from .servers import DIES_OF_READERS, KEEPS_TRANSACTIONS, Releases, check_database
 from .state import State, TemporaryObjects
 from .statement import Statement
 
@@ -89,6 +90,7 @@ class Session:
         self._consent = consent
         link = Link(servers, database, self.limits, self.network, listener or Listener(), same_cluster_only)
         self._state = state = State(link, unsafe=unsafe, readonly=readonly)
+        self.keeper = Keeper(state)
         self.creation = Creation(database, state, None if readonly and create else create, databases)
         self.transaction, self.temporary, self.reads = state.transaction, state.temporary, state.reads
         self._process = getpid()
@@ -174,16 +176,18 @@ class Session:
         """Whether the database is empty and always was; False if no server can be asked immediately."""
         link = self._state.link
         try:
-            return link.is_bare or (link.connection is not None and is_new(link.connection))
+            with self.keeper:
+                return link.is_bare or (link.connection is not None and is_new(link.connection))
         except DatabaseError:
             return False
 
     def close(self) -> None:
         """Close the connection. The server rolls back an open transaction."""
-        self._end_once()
-        self._state.drop("the session was closed", quietly=True)
-        self.transaction.ended(connected=False)
-        self.temporary.forget()
+        with self.keeper:
+            self._end_once()
+            self._state.drop("the session was closed", quietly=True)
+            self.transaction.ended(connected=False)
+            self.temporary.forget()
 
     def _check_process(self) -> None:
         """In a forked child, leave the connection and the commit tokens to the parent."""
@@ -201,9 +205,10 @@ class Session:
     def check(self, sql: str = "") -> None:
         """Drop a dead connection, and lose its transaction. Skipped if `sql` was already sent in advance."""
         self._check_process()
-        connection = self._state.link.connection
-        if connection is None or not connection.has_sent(sql):
-            self._state.check()
+        with self.keeper:
+            connection = self._state.link.connection
+            if connection is None or not connection.has_sent(sql):
+                self._state.check()
 
     def look_back(self) -> Look | None:
         """Start a check whether the rows read on this connection are current. Returns None if there is nothing to
@@ -219,7 +224,8 @@ class Session:
         if self.transaction.is_open and link.kind.may(KEEPS_TRANSACTIONS):
             return None  # it would conflict with the check; what it has read is checked after its end
         self.reads.unconfirmed = False
-        return Look(connection, link.kind, voters)
+        with self.keeper:
+            return Look(connection, link.kind, voters)
 
     def doubt(self, seconds: float = VOTER_TIMEOUT) -> str:
         """Why rows that were read may be out of date; "" if all were current. Call it once, after reading.
@@ -235,7 +241,8 @@ class Session:
             if look is None:
                 return ""
             look.ask(seconds)
-            return look.doubt()
+            with self.keeper:
+                return look.doubt()
         except DatabaseError as error:
             return f"{error.node}: {error.message}"
 
@@ -251,14 +258,16 @@ class Session:
 
     def connect(self) -> None:
         """Connect to the leader if necessary. Raises NoLeader, Refused, TransactionLost."""
-        self.check()
-        self._state.ready()
+        with self.keeper:
+            self.check()
+            self._state.ready()
 
     def reconnect(self, reason: str) -> None:
         """Close the connection, with an open transaction, and find the leader again. Raises as `connect` does."""
         self._check_process()
-        self._state.drop(reason)
-        self._state.ready()
+        with self.keeper:
+            self._state.drop(reason)
+            self._state.ready()
 
     def run(
         self,
@@ -288,8 +297,16 @@ class Session:
             )
         if statement.deletes_database:
             self._check_deletion(is_meant=False)
-        self._run = run = Run(self._state, self.creation, self._once, statement, behind, is_repeated, meanwhile)
-        return run.result(params)
+        run = Run(self._state, self.keeper, self.creation, self._once, statement, behind, is_repeated, meanwhile)
+        return self._result_of(run, params)
+
+    def _result_of(self, run: Run, params: Params | Mapping[str, Value] | BulkWork) -> Result:
+        self._run = run
+        with self.keeper:
+            try:
+                return run.result(params)
+            finally:
+                self.keeper.restart_clock()
 
     def arrived(self, behind: Iterable[Statement]) -> Iterator[tuple[list[str], Page]]:
         """The columns and rows of the next queries that were sent along with another, as far as their whole answers are
@@ -299,7 +316,12 @@ class Session:
         if connection is None:
             return iter(())
         self.reads.unconfirmed = True
-        return connection.arrived(statement.sql for statement in behind)
+        with self.keeper:
+            return iter([*connection.arrived(statement.sql for statement in behind)])
+
+    def holds_snapshot(self) -> bool:
+        """Whether an open transaction endangers the node for as long as it lasts."""
+        return self.transaction.is_open and self.transaction.only_reads and self.kind.may(DIES_OF_READERS)
 
     def in_flight(self) -> Error:
         """The outcome of the running statement if nobody waits for its answer any longer."""
@@ -312,8 +334,8 @@ class Session:
         """
         self._check_process()
         self._check_deletion(is_meant=True)
-        self._run = run = Run(self._state, self.creation, self._once, Statement("PRAGMA delete_database"))
-        return run.result(())
+        run = Run(self._state, self.keeper, self.creation, self._once, Statement("PRAGMA delete_database"))
+        return self._result_of(run, ())
 
     def _check_deletion(self, is_meant: bool) -> None:
         if self.readonly:

@@ -19,13 +19,15 @@ from .lost_locks import HOW_TO_RELEASE
 from .reply import ReplyTimeout
 from .servers import KEEPS_TRANSACTIONS, OURS
 from .servers.declared import FIRST_LOOK, DeclaredTypes
-from .statement import BEGIN, COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, SAVEPOINT, Statement, tokens
+from .servers.large_commits import LargeCommits
+from .statement import BEGIN, COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, SAVEPOINT, Statement, quoted, tokens
 
 GIVEN_UP = "the rest of a result was given up"
 RUN_AGAIN = "It is safe to run the whole transaction again."
 
 _IDLE = 1.0  # seconds of idle time after which a connection is checked before use
 _BEGIN_TO_WRITE = frozenset(("IMMEDIATE", "EXCLUSIVE"))
+_REWRITING = ("ALTER", "REINDEX")
 _OBJECTS = f"""SELECT
     (SELECT count(*) FROM sqlite_temp_master WHERE name NOT GLOB 'sqlite_*' AND name NOT GLOB '{OURS}*')
     + (SELECT count(*) FROM pragma_database_list WHERE name NOT IN ('main', 'temp'))"""
@@ -54,13 +56,17 @@ class Transaction:
     `may_have_written`: the open transaction has sent a statement that may change the database. `blocks_others`: one was
     run, so no other connection can write. `began`: when it was opened. If it is lost although its leader is not:
     `unbegun` is why it did not even begin, and `undone` the error for which the server rolled it back.
-    `is_inherited`: it is lost only to this process, which was forked while it was open.
+    `is_inherited`: it is lost only to this process, which was forked while it was open. `only_reads`: it has done
+    nothing that a rollback would undo, and holds no lock. `has_read`: it has run a query, so it may hold a snapshot.
+    `rewrites`: it has run a statement that may write pages anew without changing rows.
     """
 
     def __init__(self) -> None:
         self.state = TransactionState.DISCONNECTED
         self.may_have_written = False
         self.blocks_others = False
+        self.only_reads = self.has_read = False
+        self.rewrites = False
         self.may_hold_lock = False  # also while the answer to BEGIN IMMEDIATE is awaited
         self.began = 0.0
         self.is_inherited = False
@@ -80,6 +86,11 @@ class Transaction:
     def loss(self) -> str:
         """What was lost, in words; "" if nothing."""
         return "the transaction is lost, and nothing of it was applied" if self.is_lost else ""
+
+    @property
+    def openers(self) -> list[str]:
+        """The statements that begin a transaction with the same savepoints."""
+        return [BEGIN if name is None else f"{SAVEPOINT} {quoted(name)}" for name in self._savepoints]
 
     def connected(self) -> None:
         """There is a new connection. A lost transaction stays lost."""
@@ -141,8 +152,13 @@ class Transaction:
         """The statement was sent. Even if it fails, it may leave changes."""
         if not self.is_open:
             self.may_have_written = statement.control == BEGIN and not _BEGIN_TO_WRITE.isdisjoint(tokens(statement.sql))
-        elif statement.lasts and not statement.control:
-            self.may_have_written = True
+            self.only_reads, self.has_read = not self.may_have_written, False
+        elif statement.reads:
+            self.has_read = True
+        elif not statement.control:
+            self.only_reads = False
+            self.may_have_written = self.may_have_written or statement.lasts
+        self.rewrites = (self.is_open and self.rewrites) or statement.verb in _REWRITING
         self.may_hold_lock = self.may_have_written
 
     def succeeded(self, statement: Statement) -> None:
@@ -272,8 +288,10 @@ class State:
         self.link = link
         self.unsafe = unsafe
         self.declared = DeclaredTypes(partial(ReplyTimeout, link), unsafe or readonly)
-        link.questions = FIRST_LOOK
-        self.transaction = Transaction()
+        self.commits = commits = LargeCommits(link, is_off=unsafe)
+        link.questions = lambda: FIRST_LOOK + commits.questions()
+        self.transaction = transaction = Transaction()
+        link.has_lock = lambda: transaction.may_hold_lock
         self.temporary = TemporaryObjects()
         self.reads = Reads()
         self.foreign_keys = ForeignKeys(link)
@@ -316,6 +334,7 @@ class State:
             return self.link.connection
         connection = self.link.get(then, is_for_reading)
         self.declared.connected(connection, is_open=not self.link.is_bare)
+        self.commits.connected(connection)
         self.transaction.connected()
         if self.look_back is not None:
             self.look_back(connection)
@@ -375,6 +394,7 @@ class State:
     def drop(self, reason: str, quietly: bool = False) -> None:
         """Close the connection. `quietly`: we chose to, so it needs no notice."""
         connection, self.has_written = self.link.connection, False
+        self.commits.close()
         self.link.drop(reason, quietly)
         if connection is not None and connection.is_orphaned and self.transaction.may_hold_lock:
             self.link.network.lost_locks.note(connection.address, self.link.database)

@@ -248,6 +248,12 @@ def has_open_comment(sql: str) -> bool:
     return is_comment and last.startswith("/*") and (len(last) < 4 or not last.endswith("*/"))
 
 
+def terminated(sql: str) -> str:
+    """The statement with a semicolon, so that more SQL can follow, even if it ends with a comment."""
+    closer = "*/" if has_open_comment(sql) else ""
+    return f"{sql}{closer}\n; "
+
+
 def quoted(name: str) -> str:
     """Quote any name for SQL."""
     return '"' + name.replace('"', '""') + '"'

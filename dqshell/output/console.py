@@ -7,11 +7,12 @@ import os
 import stat
 from collections.abc import Container, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
+from threading import current_thread, main_thread
 from time import monotonic, strftime
 from typing import TYPE_CHECKING
 
 from ..config.settings import Preferences
-from ..driver import Listener, ServerInfo
+from ..driver import Listener, ServerInfo, Session
 from ..environment import Environment
 from ..errors import Cancelled, ConfigurationError, Error, Refused, reason_of
 from ..interrupts import look, note
@@ -84,6 +85,11 @@ class Console(Listener):
             self._preferences = Preferences(self.environment.variables)
         return self._preferences
 
+    def attend(self, session: Session) -> None:
+        """From now on, the results are those of this session."""
+        self.environment.in_flight = session.in_flight
+        self.environment.is_pressed = session.holds_snapshot
+
     # Results.
 
     @property
@@ -115,6 +121,8 @@ class Console(Listener):
         be written."""
         self.flush()
         before, self._output_file = self._output_file, output_file
+        if output_file is not None:
+            output_file.is_pressed = self.environment.is_pressed
         self.settings.for_terminal = self.on_terminal
         if before is not None:
             before.close()
@@ -159,19 +167,25 @@ class Console(Listener):
     def shown(self) -> None:
         """Some rows were written. Do not buffer them for long while more arrive."""
         if monotonic() - self._flushed > _HELD_BACK:
-            self.flush()
+            self.pass_on()
 
     def pausing(self) -> None:
         try:
             if self._rendering is not None:
                 self._rendering.rows(())  # a table may have waited long enough for the widths of its columns
-            self.flush()
+            self.pass_on()
         except (OSError, SeenEnough):
             pass  # it will fail again at the end, when the outcome of the statement is known
 
-    def flush(self) -> None:
+    def pass_on(self) -> None:
+        """Flush, but do not wait for a slow reader if that endangers a node."""
         self.environment.stdout.flush()
         self._flushed = monotonic()
+
+    def flush(self) -> None:
+        """Flush everything, because something else follows."""
+        self.pass_on()
+        self.environment.deliver()
 
     def summary(self, done: RecentStatement, in_transaction: bool) -> None:
         """Tell a user at a prompt what a statement did, after its result."""
@@ -199,6 +213,9 @@ class Console(Listener):
     def notice(self, message: str) -> None:
         self.tell("notice", message, shown=not self._verbosity.quiet)
 
+    def warning(self, message: str) -> None:
+        self.tell("warning", message, shown=True)
+
     def detail(self, message: str) -> None:
         if message != self._last_detail:  # repeated attempts are reported once
             self._last_detail = message
@@ -224,7 +241,8 @@ class Console(Listener):
     def say(self, text: str, end: str = "\n") -> None:
         """Write a text to stderr, after everything that was written to stdout."""
         try:
-            self.flush()
+            if current_thread() is main_thread():  # which may be waiting in the middle of a write
+                self.flush()
         finally:  # report outcomes even if nobody reads the results any more
             if self._status:
                 self._show_status("", self._status)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from io import BufferedWriter, TextIOWrapper
 from typing import IO, TYPE_CHECKING
 
@@ -16,14 +16,16 @@ if TYPE_CHECKING:
     from subprocess import Popen
 
 
-def start_command(command: str, variables: Mapping[str, str] | None = None) -> tuple[Popen[bytes], Writer]:
-    """Run a command that the user has chosen. Returns its process, and what writes to its input."""
+def start_command(
+    command: str, variables: Mapping[str, str] | None = None, is_pressed: Callable[[], bool] = bool
+) -> tuple[Popen[bytes], Writer]:
+    """Run a command that the user has chosen. Returns its process, and the Writer for its input."""
     from subprocess import Popen
 
     reading, writing = os.pipe()
     process = Popen(command, shell=True, stdin=reading, env=variables)
     os.close(reading)
-    return process, Writer(writing)
+    return process, Writer(writing, is_pressed=is_pressed)
 
 
 class OutputFile:
@@ -42,21 +44,26 @@ class OutputFile:
         self.path = path
         self.lasts = lasts
         self.settings = settings
+        self.is_pressed: Callable[[], bool] = bool  # see Writer
         self._process: Popen[bytes] | None = None
         self._target: BufferedWriter | None = None  # what a compressed file is written into
         self._failure: OSError | None = None
         if path.startswith("|"):
-            self._process, writer = start_command(path[1:])
-            file: IO[bytes] = BufferedWriter(writer, 1 << 16)
+            self._process, self._writer = start_command(path[1:], is_pressed=self._is_pressed)
+            file: IO[bytes] = BufferedWriter(self._writer, 1 << 16)
         elif kind_of(path)[1] == "xlsx" and settings is None:
             raise InterfaceError(f"{path} would be no spreadsheet", advice=f".excel {path} writes one.")
         else:
             try:
-                self._target = BufferedWriter(Writer(path, "a" if adds else "w"), 1 << 16)
+                self._writer = Writer(path, "a" if adds else "w", is_pressed=self._is_pressed)
+                self._target = BufferedWriter(self._writer, 1 << 16)
                 file = packer(path, self._target)
             except OSError as error:
                 raise InterfaceError(f"cannot write {path}: {reason_of(error)}") from None
         self._file = TextIOWrapper(file, "utf-8", "surrogateescape", "")
+
+    def _is_pressed(self) -> bool:
+        return self.is_pressed()
 
     @property
     def is_terminal(self) -> bool:
@@ -78,6 +85,7 @@ class OutputFile:
             if self._failure is not None:
                 raise self._failure
             self._file.flush()
+            self._writer.flush()
         except BrokenPipeError:
             pass
         except OSError as error:

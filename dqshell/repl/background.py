@@ -150,7 +150,7 @@ class SessionKeeper:
                 doubt = error.message
         if check is not None:
             check.ask(VOTER_TIMEOUT)
-            with self.using():
+            with self.using(), session.keeper:
                 doubt = check.doubt()
         if doubt:
             self._announce(f"notice: {outdated(doubt)}")

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from ..driver.statement import BEGIN, COMMIT, RELEASE, ROLLBACK
 from ..environment import Environment, Writer
-from ..errors import Error, counted
+from ..errors import Cancelled, Error, counted
 from ..interrupts import wait_for_end
 from ..output.console import Console, SeenEnough, safe
 from ..output.output_file import start_command
@@ -79,11 +79,11 @@ class PromptConsole(Console):
         chosen = self.preferences["pager"]
         return str(chosen).strip() if chosen is not None else "" if self.environment.is_dumb else Pager.USUAL
 
-    def flush(self) -> None:
+    def pass_on(self) -> None:
         if self._pager is not None:
             self._pager.flush()
         else:
-            super().flush()
+            super().pass_on()
 
     def done(self) -> None:
         self._finish_page()
@@ -110,6 +110,9 @@ class PromptConsole(Console):
             self.refresh()
         elif self._pager is None or not self._pager.is_open:  # otherwise the pager has the terminal
             super().waiting(message)
+
+    def idle(self, message: str) -> None:
+        self.warning(message)
 
     def tell(self, level: str, message: str, shown: bool) -> None:
         is_news = shown and _in_background()
@@ -229,7 +232,7 @@ class Pager:
     def _start(self) -> None:
         self._environment.stdout.flush()
         variables = {"LESSCHARSET": "utf-8", **self._environment.variables}
-        self._process, self._input = start_command(self._command, variables)
+        self._process, self._input = start_command(self._command, variables, self._environment.is_pressed)
         held, self._held = self._held, []
         self._send(self._input, "".join(held))
 
@@ -256,11 +259,18 @@ class Pager:
 
     def finish(self) -> str:
         """End the output, and wait until the user has left the pager. Returns what went wrong, or ""."""
-        code = 0
+        code, is_incomplete = 0, False
         if self._input is not None:
-            self._input.close()
+            try:
+                self._input.close()  # waits until the pager has taken what waits in a temporary file
+            except BrokenPipeError:
+                pass
+            except Cancelled:
+                is_incomplete = True
             code = self._wait()
         self._environment.stdout.write("".join(self._held))
         self._environment.stdout.flush()
+        if is_incomplete:
+            return "interrupted: the pager did not get the whole result"
         what = "cannot be run" if self._is_missing else f"ended with {code}"
         return f"the pager {self._command!r} {what}; .set pager '' does without" if code > 0 else ""

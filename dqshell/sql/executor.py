@@ -121,6 +121,8 @@ class Executor:
             statement = _checked(sql)
             if params is None:
                 along = self._along(statement, behind)
+        if statement.lasts and not statement.control and self.session.holds_snapshot():
+            self.console.environment.deliver()  # change nothing if the reader has left before it had all rows
         was_asked = not statement.reads and self.guard(statement, is_typed)
         if self.whole is not None and self.whole.skips(statement):
             return

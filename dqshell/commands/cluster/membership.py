@@ -197,13 +197,17 @@ def _forget_drain(operator: Operator, node: Member) -> None:
 def weight(call: Call, node: str, n: str, *, dry_run: bool) -> None:
     """Set the weight of NODE to N. Lighter nodes are preferred when a vote must move. The node keeps it only in memory.
 
+    This also removes the mark of a node that must be restarted, which `health` reports.
+
     Examples:
       dqshell weight 10.0.0.4:9001 10
     """
     if not (n.isascii() and n.isdigit() and int(n) < 1 << 64):
         raise InterfaceError(f"N: expected a whole number from 0 to {(1 << 64) - 1}, not {n!r}")
     console, found, number = call.console, _answering(call, node), int(n)
-    if found.weight == number:
+    if found.restart_reason:
+        console.notice(f"this also removes the mark that {found.address} must be restarted: {found.restart_reason}")
+    if found.weight == number and not found.restart_reason:
         console.line(f"{found.address} already has the weight {number}")
     elif dry_run:
         console.line(f"the weight of {found.address} changes from {found.weight} to {number}")

@@ -11,7 +11,7 @@ from ...config import settings
 from ...config.schema import CLUSTER as KEYS
 from ...config.settings import ChosenSettings
 from ...driver import Limits, Session
-from ...driver.configured import credentials, network_of, product_of, select, usable
+from ...driver.configured import credentials, idle_limit, network_of, product_of, select, usable
 from ...driver.lost_locks import LostLocks
 from ...driver.network import SILENCE
 from ...driver.remembered import Databases, Remembered
@@ -267,6 +267,7 @@ class Call:
                 busy=self.chosen.seconds("busy_timeout"),
                 statement=values.get("statement_timeout") or None,
                 silence=None if self.environment.interactive else SILENCE,
+                idle=idle_limit(self.chosen),
             ),
             network=cluster.network,
             listener=console,
@@ -279,7 +280,7 @@ class Call:
             create=self._may_create(database),
             databases=self.known_databases(),
         )
-        self.environment.in_flight = session.in_flight
+        self.console.attend(session)
         return session
 
     def _may_create(self, database: str | None) -> bool | None:

@@ -17,6 +17,7 @@ from ...cluster.quorum import Member, Standing
 from ...cluster.target import Target
 from ...cluster.transfer import consequence
 from ...driver import SPARE
+from ...driver.restarts import set_weight
 from ...errors import Cancelled, Error, NoLeader, Outcome, Refused
 from ...output.console import Console
 
@@ -65,7 +66,7 @@ class Operator:
             if proven is not None:
                 return proven
             self.is_proven = False
-            why = declined or "too few of them are online and not drained"
+            why = declined or "too few of them are online, not drained, and in no need of a restart"
             self.tell(f"not proven: that the other voters can commit without {node.address} ({why})")
         return plan
 
@@ -112,7 +113,7 @@ class Operator:
         if node.answers:
             try:
                 with self.target.network.connect(node.address) as connection:
-                    connection.weight(weight)
+                    set_weight(connection, weight)
             except Error as error:
                 kept = "may have kept" if error.outcome is Outcome.UNKNOWN else "has kept"
                 self.console.notice(f"{node.address} {kept} its old weight: {error.message}")

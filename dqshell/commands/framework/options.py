@@ -235,6 +235,7 @@ sql_options = together(
     ),
     click.option("--keep-going", is_flag=True, help="go on after an error; the exit code is that of the first one"),
     busy_timeout_option,
+    _setting("--idle-timeout SECONDS"),
     statement_timeout_option,
     click.option("--no-create", is_flag=True, help="fail if the database does not exist, instead of creating it"),
     fresh_option,

@@ -7,7 +7,7 @@ from time import localtime, strftime
 
 from ...cluster.target import Target
 from ...config import servers
-from ...config.schema import FLAG, SHELL, Setting
+from ...config.schema import CLUSTER, SHELL, Setting
 from ...driver.statement import names
 from ...errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted, counted
 from ...interrupts import sleep
@@ -162,7 +162,8 @@ def _reconnect(shell: Shell) -> None:
 def _set(shell: Shell, name: str | None = None, value: str | None = None) -> None:
     """Show settings of the prompt, or change one until you leave.
 
-    For permanent changes, use the configuration file. exactly_once is for the session: see --exactly-once.
+    For permanent changes, use the configuration file. exactly_once and idle_timeout are for the session: see
+    --exactly-once and --idle-timeout.
 
     Examples:
       .set
@@ -170,10 +171,13 @@ def _set(shell: Shell, name: str | None = None, value: str | None = None) -> Non
       .set pager ''
       .set keys vi
       .set exactly_once on
+      .set idle_timeout 300
     """
     preferences = shell.console.preferences
     settings: dict[str, Setting | None] = {known: preferences[known] for known in SHELL}
     settings["exactly_once"] = shell.session.exactly_once
+    idle = shell.session.limits.idle
+    settings["idle_timeout"] = None if idle is None else f"{idle:g}"
     if name is not None and name not in settings:
         raise InterfaceError(f"there is no setting {name!r}; there are: {', '.join(sorted(settings))}")
     if name is None or value is None:
@@ -181,15 +185,24 @@ def _set(shell: Shell, name: str | None = None, value: str | None = None) -> Non
             if name in (None, known):
                 shown = _on_off(present) if isinstance(present, bool) else present or ""
                 shell.console.line(f"{known:>12}: {shown}")
-    elif name == "exactly_once":
-        try:
-            shell.session.exactly_once = FLAG.parse(value) is True
-        except ValueError as error:
-            raise InterfaceError(f"{name}: expected {error}, not {value!r}") from None
+    elif name not in SHELL:
+        _set_for_session(shell, name, value)
     else:
         if name == "mode":
             choose(shell.console.settings, value)
         preferences.set(name, value)
+
+
+def _set_for_session(shell: Shell, name: str, value: str) -> None:
+    try:
+        setting = CLUSTER[name].kind.parse(value)
+    except ValueError as error:
+        raise InterfaceError(f"{name}: expected {error}, not {value!r}") from None
+    if name == "exactly_once":
+        shell.session.exactly_once = setting is True
+    else:
+        shell.session.limits.idle = float(setting)
+        shell.session.keeper.restart_clock()
 
 
 @_command("save NAME [STATEMENT]", offline=True)

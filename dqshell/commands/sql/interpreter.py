@@ -117,7 +117,7 @@ class Interpreter(Executor):
             self.console.notice(f"lost with the last connection: {temporary.lost}")
         self.session.close()
         self.session = session
-        self.console.environment.in_flight = session.in_flight
+        self.console.attend(session)
 
     # Read input.
 

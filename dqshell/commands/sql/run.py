@@ -165,7 +165,7 @@ def _run_offline(call: Call, words: Sequence[str]) -> int:
     with open_offline(output, path, database, values["at"]) as data:
         readonly = bool(data.readonly) or _is_prompt(call, statements) or call.readonly
         with session_on(data.node, database or os.path.basename(path), output, readonly=readonly) as session:
-            call.environment.in_flight = session.in_flight
+            output.attend(session)
             interpreter = _interpreter(call, statements, session, OFFLINE_COMMANDS)
             interpreter.is_guarded = False  # the nodes are stopped, and Kubernetes reads all rows anew when they start
             code = feed(interpreter, call, statements)

@@ -15,21 +15,20 @@ from ..link import Link
 from ..network import Listener
 from ..reply import ReplyTimeout, Result
 from ..state import Transaction
-from ..statement import BEGIN, COMMIT, ROLLBACK, SAVEPOINT, WRITING_PRAGMAS, Statement, has_open_comment
+from ..statement import BEGIN, ROLLBACK, SAVEPOINT, WRITING_PRAGMAS, Statement, has_open_comment
 from .doubts import Doubts
 from .journal import Doubt, Journal
 from .token import ADVANCE_FAILED, CREATE, TABLE, TABLE_EXISTS, CommitToken, Fate, begin_session, end_session
 
 
 class Send(Protocol):
-    """Sends the statement, with more SQL before and after it in the same request."""
+    """Sends the statement, with more SQL before it, and perhaps a COMMIT after it, in the same request."""
 
-    def __call__(self, before: str = "", behind: str = "") -> Result: ...
+    def __call__(self, before: str = "", *, then_commit: bool = False) -> Result: ...
 
 
 # Statements that SQLite cannot run inside a transaction, or not with the same effect.
 _BY_ITSELF = ("ATTACH", "DETACH", "PRAGMA", "VACUUM")
-_COMMIT = f"\n; {COMMIT}"  # on a new line, because the statement may end with a comment
 _GOODBYE = 1.0  # seconds for a session's last statement, which delays the user's exit
 
 
@@ -69,7 +68,13 @@ class ExactlyOnce:
         return not statement.reads and not statement.is_local and statement.verb not in _BY_ITSELF
 
     def run(
-        self, connection: Connection, statement: Statement, params: Params, transaction: Transaction, send: Send
+        self,
+        connection: Connection,
+        statement: Statement,
+        params: Params,
+        transaction: Transaction,
+        send: Send,
+        commit: Callable[[], None],
     ) -> Result:
         """Send the statement, with the transaction and token that it needs.
 
@@ -81,7 +86,7 @@ class ExactlyOnce:
         if statement.control:
             return send()
         try:
-            return self._send_wrapped(connection, statement, params, send)
+            return self._send_wrapped(connection, statement, params, send, commit)
         except Error as error:
             if self.in_doubt is None:
                 self._undo(connection)
@@ -89,7 +94,9 @@ class ExactlyOnce:
                     raise self._without_row(connection) from None
             raise
 
-    def _send_wrapped(self, connection: Connection, statement: Statement, params: Params, send: Send) -> Result:
+    def _send_wrapped(
+        self, connection: Connection, statement: Statement, params: Params, send: Send, commit: Callable[[], None]
+    ) -> Result:
         """Run the statement in its own transaction. The token comes first, so that changes() reports the statement.
 
         Use as few requests as possible. If one of several statements in a request fails, those after it are not run.
@@ -98,19 +105,19 @@ class ExactlyOnce:
         if not (statement.yields_rows or has_open_comment(statement.sql)):
             try:
                 if not params:
-                    return self._commit(statement, partial(send, f"{self._begin()}; ", _COMMIT))
+                    return self._commit(statement, partial(send, f"{self._begin()}; ", then_commit=True))
                 self._exec(connection, self._begin())
-                return self._commit(statement, partial(send, behind=_COMMIT))
+                return self._commit(statement, partial(send, then_commit=True))
             except ProgrammingError:  # run the statement alone, to get an error message without our additions
                 self._undo(connection)
         self._exec(connection, self._begin())
         result = send()  # reads all rows, because nothing may be shown before it is applied
 
-        def commit() -> Result:
-            connection.exec(COMMIT)
+        def committed() -> Result:
+            commit()
             return result
 
-        return self._commit(statement, commit, result)
+        return self._commit(statement, committed, result)
 
     def _begin(self) -> str:
         return f"BEGIN IMMEDIATE; {self._next().advance}"

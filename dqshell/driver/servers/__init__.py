@@ -21,6 +21,7 @@ from ...errors import DatabaseError, EndangersServer, NodeUnreachable
 from ...wire.framing import FILES
 from ...wire.messages import Dump, Failure, Leader, QuerySql
 from ..connection import Connection
+from ..cut_results import Cleanup
 from ..statement import Statement
 
 OURS = "dqshell_declared_"
@@ -91,6 +92,15 @@ HANGS_ON_CUT_RESULTS = Releases("1.18.2", "")
 gateway__close waits for work that nobody resumes). A write lock then stays until the node is restarted. From the
 next change of that database on, the node applies nothing, to any database (vfs.c, VfsApply)."""
 
+DIES_OF_READERS = Releases("1.18.2", "")
+"""While a query or a transaction reads, a node makes no checkpoint. Once its WAL has 8,159 pages, the next connection
+that reads ends it (vfs.c, vfsMainFileShmMap). After the reader has ended, the next write ends the danger."""
+
+KEEPS_LOST_COMMITS = Releases("1.18.3", "")
+"""The commit that brings the WAL to 1,000 pages is copied into the leader's database before it is replicated. If the
+node loses the leadership then, it keeps these pages, and damages all nodes when it leads again (see large_commits.py).
+"""
+
 KEEPS_TRANSACTIONS = Releases("1.18.2", "1.18.2")
 """A node that loses the leadership keeps databases and transactions open, and goes on with them when it leads again
 (server.c, state_cb). A write transaction that was open then hides what was committed meanwhile, from everybody, and
@@ -135,7 +145,17 @@ QUESTIONS = (
 
 
 def identify(connection: Connection) -> Releases:
-    """Find out what kind of server answers. It need not lead. Raises NodeUnreachable."""
+    """Find out what kind of server answers. It need not lead. Raises NodeUnreachable.
+
+    If the server needs it, the connection will from now on read its results to their end before it closes.
+    """
+    kind = _kind_of(connection)
+    if kind.may(HANGS_ON_CUT_RESULTS) and connection.cleanup is None:
+        connection.cleanup = Cleanup()
+    return kind
+
+
+def _kind_of(connection: Connection) -> Releases:
     try:
         connection.foresee(*QUESTIONS)
         schema, code, missing = [connection.ask(*question) for question in QUESTIONS]

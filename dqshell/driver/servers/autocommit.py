@@ -4,6 +4,8 @@ INSERT, UPDATE, DELETE: when one fails under FAIL, the rows that it changed befo
 on do not commit these rows outside a transaction, and leave the database locked. So we send the statement with BEGIN
 and COMMIT in one request. If it fails, another COMMIT keeps the rows that stay.
 
+CREATE, DROP, ALTER, REINDEX: their COMMIT may need care (see large_commits.py), so it must be a statement of its own.
+
 PRAGMA delete_database, on servers from 1.18.3 on: ROLLBACK does not undo it, and the server crashes if the connection
 ends before the COMMIT. So we send it in one request, too, and never inside the user's own transaction.
 """
@@ -15,40 +17,43 @@ from collections.abc import Callable
 from ...errors import DatabaseError, IntegrityError, NotSupportedError, ProgrammingError
 from ..connection import Connection, Unsent
 from ..reply import Result
-from ..statement import COMMIT, ROLLBACK, Statement, has_open_comment
+from ..statement import ROLLBACK, Statement
 
-# Sends the statement, with more SQL before and after it.
+# Sends the statement, with more SQL before and after it; see Run._send.
 Send = Callable[..., Result]
 
 _BEGIN = "BEGIN IMMEDIATE"  # a plain BEGIN would wait for another writer forever
 _END = "\n; COMMIT"
 
 
-def change_rows(connection: Connection, statement: Statement, send: Send) -> Result:
-    """Run an INSERT, UPDATE or DELETE in its own transaction, with the same result as without one."""
+def in_own_transaction(connection: Connection, statement: Statement, send: Send, commit: Callable[[], None]) -> Result:
+    """Run a change of rows or of the schema in its own transaction, with the same result as without one."""
     try:
-        if not statement.yields_rows:
-            return send(f"{_BEGIN}; ", ("*/" if has_open_comment(statement.sql) else "") + _END)
-        with Unsent(connection):
-            connection.exec(_BEGIN)
-        result = send()  # reads all rows
-        connection.exec(COMMIT)
+        if statement.changes_rows and not statement.yields_rows:
+            return send(f"{_BEGIN}; ", then_commit=True)
+        if statement.yields_rows:
+            with Unsent(connection):
+                connection.exec(_BEGIN)
+            result = send()  # reads all rows
+        else:
+            result = send(f"{_BEGIN}; ")  # SQLite would store anything behind it as a part of an index's SQL
+        commit()
         return result
     except DatabaseError as error:
         if not connection.closed:
-            _end(connection, error)
+            _end(connection, error, commit)
         error.message = error.message.replace(_END, "")
-        if error.message == 'near ";": syntax error':  # caused by the semicolon that we added
+        if error.message == 'near ";": syntax error' and statement.changes_rows:  # at the semicolon that we added
             error.message = "incomplete input"
         raise
 
 
-def _end(connection: Connection, error: DatabaseError) -> None:
+def _end(connection: Connection, error: DatabaseError, commit: Callable[[], None]) -> None:
     """End the transaction after a failed statement, if it is still open. Raises DatabaseError if that is unknown."""
     try:
         if isinstance(error, IntegrityError):
             try:
-                connection.exec(COMMIT)
+                commit()
                 return
             except IntegrityError as final:  # a foreign key that is checked only now undoes the whole statement
                 error.message, error.code = final.message, final.code
@@ -66,7 +71,7 @@ def delete_database(connection: Connection, send: Send) -> Result:
         with Unsent(connection):
             connection.exec("PRAGMA delete_database")  # without a transaction, this is an error and does nothing
     except ProgrammingError:
-        return send(f"{_BEGIN}; ", _END)
+        return send(f"{_BEGIN}; ", then_commit=True)
     raise NotSupportedError(
         "this server cannot delete a database: PRAGMA delete_database came with dqlite 1.18.3", node=connection.address
     )

@@ -1,0 +1,131 @@
+"""Read a result to its end before its connection closes, on servers that need that (servers.HANGS_ON_CUT_RESULTS).
+
+No request stops a query. If the connection closes while a result of more than one frame is being sent, the query stays
+open until the node is restarted, and so does its transaction. So the rest is discarded first. If that fails, the user
+is told which node to restart.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from itertools import takewhile
+from time import monotonic
+
+from ..errors import Cancelled, ConnectionLost, Error, Interrupted, NoAnswer
+from ..interrupts import note
+from .connection import Connection
+from .network import SILENCE, Limits, Listener
+from .restarts import RestartMark, set_mark
+from .statement import tokens
+
+_QUIET = 0.5  # seconds for which discarding needs no message
+_STEP = 1.0  # seconds for each step of marking the node
+_HARM = "dqlite 1.18.2 and later then never end the query: it may keep the database locked, or crash the node later"
+
+
+def safe_to_send_ahead(queries: Sequence[str], in_transaction: bool) -> Sequence[str]:
+    """The first of these queries, as far as their results can be cleaned up.
+
+    They run even if the statement before them fails. So none may hold the lock of a transaction, or be without an end,
+    as a recursive one can.
+    """
+    if in_transaction:
+        return ()
+    return list(takewhile(lambda sql: "WITH" not in tokens(sql), queries))
+
+
+class Cleanup:
+    """Deals with the unread results of a connection that is about to close; see exchange.Cleaner.
+
+    `limits.wait` limits the discarding. `is_deposed` tells whether another node leads, and `has_lock` whether the
+    connection may hold the write lock.
+    """
+
+    def __init__(
+        self,
+        limits: Limits | None = None,
+        listener: Listener | None = None,
+        is_deposed: Callable[[], object] = bool,
+        has_lock: Callable[[], bool] = bool,
+    ) -> None:
+        self._limits = limits or Limits()
+        self._listener = listener or Listener()
+        self._is_deposed = is_deposed
+        self._has_lock = has_lock
+
+    def patience(self, silent: float) -> float:
+        if silent > SILENCE or (silent > self._limits.step and self._is_deposed()):
+            raise NoAnswer(f"no answer for {silent:.0f} s")
+        return _STEP
+
+    def before_close(self, connection: Connection, failure: Error | None) -> None:
+        if failure is None:
+            self._discard(connection)
+        else:
+            self._after_failure(connection, failure)
+
+    def _after_failure(self, connection: Connection, failure: Error) -> None:
+        if failure.may_have_crashed and not connection.is_relayed:
+            return  # the node has ended, and its queries with it
+        # A silent node that has sent no rows yet learns that it was deposed before it sends any.
+        if connection.is_streaming or self._has_lock():
+            self._warn(
+                f"the connection to {connection.address} failed before the end of a result. If that node is still "
+                f"running, restart it; if it leads, run dqshell transfer first. {_HARM}"
+            )
+
+    def _discard(self, connection: Connection) -> None:
+        """Read the rest. This takes the program's first interrupt calmly, and gives up at the second."""
+        # Nobody has given up a query that was only sent in advance, so it may take as long as any other.
+        limit = self._limits.wait if connection.is_awaiting else max(self._limits.wait, SILENCE)
+        begun = monotonic()
+        is_first_interrupt = not isinstance(sys.exc_info()[1], (KeyboardInterrupt, Interrupted))
+        is_interrupt_postponed = False
+        try:
+            while monotonic() - begun < limit:
+                try:
+                    if self._discard_some(connection, monotonic() - begun, limit):
+                        return
+                except Cancelled:
+                    if not is_first_interrupt or is_interrupt_postponed:
+                        raise
+                    is_interrupt_postponed = True
+            self._give_up(connection, f"it had no end after {limit:g} s (see --wait)")
+        except (ConnectionLost, NoAnswer) as failure:
+            self._after_failure(connection, failure)
+        except KeyboardInterrupt:
+            self._give_up(connection, "reading the rest was interrupted")
+            if is_first_interrupt:
+                raise
+        finally:
+            self._show("")
+            if is_interrupt_postponed:
+                note()
+
+    def _discard_some(self, connection: Connection, spent: float, limit: float) -> bool:
+        """Discard for a moment. Returns whether that was all. Raises ConnectionLost, NoAnswer."""
+        if spent >= _QUIET and monotonic() - connection.last_used >= _QUIET and self._is_deposed():
+            raise NoAnswer("another node has taken over")
+        if spent >= _QUIET:
+            self._show(f"reading the rest of the result, so that the node stays sound: at most {limit:g} s")
+        return connection.discard(min(_QUIET, limit - spent))
+
+    def _give_up(self, connection: Connection, why: str) -> None:
+        node = connection.address
+        if connection.is_streaming:
+            with suppress(Error, KeyboardInterrupt), Connection.connect(node, _STEP, connection.dial) as another:
+                set_mark(another, RestartMark.CUT_RESULT)
+            what = f"Run dqshell transfer, and then restart {node}"
+        else:
+            what = f"If the result has more than 4 KB, run dqshell transfer, and then restart {node}"
+        self._warn(f"a result was cut off, because {why}. {what}. {_HARM}")
+
+    def _show(self, message: str) -> None:
+        with suppress(OSError):  # the terminal may be gone
+            self._listener.waiting(message)
+
+    def _warn(self, message: str) -> None:
+        with suppress(OSError):  # often, the output has been closed
+            self._listener.warning(message)

@@ -1,0 +1,254 @@
+"""Keep a large commit that loses its leader from damaging that node, or mark the node (KEEPS_LOST_COMMITS).
+
+The commit that brings the WAL to 1,000 pages is in danger. No client sees the WAL, so for a commit of N pages the
+chance is N in 1,000. Nothing is done about small ones. A check in the same request as the COMMIT lets them through, and
+stops a large one, whose transaction stays open. That one is then committed like this:
+
+    1. A second connection begins to read. That keeps the commit out of the node's database until it is replicated.
+    2. The node is marked as COMMITTING (see restarts.py).
+    3. The COMMIT is sent. If the node may have kept it all the same, the mark stays, and the user is warned.
+    4. The reader has also prevented the checkpoint after the commit. A write that changes nothing makes up for it.
+
+Between the steps 3 and 4, the WAL must not be so large that it ends the node (DIES_OF_READERS). No request shows how
+many pages a transaction has changed; the only certain limit is the size of the database. So a larger one gets no
+reader, and only the mark. So does VACUUM, which cannot run beside a reader.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from typing import NamedTuple, TypeVar
+
+from ...errors import (
+    DatabaseError,
+    Error,
+    LeadershipLost,
+    NotApplied,
+    OutcomeUnknown,
+    ProgrammingError,
+    RowsYielded,
+    StoppedByServer,
+    TimedOut,
+)
+from ...interrupts import MOMENT
+from ...wire.messages import VOTER, Result
+from ...wire.values import Params
+from ..connection import Connection, Unsent
+from ..link import Link
+from ..reply import ReplyTimeout
+from ..restarts import RestartMark, set_mark
+from ..statement import COMMIT
+from . import KEEPS_LOST_COMMITS
+
+_T = TypeVar("_T")
+Execute = Callable[[str, Params], Result]
+
+# A commit is large if it changes this many rows, or the pages in use by this many.
+ROWS, PAGES = 500, 100
+LARGEST_PROTECTED = 7000  # pages of a database; with the 1,000 that may be in the WAL, that stays below 8,159
+
+_IN_USE = "page_count - freelist_count"
+_COUNTS = "FROM pragma_page_count, pragma_freelist_count"
+_MEASURE = f"SELECT total_changes(), page_count, {_IN_USE} {_COUNTS}"
+# The page stays changed after the ROLLBACK TO, so it is written, with the content that it had.
+_CHECKPOINT = "ROLLBACK; BEGIN IMMEDIATE; SAVEPOINT s; PRAGMA user_version=0; ROLLBACK TO s; COMMIT"
+_STEP = 1.0  # seconds for each step with a node that may have failed
+
+
+class _Size(NamedTuple):
+    """The answer to _MEASURE. `changes`: the rows that the connection has changed so far."""
+
+    changes: int
+    pages: int
+    in_use: int
+
+    @classmethod
+    def of(cls, connection: Connection) -> _Size:
+        [row] = connection.query(_MEASURE).fetchall()
+        return cls(*[int(str(value)) for value in row])
+
+
+class LargeCommits:
+    """Commits the transactions on the connections of `link`. `is_off`: send everything as it is."""
+
+    def __init__(self, link: Link, is_off: bool) -> None:
+        self._link = link
+        self._is_off = is_off
+        self._known = _Size(0, 0, 0)  # as last seen on this connection
+        self._changed = 0  # rows that statements have reported since
+        self._was_measured = False  # whether `_known` is from the running statement
+        self._second: Connection | None = None
+        self._is_reading = self._is_marked = False  # the steps 1 and 2
+
+    @property
+    def are_dangerous(self) -> bool:
+        """Whether the connected node can keep a lost commit. A single voter never loses one."""
+        link = self._link
+        if self._is_off or not link.kind.may(KEEPS_LOST_COMMITS):
+            return False
+        return sum(member.role == VOTER for member in link.members) > 1
+
+    def questions(self) -> tuple[str, ...]:
+        """What `connected` will ask, so that it can be sent along with the opening of the database."""
+        return (_MEASURE,) if self._link.kind.may(KEEPS_LOST_COMMITS) else ()
+
+    def connected(self, connection: Connection) -> None:
+        """Learn the size of the database. If that fails, the first commit is measured."""
+        self._known, self._changed = _Size(0, 0, 0), 0
+        if self.questions() and not self._link.is_bare:
+            with suppress(DatabaseError):
+                self._known = _Size.of(connection)
+
+    def count(self, rows: int) -> None:
+        """A statement has changed these rows. They will not make a later transaction look large."""
+        self._changed += rows
+
+    def commit_open(self, connection: Connection, rewrites: bool = False) -> None:
+        """Commit a transaction that we have begun for a statement. Raises as Connection.exec does."""
+        execute = partial(connection.exec, reply_timeout=ReplyTimeout(self._link, moment=MOMENT))
+        self.commit(connection, execute, "", COMMIT, (), rewrites)
+
+    def commit(
+        self, connection: Connection, execute: Execute, first: str, commit: str, params: Params, rewrites: bool
+    ) -> Result:
+        """Run the statements `first`, which have these `params`, and then `commit`. Raises as Connection.exec does.
+
+        `rewrites`: the transaction may have written pages anew without changing rows.
+        """
+        if not self.are_dangerous:
+            return execute(first + commit, params)
+        changes, _, in_use = self._known
+        is_large = f"total_changes() >= {changes + ROWS} OR abs({_IN_USE} - {in_use}) >= {PAGES}"
+        if rewrites:
+            is_large += f" OR {_IN_USE} >= {PAGES}"
+        check = f"SELECT 1 {_COUNTS} WHERE {is_large}; "
+        try:
+            return execute(first + check + commit, params)
+        except RowsYielded:  # the row of the check ends the request
+            pass
+        except ProgrammingError as error:
+            error.message = error.message.replace(check, "")  # a text without its closing quote has swallowed it
+            raise
+        try:
+            with Unsent(connection):
+                self._prepare(connection, rewrites)
+        except BaseException:
+            if self._is_marked:
+                self._set_mark(connection.address, None)
+            self.close()
+            connection.close()  # so that the transaction ends
+            raise
+        return self._send(connection, partial(execute, commit, ()))
+
+    def vacuum(self, connection: Connection, send: Callable[[], _T]) -> _T:
+        """Run a VACUUM, which writes every page."""
+        if self.are_dangerous:
+            with Unsent(connection):
+                if _Size.of(connection).in_use >= PAGES:
+                    self._mark(connection)
+        return self._send(connection, send)
+
+    def _prepare(self, connection: Connection, rewrites: bool) -> None:
+        """Do the steps 1 and 2, unless it was the work of others that made the commit look large."""
+        known, now = self._known, _Size.of(connection)
+        self._known, self._was_measured = now, True
+        try:
+            second = self._connect(connection)
+            second.exec("BEGIN")
+            before = _Size.of(second)
+            is_large = rewrites or now.changes - known.changes >= ROWS or abs(now.in_use - before.in_use) >= PAGES
+            self._is_reading = is_large and now.pages <= LARGEST_PROTECTED
+            if not self._is_reading:
+                second.exec("ROLLBACK")
+        except DatabaseError:  # the commit must not fail for lack of a second connection
+            self.close()
+            is_large = True
+        if is_large:
+            self._mark(connection)
+
+    def _connect(self, connection: Connection) -> Connection:
+        if self._second is None or not self._second.is_valid():
+            self.close()
+            self._second = self._link.network.connect(connection.address)
+            self._second.open(self._link.database)
+        return self._second
+
+    def _mark(self, connection: Connection) -> None:
+        self._is_marked = True
+        set_mark(connection, RestartMark.COMMITTING)
+
+    def _send(self, connection: Connection, send: Callable[[], _T]) -> _T:
+        """The step 3."""
+        try:
+            return send()
+        except BaseException as error:
+            if self._is_marked:
+                self._after_failure(connection.address, error)
+            self.close()
+            raise
+
+    def _after_failure(self, node: str, error: BaseException) -> None:
+        listener = self._link.listener
+        restart = f"Restart {node} before it leads again, or it may damage the data on all nodes"
+        if isinstance(error, TimedOut) or not isinstance(error, Error):
+            self._is_marked = False
+            listener.warning(f"a large commit goes on. If {node} has lost the leadership meanwhile: {restart}")
+        elif self._is_harmless(error):
+            self._set_mark(node, None)
+        else:
+            self._set_mark(node, RestartMark.LOST_COMMIT)
+            listener.warning(
+                f"{node} failed or lost the leadership during a large commit, and may keep changes that the other "
+                f"nodes do not have. {restart}. Until then, dqshell health reports it"
+            )
+
+    def _is_harmless(self, error: Error) -> bool:
+        """Whether the node has certainly kept nothing of a commit that failed like this."""
+        if not isinstance(error, (NotApplied, OutcomeUnknown)):
+            return True  # SQLite has refused it
+        if error.may_have_crashed and self._second is not None and not self._second.is_relayed:
+            return True  # the node has ended
+        if not self._is_reading or self._second is None:
+            return False
+        # The reader ends with the leadership. It was there long enough if the commit reached the log, or if it is
+        # still there.
+        if isinstance(error, LeadershipLost) and not isinstance(error, StoppedByServer):
+            return True
+        try:
+            self._second.timeout = _STEP
+            self._second.exec("ROLLBACK")
+            return isinstance(error, NotApplied)
+        except DatabaseError:
+            return False
+
+    def _set_mark(self, node: str, mark: RestartMark | None) -> None:
+        self._is_marked = False
+        with suppress(Error), self._link.network.connect(node, _STEP) as another:
+            set_mark(another, mark)
+
+    def finish(self, connection: Connection) -> None:
+        """After a transaction has ended well: the step 4, and the end of the mark. A failure of these is not the
+        statement's."""
+        if not self._was_measured:
+            self._known = self._known._replace(changes=self._known.changes + self._changed)
+        self._changed, self._was_measured = 0, False
+        if not self._is_marked:
+            return
+        self._is_marked = False
+        try:
+            if self._is_reading and self._second is not None:
+                self._is_reading = False
+                self._second.exec(_CHECKPOINT)
+        except DatabaseError:  # another writer makes the checkpoint, or this node has stopped leading
+            self.close()
+        finally:
+            with suppress(DatabaseError):
+                set_mark(connection, None)
+
+    def close(self) -> None:
+        """Close the second connection."""
+        second, self._second, self._is_reading = self._second, None, False
+        if second is not None:
+            second.close()
