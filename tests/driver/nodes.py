@@ -155,3 +155,5 @@ class Notices(Listener):
 
     def notice(self, message: str) -> None:
         self.heard.append(message)
+
+    warning = idle = notice

@@ -1,0 +1,161 @@
+"""However a result is left unread, its node survives the writes that follow, or the user is told to restart it."""
+
+from __future__ import annotations
+
+import signal
+import subprocess
+import sys
+import time
+from typing import TYPE_CHECKING
+
+import pytest
+
+from dqshell import backlog
+from dqshell.driver import Session
+from tests.aftermath.check import write_pages
+from tests.cli.program import Running, dqshell, surroundings, within
+from tests.driver.nodes import Notices, wait_until
+from tests.facts import Facts
+from tests.limits import LIMIT
+from tests.repl.terminal import Terminal
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from dqshell.sandbox.local import Sandbox
+    from tests.conftest import ClusterFactory
+
+pytestmark = pytest.mark.servers(since="1.18.2")
+
+ROWS = 4000  # of 4 KB: more than the system's buffers hold
+COUNT = "WITH s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s LIMIT {})"
+ALL = "SELECT n, b FROM t"
+ENDLESS = f"{COUNT.format(-1)} SELECT n, b FROM s, t"
+LINES = [f"{n}|{'00' * 2000}" for n in range(1, ROWS + 1)]
+
+
+@pytest.fixture
+def node(fresh_cluster: ClusterFactory) -> Sandbox:
+    cluster = fresh_cluster(1)
+    sql = f"CREATE TABLE t (n, b); {COUNT.format(ROWS)} INSERT INTO t SELECT i, hex(zeroblob(2000)) FROM s"
+    assert within("-s", cluster.addresses[0], "d", sql).code == 0
+    return cluster
+
+
+def stalled(running: Running) -> bytes:
+    """Read the first line, and then give the program time to read on, also on a busy machine."""
+    first = running.stdout.readline()
+    read = -1
+
+    def rests() -> bool:
+        nonlocal read
+        time.sleep(0.7)
+        with open(f"/proc/{running.process.pid}/io", encoding="ascii") as counters:
+            before, read = read, int(counters.readlines()[1].split()[1])  # bytes that it has written to files
+        return read == before and read > ROWS * 1000
+
+    wait_until(rests, "it does not read on")
+    return first
+
+
+def test_a_closed_pipe(node: Sandbox) -> None:
+    with Running("-s", node.addresses[0], "d", ALL) as running:
+        running.stdout.readline()
+        running.stdout.close()
+        assert (running.process.wait(LIMIT), running.process.stderr.read()) == (-signal.SIGPIPE, b"")
+        running.process.stdout = None
+    write_pages(node, "d")
+
+
+@pytest.mark.parametrize("script", [ALL, f"BEGIN; {ALL}; COMMIT", f"SELECT 1 WHERE 0; SELECT 2 WHERE 0; {ALL}"])
+def test_a_stalled_reader_gets_every_row_later(node: Sandbox, script: str) -> None:
+    with Running("-s", node.addresses[0], "d", script) as running:
+        first = stalled(running)
+        write_pages(node, "d")
+        done = running.finish()
+    assert (done.code, (first.decode() + done.stdout).splitlines()) == (0, LINES)
+
+
+def test_a_transaction_does_not_write_before_its_reader_has_the_rows(node: Sandbox) -> None:
+    with Running("-s", node.addresses[0], "d", f"BEGIN; {ALL}; DELETE FROM t; COMMIT") as running:
+        stalled(running)
+        running.stdout.close()
+        assert running.process.wait(LIMIT) == -signal.SIGPIPE
+        running.process.stdout = None
+    assert within("-s", node.addresses[0], "d", "SELECT count(*) FROM t").stdout == f"{ROWS}\n"
+
+
+def test_beyond_the_limit_of_the_file_the_node_waits(node: Sandbox, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(backlog, "LIMIT", 1 << 20)
+    notices = Notices()
+    with Session(node.addresses, "d", listener=notices) as session:
+        result = session.run(ALL)
+        wait_until(lambda: bool(notices.heard), "there was no warning")
+        assert [f"{n}|{b}" for n, b in result.fetchall()] == LINES
+    assert notices.heard == [Facts("1 MiB", node.addresses[0], "Nothing is lost")]
+
+
+def test_a_signal_that_is_sent_twice_counts_once(node: Sandbox) -> None:
+    slow = f"{ALL} WHERE ({COUNT.format(300)} SELECT count(*) + n FROM s)"
+    with Running("-s", node.addresses[0], "d", slow) as running:
+        running.stdout.readline()
+        running.interrupt(signal.SIGTERM)
+        time.sleep(0.005)
+        running.interrupt(signal.SIGTERM)
+        assert running.finish().stderr == Facts("interrupted")
+    write_pages(node, "d")
+
+
+@pytest.mark.parametrize("how", ["--wait", "a second Ctrl-C"])
+def test_a_result_without_an_end_names_the_node_and_its_restart_helps(node: Sandbox, how: str) -> None:
+    address = node.addresses[0]
+    with Running("-s", address, "--wait", "0.5" if how == "--wait" else "60", "-q", "d", ENDLESS) as running:
+        running.stdout.readline()
+        running.interrupt()
+        if how != "--wait":
+            time.sleep(1.0)
+            running.interrupt()
+        done = running.finish()
+    assert (done.code, done.stderr) == (130, Facts("cut off", f"restart {address}"))
+    health = within("-s", address, "health")
+    assert (health.code, health.stdout + health.stderr) == (6, Facts(address, "must be restarted"))
+    node.kill(1)
+    node.start(1)
+    write_pages(node, "d")
+    assert within("-s", address, "health").code == 0
+
+
+@pytest.mark.parametrize("begin", ["", "BEGIN; INSERT INTO t VALUES (0, '');"])
+def test_queries_behind_a_failed_one_leave_nothing(node: Sandbox, begin: str) -> None:
+    address = node.addresses[0]
+    slow = f"{ALL} WHERE (SELECT count(*) FROM t, t AS u WHERE t.n > u.n AND u.n < 2000)"
+    script = f"{begin} SELECT 1; SELECT 2; SELECT misspelt FROM t; {slow}; {ENDLESS};"
+    done = dqshell("-s", address, "--timeout", "0.3", "--wait", "0.3", "d", stdin=script)
+    assert (done.code, done.stdout, "restart" in done.stderr) == (1, "1\n2\n", False)
+    write_pages(node, "d")
+
+
+@pytest.mark.parametrize("end", ["", "raise KeyError", "cursor.close(); os._exit(0)"])
+def test_a_program_ends_with_unread_rows(node: Sandbox, end: str) -> None:
+    program = f"""
+import os
+from dqshell.driver import connect
+cursor = connect({node.addresses[0]!r}, "d").execute({ALL!r})
+print(cursor.fetchone()[0], flush=True)
+{end}"""
+    done = subprocess.run([sys.executable, "-c", program], env=surroundings(), capture_output=True, check=False)
+    assert done.stdout == b"1\n"
+    write_pages(node, "d")
+
+
+def test_the_prompt_warns_of_an_idle_transaction_and_ends_it(node: Sandbox, tmp_path: Path) -> None:
+    with Terminal("-s", node.addresses[0], "d", home=tmp_path, columns=400) as terminal:
+        terminal.run("BEGIN;")
+        terminal.run("SELECT count(*) FROM t;")
+        terminal.run(".set idle_timeout 1.5")
+        terminal.expect("is idle")
+        terminal.expect("was rolled back")
+        write_pages(node, "d")
+        assert " ".join(terminal.run("SELECT count(*) FROM t;")) == Facts("idle", "1.5 s", "ROLLBACK")
+        terminal.run("ROLLBACK;")
+        assert str(ROWS) in " ".join(terminal.run("SELECT count(*) FROM t;"))

@@ -1,0 +1,145 @@
+"""An idle transaction is ended, and a program never sees two different states in one transaction."""
+
+from __future__ import annotations
+
+from contextlib import closing
+from typing import TYPE_CHECKING
+
+import pytest
+
+from dqshell import driver
+from dqshell.driver import Limits, Session, idle
+from dqshell.errors import BusySnapshot, TransactionLost
+from tests.aftermath.check import write_pages
+from tests.facts import Facts
+
+from .nodes import Notices, wait_until
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from dqshell.sandbox.local import Sandbox
+    from tests.conftest import ClusterFactory
+
+SOON = 1.0  # seconds; longer than a busy machine pauses between two statements of a test
+
+
+@pytest.fixture
+def other(cluster: Sandbox, database: str) -> Iterator[Session]:
+    with Session(cluster.addresses, database, create=True) as session:
+        session.run("CREATE TABLE t (n)")
+        session.run("INSERT INTO t VALUES (1)")
+        yield session
+
+
+@pytest.fixture
+def notices() -> Notices:
+    return Notices()
+
+
+@pytest.fixture
+def session(other: Session, notices: Notices) -> Iterator[Session]:
+    with Session(other.addresses, other.database, limits=Limits(idle=SOON), listener=notices) as session:
+        yield session
+
+
+def wait_for_rollback(notices: Notices, times: int = 1) -> None:
+    wait_until(lambda: notices.heard.count(Facts("was rolled back")) >= times, "it was not rolled back")
+
+
+def test_a_reader_notices_nothing_if_nobody_has_written(session: Session, other: Session, notices: Notices) -> None:
+    session.run("BEGIN")
+    session.run('SAVEPOINT "a ""b"')
+    session.run("SELECT n FROM t")
+    wait_for_rollback(notices)
+    assert notices.heard[0] == Facts("idle", "COMMIT", f"{SOON:g} s", "idle_timeout")
+    session.run("INSERT INTO t VALUES (2)")
+    session.run('ROLLBACK TO "a ""b"')
+    session.run("INSERT INTO t VALUES (3)")
+    assert other.run("SELECT n FROM t").fetchall() == [(1,)]
+    session.run("COMMIT")
+    assert other.run("SELECT n FROM t").fetchall() == [(1,), (3,)]
+
+
+@pytest.mark.parametrize("when", ["before the limit", "after it"])
+@pytest.mark.parametrize(("sql", "error"), [("SELECT n FROM t", TransactionLost), ("UPDATE t SET n = 9", BusySnapshot)])
+def test_a_reader_cannot_go_on_if_somebody_has_written(
+    session: Session, other: Session, notices: Notices, when: str, sql: str, error: type[Exception]
+) -> None:
+    session.run("BEGIN")
+    session.run("SELECT n FROM t")
+    if when == "after it":
+        wait_for_rollback(notices)
+    other.run("UPDATE t SET n = 2")
+    wait_for_rollback(notices)
+    with pytest.raises(error):
+        session.run(sql)
+    with pytest.raises(TransactionLost, match="idle"):
+        session.run("UPDATE t SET n = 9")
+    session.run("ROLLBACK")
+    assert session.run("SELECT n FROM t").fetchall() == [(2,)]
+
+
+def test_a_reader_can_commit_although_somebody_has_written(session: Session, other: Session, notices: Notices) -> None:
+    session.run("BEGIN")
+    session.run("SELECT n FROM t")
+    wait_for_rollback(notices)
+    other.run("UPDATE t SET n = 2")
+    session.run("COMMIT")
+    session.run("BEGIN")
+    assert session.run("SELECT n FROM t").fetchall() == [(2,)]
+
+
+def test_a_writer_is_rolled_back_and_others_can_write(session: Session, other: Session, notices: Notices) -> None:
+    session.run("BEGIN")
+    session.run("UPDATE t SET n = 9")
+    wait_for_rollback(notices)
+    other.run("UPDATE t SET n = n + 1")
+    with pytest.raises(TransactionLost, match="idle"):
+        session.run("COMMIT")
+    assert session.run("SELECT n FROM t").fetchall() == [(2,)]
+
+
+def test_by_default_a_writer_has_no_limit_and_zero_means_none(session: Session) -> None:
+    session.limits.idle = None
+    session.run("BEGIN")
+    session.run("SELECT n FROM t")
+    session.run("CREATE TEMP TABLE mine (n)")
+    assert session.keeper.idle.limit is None
+    session.run("ROLLBACK")
+    session.limits.idle = 0
+    session.run("BEGIN")
+    session.run("SELECT n FROM t")
+    assert session.keeper.idle.limit is None
+
+
+def test_the_limit_is_a_setting_of_connect(other: Session) -> None:
+    with closing(driver.connect(other.addresses, other.database, idle_timeout=SOON)) as connection:
+        connection.execute("UPDATE t SET n = 9")
+        wait_until(lambda: connection.session.transaction.is_lost, "it was not rolled back")
+    assert other.run("SELECT n FROM t").fetchall() == [(1,)]
+
+
+@pytest.mark.servers(since="1.18.2")
+@pytest.mark.parametrize("has_failed_to_write", [False, True])
+def test_a_forgotten_connection_with_unread_rows_ends_no_node(
+    fresh_cluster: ClusterFactory, monkeypatch: pytest.MonkeyPatch, has_failed_to_write: bool
+) -> None:
+    monkeypatch.setattr(idle, "USUAL_LIMIT", SOON)
+    cluster, notices = fresh_cluster(1), Notices()
+    with Session(cluster.addresses, "d", create=True) as other:
+        other.run("CREATE TABLE t (n, b)")
+        numbers = "WITH c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT 3000)"
+        other.run(f"{numbers} INSERT INTO t SELECT n, zeroblob(3000) FROM c")
+        with Session(cluster.addresses, "d", listener=notices) as session:
+            session.run("BEGIN")
+            session.run("SELECT count(*) FROM t")
+            other.run("DELETE FROM t WHERE n = 1")
+            if has_failed_to_write:
+                with pytest.raises(BusySnapshot):
+                    session.run("DELETE FROM t")
+            result = session.run("SELECT n, b FROM t")
+            wait_for_rollback(notices)
+            write_pages(cluster, "d")
+            assert result.fetchall() == [(n, bytes(3000)) for n in range(1, 3001)]
+            session.run("COMMIT")
