@@ -203,7 +203,7 @@ class Run:
                     return self._query(connection, (), ReplyTimeout(state.link), is_confirmed=False)
                 if params and not isinstance(params, (BulkWork, Encoded)) and len(params) > MAX_PARAMS:
                     params = self._with_many(connection, params)
-                done = self._prepare(connection) or self._attempt(connection, params)
+                done = self._prepare(connection, params) or self._attempt(connection, params)
                 if self._notice:
                     state.link.listener.notice(self._notice)
                 return done
@@ -255,7 +255,7 @@ class Run:
         self._is_repeated = False
         return ()
 
-    def _prepare(self, connection: Connection) -> Result | None:
+    def _prepare(self, connection: Connection, params: Params | BulkWork) -> Result | None:
         """Make sure that the server survives the statement, and that we understand its answer. Returns a result if
         nothing must be sent."""
         state, statement, kind = self._state, self._statement, self._state.link.kind
@@ -272,7 +272,8 @@ class Run:
                     connection.exec("PRAGMA temp_store=MEMORY")
                 self._behind = state.declared.prepare(connection, statement, self._behind, state.transaction.is_open)
                 if not statement.reads:
-                    self._notice = state.foreign_keys.prepare(connection, statement, state.transaction.is_open)
+                    values = () if isinstance(params, BulkWork) else params
+                    self._notice = state.foreign_keys.prepare(connection, statement, values, state.transaction.is_open)
             except ConnectionLost as error:
                 if may_ask_another(error):
                     raise

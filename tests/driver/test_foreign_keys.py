@@ -10,6 +10,8 @@ import pytest
 from dqshell import driver
 from dqshell.driver.foreign_keys import turns_on
 from dqshell.errors import BusySnapshot, Error, Refused
+from tests.cli.program import within
+from tests.facts import Facts
 
 SCHEMA = """CREATE TABLE users (id INTEGER PRIMARY KEY, name);
     CREATE TABLE orders (user REFERENCES Users ON DELETE {});
@@ -17,6 +19,7 @@ SCHEMA = """CREATE TABLE users (id INTEGER PRIMARY KEY, name);
 NEW = "CREATE TABLE {} (id INTEGER PRIMARY KEY, name NOT NULL); INSERT INTO {} SELECT * FROM {};"
 REBUILD = NEW.format("new", "new", "[USERS]") + 'DROP TABLE IF EXISTS main."users"; ALTER TABLE new RENAME TO users;'
 RENAME_FIRST = f"ALTER TABLE users RENAME TO old; {NEW.format('users', 'users', 'old')} DROP TABLE old;"
+SAVE_AND_DROP = "saved AS SELECT * FROM users; DROP TABLE users;"
 
 
 class Notices(driver.Listener, list):
@@ -36,7 +39,7 @@ def notices(program):
 
 
 @pytest.mark.parametrize("action", ["CASCADE", "SET NULL"])
-@pytest.mark.parametrize("script", [REBUILD, f"BEGIN; {REBUILD}", RENAME_FIRST])
+@pytest.mark.parametrize("script", [REBUILD, f"BEGIN; {REBUILD}", RENAME_FIRST, f"CREATE TEMP TABLE {SAVE_AND_DROP}"])
 def test_a_script_that_would_lose_rows_is_stopped(program, action, script):
     program.executescript(SCHEMA.format(action))
     with pytest.raises(Refused, match="foreign keys"):
@@ -49,6 +52,59 @@ def test_the_advice_works(program, first, left):
     program.executescript(f"{SCHEMA.format('CASCADE')} {first} BEGIN; {REBUILD} COMMIT")
     assert program.execute("SELECT * FROM orders").fetchall() == left
     assert notices(program) == []
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        "INSERT INTO orders SELECT id FROM users; DROP TABLE users",
+        "CREATE TABLE sums (n); INSERT INTO sums SELECT count(*) FROM users; DROP TABLE users",
+        "CREATE TABLE kids (id REFERENCES users ON DELETE CASCADE, name); INSERT INTO kids SELECT * FROM users;"
+        "DROP TABLE users",
+        f"CREATE TABLE {SAVE_AND_DROP}",
+        f"BEGIN; CREATE TABLE {SAVE_AND_DROP} DROP TABLE orders; CREATE TABLE users (id); COMMIT",
+        f"{NEW.format('new', 'new', 'users')} DROP TABLE new; DROP TABLE users",
+    ],
+)
+def test_a_table_that_was_read_but_is_not_rebuilt_can_be_dropped(program, script):
+    program.executescript(SCHEMA.format("CASCADE") + script)
+    [notice] = notices(program)
+    assert "orders" in notice
+
+
+def test_a_rebuild_that_saves_the_children_itself_goes_on(program):
+    save, restore = "CREATE TABLE saved AS SELECT * FROM orders", "INSERT INTO orders SELECT * FROM saved"
+    program.executescript(f"{SCHEMA.format('CASCADE')} BEGIN; {save}; {REBUILD} {restore}; COMMIT")
+    assert program.execute("SELECT * FROM orders").fetchall() == [(1,)]
+
+
+@pytest.mark.parametrize("back", ["CREATE TABLE users (id INTEGER PRIMARY KEY)", "ALTER TABLE saved RENAME TO users"])
+def test_a_rebuild_that_shows_late_is_stopped_before_its_commit(program, back):
+    program.executescript(SCHEMA.format("CASCADE"))
+    with pytest.raises(Refused, match="orders"):
+        program.executescript(f"BEGIN; CREATE TABLE {SAVE_AND_DROP} {back}; COMMIT")
+    program.rollback()
+    assert program.execute("SELECT * FROM orders").fetchall() == [(1,)]
+
+
+def test_after_an_ignored_pragma_only_what_would_lose_rows_is_refused(program):
+    program.executescript(SCHEMA.format("CASCADE"))
+    program.execute("INSERT INTO users VALUES (2, 'b')")
+    with pytest.warns(RuntimeWarning, match="no effect"):
+        program.execute("PRAGMA foreign_keys=OFF")
+    delete = "DELETE FROM main.users AS u WHERE u.id = ? -- one"
+    assert program.execute(delete, [2]).rowcount == 1
+    for sql, values in (delete, [1]), ("DELETE FROM users", []), ("DROP TABLE users", []):
+        with pytest.raises(Refused, match="orders"):
+            program.execute(sql, values)
+    program.commit()
+    assert program.execute(delete, [1]).rowcount == 1
+
+
+def test_a_script_may_turn_them_off_too_late_if_nothing_depends_on_it(cluster, database):
+    script = "BEGIN; PRAGMA foreign_keys=OFF; CREATE TABLE t (a); INSERT INTO t VALUES (1); DROP TABLE t; COMMIT;"
+    done = within("-s", ",".join(cluster.addresses), database, script)
+    assert (done.code, done.stderr) == (0, Facts("no effect")), done
 
 
 def test_any_other_drop_says_which_tables_it_has_changed(program):
