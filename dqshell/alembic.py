@@ -2,11 +2,13 @@
 
 A batch operation copies a table and drops the old one. With foreign keys, that deletes the rows that refer to it. So
 they are turned off on a connection that migrates. Where that is too late, the driver refuses the DROP TABLE.
+Without them, a DELETE does not cascade, so each commit of such a connection looks for rows without a parent.
 """
 
 from __future__ import annotations
 
 import logging
+from collections import Counter
 from typing import Any
 from weakref import WeakSet
 
@@ -15,9 +17,14 @@ from sqlalchemy import Connection, event
 from sqlalchemy.dialects.sqlite.base import SQLiteDialect
 
 from .driver.foreign_keys import turns_on
-from .driver.statement import Statement
+from .driver.statement import Statement, quoted
+from .errors import ProgrammingError, counted
 
 _MIGRATED = "dqshell_migrated"
+_ORPHANS = (
+    "after this migration, %s has %s without a parent in %s. Migrations run without foreign keys, so a DELETE does not "
+    "cascade. PRAGMA foreign_key_check lists these rows; delete or update them."
+)
 # The connections and pools that have our listeners. `event.contains` goes by id(), and takes a new one for a freed one.
 _heard: WeakSet[object] = WeakSet()
 _log = logging.getLogger("alembic.ddl.dqlite")
@@ -48,9 +55,40 @@ def _stop_enforcing(connection: object) -> None:
     connection.info[_MIGRATED] = True
     if connection not in _heard:
         event.listen(connection, "before_cursor_execute", _keep_off, retval=True)
+        orphans = _Orphans()
+        event.listen(connection, "before_cursor_execute", orphans.note)
+        event.listen(connection, "commit", orphans.warn)
     if connection.engine.pool not in _heard:
         event.listen(connection.engine.pool, "checkin", _discard)
     _heard.update((connection, connection.engine.pool))
+
+
+class _Orphans:
+    """Warns of rows that refer to a missing row, when a connection commits what it has migrated."""
+
+    def __init__(self) -> None:
+        self._has_written = False
+        self._told: set[tuple[str, str, int]] = set()
+
+    def note(self, _: Connection, _cursor: Any, sql: str, *_rest: Any) -> None:
+        self._has_written = self._has_written or Statement(sql).lasts
+
+    def warn(self, connection: Connection) -> None:
+        if not self._has_written or connection.invalidated:
+            return
+        self._has_written = False
+        cursor: Any = connection.connection.cursor()
+        if cursor.connection.session.transaction.is_lost:
+            return  # the commit reports that
+        for (table,) in cursor.execute("SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage").fetchall():
+            try:
+                parents = Counter(row[2] for row in cursor.execute(f"PRAGMA foreign_key_check({quoted(table)})"))
+            except ProgrammingError:  # a foreign key does not fit its parent yet
+                continue
+            for parent, count in parents.items():
+                if (table, parent, count) not in self._told:
+                    self._told.add((table, parent, count))
+                    _log.warning(_ORPHANS, table, counted(count, "row"), parent)
 
 
 def _is_too_late(cursor: Any) -> bool:

@@ -112,6 +112,18 @@ def test_a_migration_may_have_an_autocommit_block(projects):
     assert projects[0].rows() == projects[1].rows()
 
 
+@pytest.mark.parametrize("block", ["if True:", "with op.get_context().autocommit_block():"])
+def test_a_migration_that_leaves_rows_without_a_parent_names_their_table(block, projects, caplog):
+    project = projects[0]
+    for steps in 'op.execute("DELETE FROM bills")', 'op.execute("DELETE FROM users WHERE id = 2")':
+        assert "parent" not in caplog.text
+        with open(command.revision(project.config).path, "a") as script:
+            script.write(f"\ndef upgrade():\n    {block}\n        {steps}")
+        command.upgrade(project.config, "head")
+    [warning] = [message for message in caplog.messages if "parent" in message]
+    assert "orders has 1 row without a parent in users" in warning
+
+
 def test_a_revision_that_fails_leaves_nothing_and_the_one_before_it_stays(projects):
     project = projects[0]
     for steps in 'op.drop_table("bills")', 'op.drop_table("orders"); op.execute("nonsense")':
