@@ -23,10 +23,10 @@ def test_a_unique_beginning_is_enough_in_small_letters_or_capitals(shell: Shell)
 
 
 def test_a_whole_name_wins_over_longer_ones() -> None:
-    commands = dict.fromkeys(("read", "readonly"), COMMANDS["print"])
-    find(commands, ".read x")
+    commands = dict.fromkeys(("load", "loader"), COMMANDS["print"])
+    find(commands, ".load x")
     with pytest.raises(Exception, match="short for several commands"):
-        find(commands, ".rea x")
+        find(commands, ".loa x")
 
 
 @pytest.mark.parametrize(

@@ -179,7 +179,7 @@ def find(commands: Mapping[str, Command], text: str) -> tuple[Command, list[str]
 
 
 def named(commands: Mapping[str, Command], name: str) -> Command:
-    """Find a command by its name, or by a unique prefix of it.
+    """Find a command by its name, or by a prefix of it (see _RELEASED).
 
     Raises InterfaceError, which suggests similar names.
     """
@@ -190,16 +190,35 @@ def named(commands: Mapping[str, Command], name: str) -> Command:
     if name in _ELSEWHERE:
         raise InterfaceError(f".{name} is not a command", advice=_ELSEWHERE[name])
     found = [known for known in commands if known == name] or [known for known in commands if known.startswith(name)]
+    if len(meant := _oldest(found)) == 1:
+        return commands[meant[0]]
     if not found and name in PROGRAM_COMMANDS:
         advice = f"Type it in a shell; dqshell {name} --help explains it.{_NEARER.get(name, '')}"
         raise InterfaceError(f".{name} is not a command of the prompt, but `dqshell {name}` is one", advice=advice)
-    if len(found) != 1:
-        near = found or difflib.get_close_matches(name, commands, n=3)
-        hint = f"Did you mean {' or '.join('.' + known for known in near)}? " if near else ""
-        what = "is short for several commands" if found else "is not a command"
-        raise InterfaceError(f".{name} {what}", advice=f"{hint}.help lists all commands.")
-    return commands[found[0]]
+    near = found or difflib.get_close_matches(name, commands, n=3)
+    hint = f"Did you mean {' or '.join('.' + known for known in near)}? " if near else ""
+    what = "is short for several commands" if found else "is not a command"
+    raise InterfaceError(f".{name} {what}", advice=f"{hint}.help lists all commands.")
 
+
+def _oldest(names: list[str]) -> list[str]:
+    """Those of these commands that were released first."""
+    for release in _RELEASED:
+        if found := [name for name in names if name in release.split()]:
+            return found
+    return names
+
+
+# The commands that each release has added. A prefix means the oldest command that it fits, so that a new command takes
+# no abbreviation away.
+_RELEASED = (
+    """add assign backup bail changes cluster connect databases describe drain dump echo exit headers health help import
+    indexes last leader log mode nodes nullvalue once output parameter plan print quit read reconnect remove restore run
+    save schema separator set shell show system tables timeout timer transfer undrain use watch weight width""",
+    "edit eqp excel",
+    "compare",
+    "models query-models references size",
+)
 
 # The same as in sqlite3.
 _SHORT = {"ex": "exit", "h": "headers", "indices": "indexes", "m": "mode", "q": "quit", "t": "tables"}
