@@ -9,6 +9,8 @@ the code that reads a node's directory reads an archive, too (see datadir/packed
     survey    tells what an archive has and lacks
     checking  proves that every moment can be rebuilt
 
+`accepted_gaps` has the gaps that no longer count as a failure.
+
 These situations are recognised, because a backup must neither lose nor mix anything:
 
     situation                                      what happens
@@ -18,7 +20,7 @@ These situations are recognised, because a backup must neither lose nor mix anyt
     the node has removed entries before the copy   the gap is reported; a new snapshot follows it. Moments before and
                                                    after it can be rebuilt
     a file of the archive is lost                  it is copied again if the node still has its entries; otherwise each
-                                                   run reports the gap
+                                                   run reports the gap, until it is accepted
     a clock was wrong                              times that are out of order are not used (datadir/file_times.py)
     the node took back what was not committed,     the archive takes back the same entries
     after an election

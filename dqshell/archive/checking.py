@@ -13,6 +13,7 @@ from ..datadir.packed import SUFFIX, PackedFolder
 from ..datadir.page_file import Copies
 from ..storage.damage import entries
 from ..storage.names import Closed
+from .accepted_gaps import accepted_among
 from .survey import part_of
 
 
@@ -21,13 +22,13 @@ def check_archive(
 ) -> Iterator[tuple[int, int, float, float]]:
     """Read everything, and let SQLite check the databases at the end of each part.
 
-    Yields the first and the last entry of each part that is sound, and their times in seconds since 1970. Adds gaps and
-    damage to `problems`. Raises OSError.
+    Yields the first and the last entry of each part that is sound, and their times in seconds since 1970. Adds damage,
+    and gaps that were not accepted, to `problems`. Raises OSError.
     """
     before = 0
     for run in files.runs():
         first, last = run[0].first, run[-1].last
-        if before:
+        if before and not accepted_among(files.path, [(before + 1, first - 1)]):
             problems.append(f"{entries(before + 1, first - 1)} are missing")
         before = last
         bases = [one.index for one in files.bases(run)]

@@ -5,12 +5,13 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import pairwise
 from time import time as now
 
 from ..datadir.packed import SUFFIX, PackedFolder
 from ..storage.names import Closed
+from .accepted_gaps import accepted_among
 
 _AT_EACH_END = 8  # segments whose times are read; enough to outvote a wrong one
 
@@ -35,11 +36,15 @@ class Part:
 
 @dataclass(frozen=True)
 class Survey:
-    """An archive: its `parts`, the oldest first, its `size` in bytes, and when a run last wrote or `checked` it."""
+    """An archive: its `parts`, the oldest first, its `size` in bytes, and when a run last wrote or `checked` it.
+
+    `accepted`: those of its gaps that the user has accepted.
+    """
 
     parts: Sequence[Part]
     size: int
     checked: float
+    accepted: Sequence[tuple[int, int]] = ()
 
     @property
     def gaps(self) -> list[tuple[int, int]]:
@@ -60,7 +65,10 @@ def survey(files: PackedFolder) -> Survey:
         for entry in entries:
             with suppress(FileNotFoundError):  # a run has just removed it
                 size += entry.stat().st_size if entry.name.endswith(SUFFIX) else 0
-    return Survey([part_of(files, run) for run in files.runs()], size, os.stat(files.path).st_mtime)
+    found = Survey([part_of(files, run) for run in files.runs()], size, os.stat(files.path).st_mtime)
+    if found.parts[-1].base is None:  # the present cannot be rebuilt, which nobody has accepted
+        return found
+    return replace(found, accepted=accepted_among(files.path, found.gaps))
 
 
 def part_of(files: PackedFolder, run: Sequence[Closed]) -> Part:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shlex
 from datetime import datetime
 from pathlib import Path
 from time import time
@@ -47,6 +48,20 @@ def test_a_lost_file_is_copied_again(node: RecordedNode, to: Path, which: int, o
     assert within("archive", "--verify", str(to)).code == 0
     check(node, to, count=3)
     grow(node, to)
+
+
+def test_a_gap_is_accepted_with_the_command_that_is_named_but_the_next_one_is_not(node: RecordedNode, to: Path) -> None:
+    grow(node, to)
+    for count in 1, 2:
+        node.fill(30)
+        node.save(node.last - 10)
+        for done in copy(node, to), copy(node, to), within("archive", "--verify", str(to)):
+            assert (done.code, done.stderr) == (1, Facts("--accept-gaps")), done
+        assert within(*shlex.split(done.stderr.rpartition("dqshell ")[2])).code == 0
+        grow(node, to, keeps=15)
+        assert within("archive", "--verify", str(to)).code == 0
+        done = within("archive", "--status", str(to), "-f", "json")
+        assert (done.code, done.stderr, json.loads(done.stdout)["accepted_gaps"]) == (0, "", count)
 
 
 def test_metrics_tell_age_span_and_gaps(node: RecordedNode, to: Path) -> None:

@@ -6,11 +6,12 @@ import json
 import os
 import re
 from collections.abc import Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from time import monotonic, time
 
 import click
 
+from ...archive.accepted_gaps import accept, lacking
 from ...archive.checking import check_archive
 from ...archive.copying import Copied, copy_new
 from ...archive.keeping import remove_old, why_too_seldom
@@ -25,6 +26,7 @@ from ...interrupts import sleep
 from ...output.console import Console
 from ...past.reach import shown_time
 from ...render.values import sanitize
+from ...shell_command import shell_command
 from ..data.copies import only_one
 from ..datadir.inspection import readable_size
 from ..framework.call import Call
@@ -50,15 +52,23 @@ _UNITS = (
 @click.option("--keep", type=Kind("AGE"), help="remove what is older, such as 12h, 30d, 8w or 6mo")
 @click.option("--verify", is_flag=True, help="check that every moment in the archive TO can be rebuilt")
 @click.option("--status", is_flag=True, help="only describe the archive TO; exit with 1 if it has a gap")
+@click.option("--accept-gaps", is_flag=True, help="let the present gaps of the archive TO no longer count as a failure")
 @click.option("-f", "--format", "form", type=one_of("text|json|prometheus"), help="how to describe the archive")
 @data_options
 def archive(
-    call: Call, *words: str, every: int | None, keep: str | None, verify: bool, status: bool, form: str | None
+    call: Call,
+    *words: str,
+    every: int | None,
+    keep: str | None,
+    verify: bool,
+    status: bool,
+    accept_gaps: bool,
+    form: str | None,
 ) -> ExitCode:
     """Copy what is new in the data directory of a node to the folder TO, and describe TO in one line.
 
     The node may run; it is not asked. Run it regularly, or use --every: nodes remove entries after some time. Exits
-    with 1 as long as the archive has a gap.
+    with 1 as long as the archive has a gap that was not accepted.
 
     TO can be read like a node's directory. For a database as it was at any time, use `dqshell backup` with --directory
     and --at.
@@ -68,13 +78,17 @@ def archive(
       sudo dqshell -C microk8s archive /backup/microk8s --every 60
       dqshell archive --verify /backup/app
       dqshell archive --status /backup/app -f prometheus
+      dqshell archive --accept-gaps /backup/app
     """
     console, to = call.console, words[-1]
-    if verify or status:
-        if len(words) != 1 or every or keep or (verify and (status or form)):
-            raise InterfaceError(f"{'--verify' if verify else '--status'} takes one folder, and does not copy")
+    modes = {"--verify": verify, "--status": status, "--accept-gaps": accept_gaps}
+    if given := [option for option, is_given in modes.items() if is_given]:
+        if len(words) != 1 or every or keep or len(given) > 1 or (verify and form):
+            raise InterfaceError(f"{given[0]} takes one folder, and does not copy")
         if not is_packed(to):
             raise Error(f"{to} is not an archive")
+        if accept_gaps:
+            _accept_gaps(console, to)
         return _verify(console, to) if verify else _describe(console, to, form, None)
     age = None if keep is None else _seconds(keep)
     directory = words[0] if len(words) == 2 else call.data_directories()[0]
@@ -127,14 +141,38 @@ def _archive(console: Console, directory: str, to: str, keep: float | None, ever
     return copied
 
 
-def _describe(console: Console, to: str, form: str | None, copied: Copied | None) -> ExitCode:
-    """Describe an archive, after a run or by itself. Returns FAILED if it has a gap. Raises Error."""
+def _accept_gaps(console: Console, to: str) -> None:
+    """Raises Error."""
     with explained("read", to):
         found = survey(PackedFolder(to))
-    for first, last in found.gaps:
-        if copied is None or copied.gap != first:
-            lacks = f"entries {first} to {last}" if last > first else f"entry {first}"
-            console.tell("warning", f"the archive has a gap: it lacks {lacks}", shown=True)
+    if not found.gaps:
+        console.notice(f"{to} has no gap")
+        return
+    if found.parts[-1].base is None:
+        raise Error(
+            f"the gap was not accepted: {to} has no snapshot after it, so the present cannot be rebuilt",
+            advice="Run dqshell archive again: it copies the node's next snapshot. Then accept the gap.",
+        )
+    accept(to, found.gaps)
+    for gap in found.gaps:
+        console.notice(f"accepted: the archive has a gap: {lacking(gap)}")
+
+
+def _advise_on_gaps(console: Console, to: str, found: Survey) -> None:
+    if len(found.accepted) < len(found.gaps):
+        command = shell_command("dqshell", "archive", "--accept-gaps", "--", to)
+        console.tell("hint", f"If no other node has these entries, accept the gap with: {command}", shown=True)
+
+
+def _describe(console: Console, to: str, form: str | None, copied: Copied | None) -> ExitCode:
+    """Describe an archive, after a run or by itself. Returns FAILED for a gap that is not accepted. Raises Error."""
+    with explained("read", to):
+        found = survey(PackedFolder(to))
+    unaccepted = [gap for gap in found.gaps if gap not in found.accepted]
+    for gap in unaccepted:
+        if copied is None or copied.gap != gap[0]:
+            console.tell("warning", f"the archive has a gap: {lacking(gap)}", shown=True)
+    _advise_on_gaps(console, to, found)
     if form == "prometheus":
         for line in _metrics(to, found):
             console.line(line)
@@ -142,7 +180,7 @@ def _describe(console: Console, to: str, form: str | None, copied: Copied | None
         console.line(json.dumps({"archive": to, **{name: value for name, _, value in _figures(found)}}))
     else:
         console.line(_line(to, found) + (f"; {copied.new} new" if copied else ""))
-    return ExitCode.FAILED if found.gaps or (copied and copied.lacks) else ExitCode.OK
+    return ExitCode.FAILED if unaccepted or (copied and copied.lacks) else ExitCode.OK
 
 
 def _line(to: str, found: Survey) -> str:
@@ -166,6 +204,7 @@ def _figures(found: Survey) -> list[tuple[str, str, float]]:
         ("last_entry_timestamp_seconds", "When the last entry was written.", round(part.until, 3)),
         ("last_run_timestamp_seconds", "When the node was last compared with the archive.", round(found.checked, 3)),
         ("size_bytes", "Size of all files.", found.size),
+        ("accepted_gaps", "Gaps that were accepted.", len(found.accepted)),
     ]
 
 
@@ -197,6 +236,8 @@ def _verify(console: Console, path: str) -> ExitCode:
             console.line(f"{path}: every moment can be rebuilt: {span}")
     for problem in dict.fromkeys(problems):
         console.tell("warning", problem, shown=True)
+    with suppress(OSError):  # damage has been reported above
+        _advise_on_gaps(console, path, survey(PackedFolder(path)))
     if any("damaged" in problem for problem in problems):
         console.tell("hint", MOVE_IT, shown=True)
     return ExitCode.FAILED if problems else ExitCode.OK
