@@ -15,6 +15,7 @@ _MONTHS = "jan feb mar apr may jun jul aug sep oct nov dec".split()
 _DAYS = "mon tue wed thu fri sat sun".split()
 SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400, "w": 604800}
 
+MINUTES_OR_MONTHS = re.compile(r"-?\s*(\d+)\s*M(\s+ago)?")
 _AGO = re.compile(r"-?\s*(\d+)\s*(s|secs?|seconds?|m|mins?|minutes?|h|hrs?|hours?|d|days?|w|weeks?)(\s+ago)?")
 _CLOCK = re.compile(r"(?<!\d)(\d{1,2}):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?(?:\s*([ap])\.?m\b\.?)?")
 _OFFSET = re.compile(r"(?:utc|gmt)?([+-])(\d\d?):?(\d\d)?(?: [a-z]{3,5})?$")
@@ -34,7 +35,7 @@ def read_time(text: str, now: float) -> tuple[float, float]:
     words = _LATE_YEAR.sub(r"\1 \3 \2", " ".join(text.lstrip("~").lower().split()))
     if re.fullmatch(r"@\d+(\.\d+)?", words):
         return float(words[1:]), float(words[1:])
-    if found := re.fullmatch(r"-?\s*(\d+)\s*M(\s+ago)?", text.strip()):
+    if found := MINUTES_OR_MONTHS.fullmatch(text.strip()):
         raise ValueError(f"{text!r} may mean minutes or months; write {found[1]}m, or {int(found[1]) * 30}d")
     if found := _AGO.fullmatch(words):
         then = now - int(found[1]) * SECONDS[found[2][0]]

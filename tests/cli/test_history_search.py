@@ -90,11 +90,16 @@ def test_heartbeats_are_left_out_with_a_notice_but_not_for_programs(home: str) -
     assert json.loads(history(home, "-f", "json").stdout)[-1]["entry"] == 10
 
 
-def test_a_mistyped_table_is_an_error(home: str) -> None:
+def test_a_mistyped_table_gives_a_warning(home: str) -> None:
     done = history(home, "--table", "profile")
-    assert (done.code, done.stderr) == (1, Facts("no table 'profile'", "'profiles'"))
+    assert (done.code, done.stderr) == (0, Facts("warning", "no table 'profile'", "'profiles'"))
     done = history(home, "--table", "config", "--since", "9")
     assert (done.code, done.stderr) == (0, Facts("no changes"))
+
+
+def test_a_capital_m_is_read_as_minutes_with_a_warning(home: str) -> None:
+    done, plain = history(home, "--since", "9999999M"), history(home, "--since", "9999999m")
+    assert (done.code, done.stdout, done.stderr) == (0, plain.stdout, Facts("warning", "minutes"))
 
 
 def test_the_summary_has_the_busiest_tables_and_rows_first(home: str) -> None:

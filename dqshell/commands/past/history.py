@@ -21,6 +21,7 @@ from ...past.history import Step
 from ...past.log import Log, open_rest
 from ...past.reach import reach_of
 from ...past.selection import LeftOut, Selection, product_of, tables_at_end
+from ...past.times import MINUTES_OR_MONTHS
 from ...products import Product, by_name
 from ...render.json_text import json_of
 from ...shell_command import shell_command
@@ -96,6 +97,7 @@ def history(
     directory = call.data_directories()[0] if directory is None else directory
     console = call.console
     hides_secrets = console.on_terminal and not show_secrets
+    since, until = _minutes(console, since), _minutes(console, until)
     selection = Selection(database, table, key, since, until, last, grep, tuple(only or ()), tuple(without or ()))
     if undo:
         if selection != Selection(database) or summary:
@@ -129,24 +131,34 @@ def history(
                 if watch.transactions == 1:  # the next one may be far away
                     console.flush()
         if table is not None and not (left_out.has_table or left_out.near or watch.transactions or is_damaged):
-            _check_table(log, database, table)
+            _check_table(console, log, database, table)
         _tell_left_out(console, left_out)
         return watch.tell(console, selection, directory)
 
 
-def _check_table(log: Log, database: str | None, table: str) -> None:
-    """Raise ProgrammingError if there is no such table."""
+def _minutes(console: Console, time: str | None) -> str | None:
+    """Read a time like 1M as minutes, and say so."""
+    if time is None or not MINUTES_OR_MONTHS.fullmatch(time.strip()):
+        return time
+    console.tell("warning", f"{time!r} is read as minutes; for a month, write 30d", shown=True)
+    return time.lower()
+
+
+def _check_table(console: Console, log: Log, database: str | None, table: str) -> None:
+    """Warn if there is no such table."""
     names = {name for tables in tables_at_end(log, database) for name in tables}
     if isinstance(log.files, PackedFolder) and fold(table) not in map(fold, names):
         with open_rest(log) as end:
             names.update(*tables_at_end(end, database))
     if fold(table).startswith("sqlite_"):
-        raise ProgrammingError(f"the rows of {table} are not listed", advice="--only schema lists changed definitions.")
-    if names and fold(table) not in map(fold, names):
+        console.tell("warning", f"the rows of {table} are not listed", shown=True)
+        console.tell("hint", "--only schema lists changed definitions.", shown=True)
+    elif names and fold(table) not in map(fold, names):
         spelled = {fold(name): name for name in names}
         similar = [repr(spelled[one]) for one in get_close_matches(fold(table).rpartition(".")[2], spelled)]
         advice = f"Did you mean {' or '.join(similar)}?" if similar else "--summary lists the tables that were changed."
-        raise ProgrammingError(f"there is no table {table!r}, and these entries have changed none", advice=advice)
+        console.tell("warning", f"there is no table {table!r}, and these entries have changed none", shown=True)
+        console.tell("hint", advice, shown=True)
 
 
 def _tell_left_out(console: Console, left_out: LeftOut) -> None:
