@@ -21,6 +21,7 @@ from ..driver import Result, Session, Value
 from ..driver.bulk import Bulk, most_rows
 from ..driver.databases import find
 from ..driver.exactly_once.token import TABLE
+from ..driver.schema_changes import change_schema, keeping_copies_safe
 from ..driver.servers import COMPARES_BEGINNINGS
 from ..driver.state import Transaction
 from ..driver.statement import Statement, quoted
@@ -209,7 +210,8 @@ class Restore:
         while True:
             try:
                 session.run("BEGIN IMMEDIATE")
-                work()
+                with keeping_copies_safe(self._plain):
+                    work()
                 self._progress("waiting for a majority to confirm it")
                 session.run("COMMIT")
             except TransactionLost as error:
@@ -276,7 +278,7 @@ class Restore:
             if not table.is_virtual:
                 self._copy(table.name, table.columns)
         if self.source.has_statistics:
-            self._session.run("ANALYZE sqlite_schema")  # creates the table
+            change_schema(self._plain, "ANALYZE sqlite_schema")  # creates the table
             self._replace("sqlite_stat1", ["tbl", "idx", "stat"])
         if self.source.has_sequence:
             self._replace("sqlite_sequence", ["name", "seq"])

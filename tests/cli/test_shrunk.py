@@ -6,6 +6,7 @@ import sqlite3
 import subprocess
 from collections.abc import Iterator
 from contextlib import closing
+from functools import partial
 from itertools import count
 from pathlib import Path
 
@@ -13,7 +14,7 @@ import pytest
 
 from dqshell.cluster.proofs import wait_until_caught_up
 from dqshell.cluster.target import Target
-from dqshell.copies import dump
+from dqshell.copies import dump, restore
 from dqshell.driver import Connection, Listener, Session
 from dqshell.driver.exchange import Exchange
 from dqshell.driver.servers.shrinking import GROW
@@ -270,3 +271,33 @@ def test_a_request_that_kills_a_node_reaches_no_other(
     done = run(cluster, *words, DQSHELL_CREATE="", XDG_STATE_HOME=str(tmp_path))
     assert (done.code, len(killed)) == (4, 1), done
     assert done.stderr == Facts(killed[0], "may have crashed the node")
+
+
+@crashing
+@pytest.mark.parametrize("was_vacuumed", [False, True])
+@pytest.mark.parametrize("what", ["import", "late key", "bad file", "restore", "batches"])
+def test_our_own_commands_neither_hide_a_vacuum_nor_look_like_one(
+    what: str, was_vacuumed: bool, nodes: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    run = partial(within, "-s", ",".join(nodes.addresses))
+    monkeypatch.chdir(tmp_path)
+    Path("good.csv").write_text("id,name\n1,bolt\n")
+    Path("bad.csv").write_text("id,name\n1,bolt,nut\n2,a\n3,b\n4,c\n")
+    Path("late.jsonl").write_text('{"a": 1}\n' * 1100 + '{"b": 2}\n')
+    with closing(sqlite3.connect("file.db")) as file:
+        file.executescript("CREATE TABLE t (a UNIQUE); CREATE VIRTUAL TABLE words USING fts5(text); ANALYZE")
+    if what == "batches":
+        monkeypatch.setattr(restore, "LARGEST", 0)
+        before = "PRAGMA user_version=1;"
+    else:
+        before = "CREATE TABLE old (a);"
+    assert run(database, f"{before} VACUUM" if was_vacuumed else before).code == 0
+    files = {"import": "good.csv", "late key": "late.jsonl", "bad file": "bad.csv"}
+    if what in files:
+        done = run("import", database, files[what], "--table", "new")
+    else:
+        done = run("restore", "file.db", database, "--force", "--yes")
+    assert done.code == (1 if what == "bad file" else 0), done
+    assert run("compare", database).code == (7 if was_vacuumed else 0)
+    assert run(database, "CREATE VIRTUAL TABLE more USING fts5(text); VACUUM").code == 0
+    assert run("compare", database).code == 7

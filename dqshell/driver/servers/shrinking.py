@@ -5,6 +5,7 @@ checkpoint, which it makes when its WAL has 1,000 pages. No request shows either
 danger out in two cases, unless auto_vacuum is on, with which any transaction can shrink the database:
 
     never vacuumed  Each CREATE and each VACUUM counts in the schema's version, and that equals the number of objects.
+                    After our own ALTER or DROP, it is higher by a multiple of _LEAP (see driver.schema_changes).
     1,000 pages     VACUUM writes every page that remains, and a database grows by writing pages. So there was a
                     checkpoint, unless a reader held it up. Only a leader has readers.
 """
@@ -24,16 +25,17 @@ _T = TypeVar("_T")
 
 CHECKPOINT = 1000  # pages
 _PAUSE = 0.02  # seconds
+_LEAP = 1 << 20  # versions of the schema; far more than statements bring about
+_MOST_LEAPS = 2047  # the version has 31 bits
 
 GROW = "CREATE TABLE dqshell_pad AS SELECT zeroblob(4200000); DROP TABLE dqshell_pad"
 """Brings a checkpoint about on every node, and leaves more than CHECKPOINT pages, so that we can tell later."""
 
 _FIXED_SIZE = "PRAGMA auto_vacuum=NONE; VACUUM"
 
-# One CREATE VIRTUAL TABLE makes several objects, so with one of those the count proves nothing.
+# A virtual table makes its shadow tables with CREATE statements, so these count like any others.
 SHAPE = """SELECT page_count, page_size, auto_vacuum, schema_version, user_version OR application_id,
-    (SELECT count(*) FROM sqlite_master WHERE sql NOT NULL AND name NOT GLOB 'sqlite_*'),
-    (SELECT count(*) FROM sqlite_master WHERE type = 'table' AND NOT rootpage)
+    (SELECT count(*) FROM sqlite_master WHERE sql NOT NULL AND name NOT GLOB 'sqlite_*')
     FROM pragma_page_count, pragma_page_size, pragma_auto_vacuum, pragma_schema_version, pragma_user_version,
     pragma_application_id"""
 
@@ -48,6 +50,13 @@ def when_unlocked(leader: Connection, request: Callable[[], _T]) -> _T:
             if leader.closed or monotonic() > end:
                 raise
         sleep(_PAUSE)
+
+
+def next_unvacuumed_version(row: Sequence[object]) -> int:
+    """The next version of the schema that rules out a VACUUM, given the answer to SHAPE."""
+    _, _, _, version, _, objects = (int(str(value)) for value in row)
+    leaps = version // _LEAP % _MOST_LEAPS + 1
+    return leaps * _LEAP + objects
 
 
 class Shape(NamedTuple):
@@ -67,9 +76,9 @@ class Shape(NamedTuple):
     @classmethod
     def from_row(cls, row: Sequence[object]) -> Shape:
         """Read the answer to SHAPE."""
-        pages, page_size, auto_vacuum, version, is_marked, objects, virtual = (int(str(value)) for value in row)
+        pages, page_size, auto_vacuum, version, is_marked, objects = (int(str(value)) for value in row)
         is_blank = not (version or is_marked)
-        return cls(pages, page_size, bool(auto_vacuum), is_blank, version == objects and not virtual)
+        return cls(pages, page_size, bool(auto_vacuum), is_blank, version % _LEAP == objects)
 
     @property
     def is_large(self) -> bool:

@@ -13,6 +13,7 @@ from typing import Any
 
 from ...driver import Value
 from ...driver.bulk import MAX_PARAMS, ROWS, SIZE, Bulk, Rejected, most_rows
+from ...driver.schema_changes import change_schema
 from ...driver.statement import fold, quoted
 from ...errors import DataError, Error, LocalProtocolError, Outcome
 from ...output.console import Console
@@ -121,7 +122,7 @@ class Loading:
         assert self.added is not None
         self.bulk.flush()
         for name in names:
-            self._table.session.run(f"ALTER TABLE {self._table.sql} ADD COLUMN {quoted(name)}")
+            change_schema(self._table.session, f"ALTER TABLE {self._table.sql} ADD COLUMN {quoted(name)}")
             rows.add_column(name)
             self.added(name)
 

@@ -7,6 +7,7 @@ from itertools import islice
 
 from ...driver import Session, Value
 from ...driver.bulk import MAX_PARAMS
+from ...driver.schema_changes import change_schema
 from ...driver.statement import COMMIT, ROLLBACK, fold, quoted
 from ...errors import DataError, InterfaceError, ProgrammingError, ReadCutOff
 from ...interrupts import look
@@ -37,7 +38,7 @@ def drop_if_empty(session: Session, table: str) -> bool:
     if ask(session, f"SELECT 1 FROM {table} LIMIT 1"):
         session.run(ROLLBACK)
         return False
-    session.run(f"DROP TABLE {table}")
+    change_schema(session, f"DROP TABLE {table}")
     session.run(COMMIT)
     return True
 
