@@ -1,7 +1,7 @@
 """Remember that an exported file has no header, because its first row may look just like one.
 
 The mark is an extended attribute, so the content stays as it is. It holds the file's size, and an edit makes it void.
-Most copies lack it, and some file systems keep none. Then the first record is judged by its looks.
+Most copies lack it, and some file systems keep none. Then a first record that looks like a row gives a warning.
 """
 
 from __future__ import annotations

@@ -110,10 +110,10 @@ def import_(
 
     Reads csv, tsv (with the escapes of PostgreSQL's COPY and MySQL), JSON (objects by line, or in an array), and
     spreadsheets. Compression, encoding and separators are detected and reported. A missing table is created, with
-    columns named by the first record; if that looks like a row, -H or --columns must decide. A column is numeric if all
-    its values in the file are numbers as SQLite writes them, otherwise TEXT, as all are if FILE is a pipe. Rows are
-    committed in batches, each exactly once, even if the leader changes. For that, the database has a table
-    dqshell_sessions during the import.
+    columns named by the first record, unless --columns names them; without -H, a warning says if it looks like a row. A
+    column is numeric if all its values in the file are numbers as SQLite writes them, otherwise TEXT, as all are if
+    FILE is a pipe. Rows are committed in batches, each exactly once, even if the leader changes. For that, the database
+    has a table dqshell_sessions during the import.
 
     Exits with 1 if records were rejected. If the import ends early, the message says with which --skip to resume.
 

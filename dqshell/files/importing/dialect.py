@@ -13,7 +13,7 @@ from collections.abc import Sequence
 
 from ...errors import InterfaceError
 from .delimited import Separators
-from .first_record import check_names
+from .first_record import doubt_about_names
 from .records import Tell
 
 Numbered = tuple[int, Sequence[object]]  # the line of a record, and its fields
@@ -32,7 +32,7 @@ class Form:
     format      csv, tsv, jsonl, json or xlsx
     is_guessed  the format comes from the file's name
     has_nulls   an empty field is NULL, unless it is quoted
-    is_unsure   nobody has said that the first record names the columns
+    doubt       why the first record, which names the columns, may be a row instead
     skip_lines  lines above the table
     margin      blank columns left of it
     sheet       its name or number; in JSON, the key of the records
@@ -55,7 +55,7 @@ class Form:
         self.quote = typed("--quote", quote)
         self.encoding = encoding
         self.has_nulls = True
-        self.is_unsure = False
+        self.doubt = ""
         self.skip_lines = skip_lines
         self.margin = 0
         self.sheet = sheet
@@ -189,10 +189,9 @@ def _have_quotes(records: Sequence[Numbered], quote: str) -> bool:
 
 
 def check_header(records: Sequence[Numbered], form: Form, tell: Tell) -> None:
-    """Refuse a first record that does not name the columns. Raises InterfaceError."""
+    """Refuse a title above the table, and note in `form` if the header looks like a row. Raises InterfaceError."""
     _check_title(records, tell)
-    if form.is_unsure:
-        check_names(records)
+    form.doubt = doubt_about_names(records)
 
 
 def _check_title(records: Sequence[Numbered], tell: Tell) -> None:

@@ -42,6 +42,7 @@ Columns = list[tuple[str, str]]  # names and declared types
 Chosen = tuple[Columns | None, list[Record]]
 
 DETECTED = "detected"
+_IF_IT_IS_A_ROW = "If it is one, drop the table, and import again with --columns NAME,... If it is not, add -H."
 _SHOWN = 5  # bad records that are shown if no file collects them
 _SAMPLE = 1000  # objects whose keys become the first columns
 _FEW = 20  # columns that are listed individually
@@ -85,7 +86,6 @@ class ImportPlan:
         self.skip = skip
         self.null = null
         self.form.has_nulls = null is None
-        self.form.is_unsure = not header
         self.batch = batch
         self.stops = stops
         self.reject = reject
@@ -203,7 +203,11 @@ class Import:
             names.pop()
         if self._plan.header:
             return self._chosen(known, names, source), []
-        return self._create(names, source, by_record=True), []
+        columns = self._create(names, source, by_record=True)
+        if self._plan.form.doubt:
+            self._console.tell("warning", self._plan.form.doubt, shown=True)
+            self._console.tell("hint", _IF_IT_IS_A_ROW, shown=True)
+        return columns, []
 
     def _unnamed(self, records: Records, known: Columns | None, source: ImportSource) -> Chosen:
         """The plan names the columns, or there are as many as in the table. But the first record may name them, too."""

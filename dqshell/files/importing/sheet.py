@@ -96,8 +96,6 @@ def _read(source: ImportSource, name: str, skip_lines: int, width: int, tell: Te
         from openpyxl.utils import get_column_letter
     except ImportError:
         raise InterfaceError("reading spreadsheets needs openpyxl, which is not installed", advice=_GET_IT) from None
-    if [int(part) for part in re.findall(r"\d+", __version__)] < [3, 1, 3]:
-        raise InterfaceError(f"openpyxl {__version__} is too old: it reads durations as dates", advice=_GET_IT)
     # openpyxl warns about parts that it ignores, and about a number that it replaces with the text #VALUE!.
     warnings.filterwarnings("ignore", module="openpyxl")
     warnings.filterwarnings("error", r"Cell \w+ is marked as a date")
@@ -105,6 +103,9 @@ def _read(source: ImportSource, name: str, skip_lines: int, width: int, tell: Te
     if size > _MUCH:
         tell(f"{source.name} has {size >> 20} MiB when unpacked, which takes a while to read")
     book = load_workbook(source.again(), read_only=True, data_only=True)
+    is_old = [int(part) for part in re.findall(r"\d+", __version__)] < [3, 1, 3]
+    if is_old and getattr(book, "_timedelta_formats", True):  # the styles of cells that hold durations
+        raise InterfaceError(f"openpyxl {__version__} is too old: it reads durations as dates", advice=_GET_IT)
     sheets = book.worksheets
     names = [sheet.title for sheet in sheets]
     if name.isdecimal() and name not in names:
