@@ -7,8 +7,9 @@
 A reader that was left behind ends its node only after 8,200 written pages and a new connection. A commit that stayed in
 the copy of a former leader shows only when that node leads again. So the check brings all of that about.
 
-It avoids the servers' other flaws. It reads with SQL, because DUMP may crash a node. It uses no second database. No
-commit has 1,000 pages. It does not write during a transfer, and each leader commits twice before the next one begins.
+It avoids the servers' other flaws. It reads with SQL, because DUMP may crash a node. It uses no second database. It
+does not write during a transfer, and each leader commits twice before the next one begins. Only a machine so busy that
+the leader is lost during one of the check's own commits can make it cause the harm that it reports.
 """
 
 from __future__ import annotations

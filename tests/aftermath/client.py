@@ -13,7 +13,8 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
 
 # The types of requests (dqlite, src/protocol.h).
-LEADER, OPEN, EXEC_SQL, QUERY_SQL, ADD, ASSIGN, CLUSTER, TRANSFER, WEIGHT = 0, 3, 8, 9, 12, 13, 16, 17, 19
+LEADER, OPEN, EXEC_SQL, QUERY_SQL = 0, 3, 8, 9
+ADD, ASSIGN, CLUSTER, TRANSFER, DESCRIBE, WEIGHT = 12, 13, 16, 17, 18, 19
 VOTER = 0
 BUSY = 5
 

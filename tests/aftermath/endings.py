@@ -25,6 +25,9 @@ if TYPE_CHECKING:
 TIMEOUT = 0.4  # seconds, for the ending "timeout"
 _READING_ON = 1.0  # seconds in which dqshell is to notice that its reader stalls
 
+# The check writes in a second what takes a real cluster minutes, so the limit for an idle transaction is shorter, too.
+SETTINGS = {"timeout": f"?timeout={TIMEOUT}", "stall": "?idle_timeout=0.5"}
+
 
 @dataclass
 class Scene:

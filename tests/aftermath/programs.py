@@ -140,8 +140,8 @@ def _with_sqlalchemy(*, is_whole: bool) -> None:
     import sqlalchemy  # takes long
 
     first, *others = _addresses()
-    hosts = "&".join(f"host={address}" for address in others)
-    engine = sqlalchemy.create_engine(f"dqlite://{first}/{os.environ['DQSHELL_DATABASE']}?{hosts}")
+    settings = [*(f"host={address}" for address in others), os.environ["DQSHELL_SERVERS"].partition("?")[2]]
+    engine = sqlalchemy.create_engine(f"dqlite://{first}/{os.environ['DQSHELL_DATABASE']}?{'&'.join(settings)}")
     with engine.connect() as connection:
         result = connection.execute(sqlalchemy.text(READ))
         _show(result if is_whole else result.fetchmany(5))

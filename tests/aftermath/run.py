@@ -13,6 +13,7 @@ from random import Random
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
+from dqshell.driver.restarts import split_weight
 from dqshell.errors import SandboxError
 from dqshell.sandbox import processes
 from tests.cli.program import command, surroundings
@@ -20,8 +21,8 @@ from tests.conftest import server_version
 from tests.limits import LIMIT
 
 from . import check, shop
-from .client import ADD, ASSIGN, VOTER, WEIGHT, Client, Failure
-from .endings import CLEAN, END_THE_ENDLESS, ENDINGS, LOST_LEADER, TIMEOUT, Scene
+from .client import ADD, ASSIGN, DESCRIBE, VOTER, WEIGHT, Client, Failure
+from .endings import CLEAN, END_THE_ENDLESS, ENDINGS, LOST_LEADER, SETTINGS, TIMEOUT, Scene
 from .process import Process
 from .uses import USES
 
@@ -34,6 +35,7 @@ if TYPE_CHECKING:
 SOUND, ADVISED, LIMITED, FAILED = "sound", "sound after advice", "sound after a listed limit", "FAILED"
 _ELECTION = (3, 4, 5)  # the exit codes after an election, which a busy machine may cause at any time
 _ESCAPES = re.compile(r"\x1b\[[\d;?]*[A-Za-z]")
+_RESTART = re.compile(r"(?<!no )\brestart\b|must be restarted", re.IGNORECASE)
 _MESSAGE_BEGINS = re.compile(rf"^(?=error:|warning:|notice:)|{shop.DATABASE}@\S+>", re.MULTILINE)  # or a prompt
 
 
@@ -105,6 +107,7 @@ class Runner:
                 _run(cluster, Path(home), report)
         except (AssertionError, SandboxError, OSError, subprocess.SubprocessError) as error:
             report.verdict, report.problem = FAILED, str(error)
+        if report.verdict == FAILED or USES[plan.use].resizes:
             del self._clusters[plan.tls]
             stack.close()
         return report
@@ -125,7 +128,7 @@ def _run(cluster: Sandbox, home: Path, report: Report) -> None:
     if plan.ending == "timeout" and (use.face == "library" or words[0] in ("sql", "export")):
         words += ["--statement-timeout", str(TIMEOUT)]
     words = [sys.executable, "-m", "tests.aftermath.programs", *words] if use.face == "library" else command(*words)
-    variables = _variables(cluster, home, f"?timeout={TIMEOUT}" if plan.ending == "timeout" else "")
+    variables = _variables(cluster, home, SETTINGS.get(plan.ending, ""))
     pid = processes.find(cluster.directory)[leader.home]
     with Process(words, variables, home, use.input.format(**names), on_terminal=use.face == "prompt") as process:
         try:
@@ -139,10 +142,15 @@ def _run(cluster: Sandbox, home: Path, report: Report) -> None:
         report.verdict = ADVISED if advised else LIMITED
     for node in dict.fromkeys(advised + limited):
         _restart(cluster, node)
+    is_marked = check.persist(
+        cluster, lambda: any(_is_marked(cluster, node) for node in cluster.nodes), "ask the nodes"
+    )
     check.on_leader(cluster, "", lambda client: _readmit(cluster, client), "make all nodes voters again")
     check.check(cluster, shop.DATABASE)
 
-    assert not advised or plan.ending not in CLEAN or use.is_endless, "it demands a restart that it could have avoided"
+    if plan.ending in CLEAN and not use.is_endless:
+        assert not advised, "it demands a restart that it could have avoided"
+        assert not is_marked, "it leaves a sound node marked for a restart"
     assert use.face == "library" or "Traceback" not in report.said, "it ended with a traceback"
     assert plan.ending != "normal" or report.code in (*use.codes, *_ELECTION), "it failed although nothing disturbed it"
 
@@ -187,7 +195,7 @@ def advised_nodes(nodes: Sequence[SandboxNode], said: str) -> list[SandboxNode]:
     """The nodes that are to be restarted: those in a line that says so, or else those in the rest of its message."""
     found = []
     for message in _MESSAGE_BEGINS.split(said):
-        if lines := "".join(line for line in message.splitlines() if "restart" in line.lower()):
+        if lines := "".join(line for line in message.splitlines() if _RESTART.search(line)):
             named = [node for node in nodes if node.address in lines]
             found += named or [node for node in nodes if node.address in message]
     return found
@@ -203,6 +211,14 @@ def _is_listed_limit(report: Report) -> bool:
         return USES[report.plan.use].face == "library"  # Python ends at once, without an exception
     # Old servers crash if they lose the leadership during a result, and 1.18.2 keeps what was open then.
     return report.plan.ending in LOST_LEADER and (server_version() <= (1, 14, 0) or server_version() == (1, 18, 2))
+
+
+def _is_marked(cluster: Sandbox, node: SandboxNode) -> bool:
+    """Whether `health` would demand a restart."""
+    with Client(cluster, node.address) as client:
+        answer = client.ask(DESCRIBE, 0)
+    answer.number()  # the failure domain
+    return split_weight(answer.number())[1] is not None
 
 
 def _restart(cluster: Sandbox, node: SandboxNode) -> None:

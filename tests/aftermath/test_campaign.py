@@ -79,6 +79,7 @@ def test_the_campaign_prints_a_summary(capsys: pytest.CaptureFixture[str]) -> No
     [
         ("notice: b.invalid:1 leads now\nwarning: a result was cut off. Restart a.invalid:1", [1]),
         ("error: no answer (node b.invalid:1)\nhint: Restart that node.", [2]),
+        ("error: interrupted; it may go on until it is restarted (node a.invalid:1)", []),
         ("hint: kube restore needs no restart.\nerror: interrupted (node a.invalid:1)", []),
     ],
 )

@@ -24,6 +24,7 @@ class Use:
     before      the arguments of a command that prepares it, undisturbed
     codes       its exit codes if nothing disturbs it
     is_endless  its result has no end
+    resizes     it leaves the database much larger or smaller, so the next run gets a new cluster
     """
 
     words: str
@@ -33,6 +34,7 @@ class Use:
     before: str = ""
     codes: tuple[int, ...] = (0,)
     is_endless: bool = False
+    resizes: bool = False
 
 
 def _script(text: str, traffic: int = 16 * MB, options: str = "", codes: tuple[int, ...] = (0,)) -> Use:
@@ -49,6 +51,8 @@ def _program(name: str, traffic: int = 16 * MB, codes: tuple[int, ...] = (0,)) -
 
 _COUNT = "SELECT count(*) FROM t;\n"
 _ENDLESS = "WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s) SELECT i, hex(zeroblob(500)) FROM s"
+_WIDE = "sql -e 'CREATE TABLE wide AS SELECT id, zeroblob({}) AS b FROM t LIMIT 10'"  # rows of so many bytes
+_NEARLY_FULL = f"sql -e '{WRITE}; {WRITE} WHERE id <= 400; {WRITE} WHERE id <= 400'"
 _DELETE_MAP = "kube delete configmap map1 -n default --yes"
 
 USES = {
@@ -102,6 +106,15 @@ USES = {
     "script-fails": _script(f"{_COUNT * 3}SELECT misspelt FROM t;\n{READ};\n", 0, codes=(1,)),
     "script-writes": _script(f"{READ};\n{WRITE};\n"),
     "script-once": _script(f"{READ};\n{WRITE};\n", options="--exactly-once --yes"),
+    "script-returning": _script(f"{WRITE} RETURNING b, b;\n", codes=(0, 7)),
+    "script-savepoint": _script(f"SAVEPOINT s;\n{WRITE};\n{READ};\nRELEASE s;\n"),
+    "script-few-rows": Use(
+        "sql", 16 * MB, f"{READ};\nUPDATE wide SET b = randomblob(length(b));\n", before=_WIDE.format(MB // 2)
+    ),
+    # The first commit empties the WAL, and the last one brings it to 1,000 pages again.
+    "script-small-commit": Use("sql", 16 * MB, f"{READ};\n{WRITE} WHERE id <= 400;\n", before=_NEARLY_FULL),
+    "script-large-database": Use("sql", 16 * MB, f"{READ};\n{WRITE};\n", before=_WIDE.format(2 * MB), resizes=True),
+    "script-vacuum": Use("sql --yes", 16 * MB, f"{READ};\nVACUUM;\n", codes=(0, 7), resizes=True),
     "transaction-reads": _script(f"BEGIN;\n{READ};\n{_COUNT}COMMIT;\n"),
     "transaction-writes": _script(f"BEGIN;\n{WRITE};\n{READ};\nCOMMIT;\n"),
     "transaction-fails": _script(f"BEGIN;\n{WRITE};\n{_COUNT * 3}SELECT misspelt FROM t;\n{READ};\n", 0, codes=(1,)),
