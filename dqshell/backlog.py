@@ -25,7 +25,7 @@ class Backlog:
     def append(self, data: bytes | memoryview) -> None:
         """Add all of these bytes, or none. Raises OSError if the file has reached its limit, or the disk is full."""
         if self._end + len(data) > LIMIT:
-            raise OSError(errno.EFBIG, f"its limit of {LIMIT >> 20:,} MiB is reached")
+            raise OSError(errno.EFBIG, f"its limit of {LIMIT:,} bytes is reached")
         if self._close is None:
             self._open()
         written = 0

@@ -186,7 +186,7 @@ class Restore:
             self._fill()
             for rows, sql in self.source.indexes:
                 if rows <= _INDEXED:
-                    self._commit(partial(self._make, [sql]), again=True)
+                    self._commit(partial(self._make_index, sql), again=True)
             self._commit(self._finish_batches, again=True)
         except (Error, Cancelled) as error:
             if not begun and (isinstance(error, Cancelled) or error.outcome is Outcome.NOT_APPLIED):
@@ -264,6 +264,10 @@ class Restore:
                 self._session.run(f"DELETE FROM {quoted(table.name)}")
             else:
                 self._make([table.sql])
+
+    def _make_index(self, sql: str) -> None:
+        self._make([sql])
+        self._session.transaction.only_adds_to = ""
 
     def _make(self, statements: Sequence[str]) -> None:
         for sql in statements:

@@ -88,6 +88,16 @@ class Connection(Exchange, ABC):
         self.reply_timeout = timeout
 
     @property
+    def query_sql(self) -> str:
+        """The query whose rows are awaited, or ""."""
+        return self._query
+
+    @property
+    def has_sent_ahead(self) -> bool:
+        """Whether more answers follow the one that is awaited."""
+        return bool(self._ahead)
+
+    @property
     def certificate(self) -> Certificate | None:
         """The node's certificate; None without TLS."""
         return self._stream.peer

@@ -7,6 +7,7 @@ is told which node to restart.
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -16,13 +17,18 @@ from time import monotonic
 from ..errors import Cancelled, ConnectionLost, Error, Interrupted, NoAnswer
 from ..interrupts import note
 from .connection import Connection
-from .network import SILENCE, Limits, Listener
+from .limits import SILENCE, Limits
+from .listener import Listener
 from .restarts import RestartMark, set_mark
-from .statement import tokens
+from .statement import outside_parentheses, tokens
 
 _QUIET = 0.5  # seconds for which discarding needs no message
 _STEP = 1.0  # seconds for each step of marking the node
-_HARM = "dqlite 1.18.2 and later then never end the query: it may keep the database locked, or crash the node later"
+_SMALL = 2.0  # seconds to wait for a query whose result is small: only its end matters
+_MORE_ROWS = frozenset(("GROUP", "UNION", "VALUES"))
+_NUMBER = r"(AVG|COUNT|SUM|TOTAL) \( \)( AS \w{1,100})?"
+_NUMBERS = re.compile(rf"{_NUMBER}( , {_NUMBER}){{,9}}")
+_HARM = "On dqlite 1.18.2 and later, such a query stays open: it may keep the database locked, or crash the node later"
 
 
 def safe_to_send_ahead(queries: Sequence[str], in_transaction: bool) -> Sequence[str]:
@@ -36,11 +42,20 @@ def safe_to_send_ahead(queries: Sequence[str], in_transaction: bool) -> Sequence
     return list(takewhile(lambda sql: "WITH" not in tokens(sql), queries))
 
 
+def _is_small(sql: str) -> bool:
+    """Whether a query certainly has one row of a few numbers, like SELECT count(*). Such a result is never cut."""
+    words = [*outside_parentheses(tokens(sql))]
+    if words.count("SELECT") != 1 or not _MORE_ROWS.isdisjoint(words):
+        return False
+    columns = takewhile(lambda word: word != "FROM", words[words.index("SELECT") + 1 :])
+    return _NUMBERS.fullmatch(" ".join(columns)) is not None
+
+
 class Cleanup:
     """Deals with the unread results of a connection that is about to close; see exchange.Cleaner.
 
     `limits.wait` limits the discarding. `is_deposed` tells whether another node leads, and `has_lock` whether the
-    connection may hold the write lock.
+    connection may hold the write lock. `goes_on_when_deposed`: the node does not stop queries when another takes over.
     """
 
     def __init__(
@@ -49,11 +64,13 @@ class Cleanup:
         listener: Listener | None = None,
         is_deposed: Callable[[], object] = bool,
         has_lock: Callable[[], bool] = bool,
+        goes_on_when_deposed: bool = False,
     ) -> None:
         self._limits = limits or Limits()
         self._listener = listener or Listener()
         self._is_deposed = is_deposed
         self._has_lock = has_lock
+        self._goes_on_when_deposed = goes_on_when_deposed
 
     def patience(self, silent: float) -> float:
         if silent > SILENCE or (silent > self._limits.step and self._is_deposed()):
@@ -70,7 +87,8 @@ class Cleanup:
         if failure.may_have_crashed and not connection.is_relayed:
             return  # the node has ended, and its queries with it
         # A silent node that has sent no rows yet learns that it was deposed before it sends any.
-        if connection.is_streaming or self._has_lock():
+        goes_on = self._goes_on_when_deposed and connection.query_sql and not _is_small(connection.query_sql)
+        if connection.is_streaming or self._has_lock() or goes_on:
             self._warn(
                 f"the connection to {connection.address} failed before the end of a result. If that node is still "
                 f"running, restart it; if it leads, run dqshell transfer first. {_HARM}"
@@ -78,8 +96,7 @@ class Cleanup:
 
     def _discard(self, connection: Connection) -> None:
         """Read the rest. This takes the program's first interrupt calmly, and gives up at the second."""
-        # Nobody has given up a query that was only sent in advance, so it may take as long as any other.
-        limit = self._limits.wait if connection.is_awaiting else max(self._limits.wait, SILENCE)
+        limit = self._limit(connection)
         begun = monotonic()
         is_first_interrupt = not isinstance(sys.exc_info()[1], (KeyboardInterrupt, Interrupted))
         is_interrupt_postponed = False
@@ -92,7 +109,7 @@ class Cleanup:
                     if not is_first_interrupt or is_interrupt_postponed:
                         raise
                     is_interrupt_postponed = True
-            self._give_up(connection, f"it had no end after {limit:g} s (see --wait)")
+            self._give_up(connection, f"it did not end within {limit:g} s (see --wait)")
         except (ConnectionLost, NoAnswer) as failure:
             self._after_failure(connection, failure)
         except KeyboardInterrupt:
@@ -104,6 +121,13 @@ class Cleanup:
             if is_interrupt_postponed:
                 note()
 
+    def _limit(self, connection: Connection) -> float:
+        if not connection.is_awaiting:  # nobody has given up these queries, so they may take as long as any other
+            return max(self._limits.wait, SILENCE)
+        if _is_small(connection.query_sql) and not connection.has_sent_ahead:
+            return min(self._limits.wait, _SMALL)
+        return self._limits.wait
+
     def _discard_some(self, connection: Connection, spent: float, limit: float) -> bool:
         """Discard for a moment. Returns whether that was all. Raises ConnectionLost, NoAnswer."""
         if spent >= _QUIET and monotonic() - connection.last_used >= _QUIET and self._is_deposed():
@@ -114,13 +138,21 @@ class Cleanup:
 
     def _give_up(self, connection: Connection, why: str) -> None:
         node = connection.address
+        restart = f"dqshell transfer, and then restart {node}"
         if connection.is_streaming:
             with suppress(Error, KeyboardInterrupt), Connection.connect(node, _STEP, connection.dial) as another:
                 set_mark(another, RestartMark.CUT_RESULT)
-            what = f"Run dqshell transfer, and then restart {node}"
+            self._warn(f"a result was cut off, because {why}. Run {restart}. {_HARM}")
+        elif _is_small(connection.query_sql) and not connection.has_sent_ahead:
+            self._warn(
+                f"{node} goes on with the query, and may crash if others write more than 30 MB before it ends. If "
+                f"the query never ends, run {restart}"
+            )
         else:
-            what = f"If the result has more than 4 KB, run dqshell transfer, and then restart {node}"
-        self._warn(f"a result was cut off, because {why}. {what}. {_HARM}")
+            self._warn(
+                f"a query was left before its first row, because {why}. If it never ends, or its result has more "
+                f"than 4 KB, run {restart}. {_HARM}"
+            )
 
     def _show(self, message: str) -> None:
         with suppress(OSError):  # the terminal may be gone

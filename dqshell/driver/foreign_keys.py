@@ -8,7 +8,8 @@ A statement is refused only if rows of other tables would go that have no copy, 
 stay:
 
     DROP TABLE, DELETE      after a PRAGMA foreign_keys=OFF that this transaction has ignored
-    DROP TABLE              of a table whose rows were copied to a successor: a new table that is declared much like it
+    DROP TABLE              of a table whose rows were copied to a successor: a new table that is declared much like it,
+                            or any similar one if the script goes on to bring the table back
     CREATE TABLE, RENAME    that brings back a table which this transaction has copied and dropped
 
 Any other DROP TABLE that reaches other tables gives a notice.
@@ -17,7 +18,8 @@ Any other DROP TABLE that reaches other tables gives a notice.
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from itertools import islice
 
 from ..errors import ProgrammingError, Refused
 from ..wire.values import Params
@@ -87,10 +89,12 @@ class ForeignKeys:
             if is_ignored:
                 self._link.listener.notice(ignored_pragma(on))
 
-    def prepare(self, connection: Connection, statement: Statement, params: Params, is_open: bool) -> str:
+    def prepare(
+        self, connection: Connection, statement: Statement, params: Params, is_open: bool, following: Iterable[str]
+    ) -> str:
         """Call this last before a statement that may write is sent. Returns a notice for after its success, or "".
 
-        Raises Refused, DatabaseError.
+        `following`: the next statements of the script, as far as they are known. Raises Refused, DatabaseError.
         """
         if not is_open:
             self._should_be_off = False
@@ -99,13 +103,11 @@ class ForeignKeys:
         tables = _Tables(connection, self._link)
         notice = ""
         if statement.verb == "DROP":
-            notice = self._check_drop(tables, [*tokens(statement.sql)])
+            notice = self._check_drop(tables, [*tokens(statement.sql)], following)
         elif statement.verb == "DELETE" and self._should_be_off:
             self._check_delete(tables, statement, params)
         elif statement.verb == "ALTER":
-            words = [*tokens(statement.sql)]
-            if words[-3:-1] == ["RENAME", "TO"]:
-                self._check_return(_name(words[-1]))
+            self._check_return(_new_table(statement.sql))
         elif statement.verb == "CREATE":
             self._note_creation(statement)
         elif statement.verb in ("INSERT", "REPLACE") and "select" in statement.sql[:_BEGINNING].lower():
@@ -144,7 +146,7 @@ class ForeignKeys:
     def _without_copy(self, tables: _Tables, names: Sequence[str]) -> list[str]:
         return [name for name in names if not self._copies(tables, fold(name))]
 
-    def _check_drop(self, tables: _Tables, words: list[str]) -> str:
+    def _check_drop(self, tables: _Tables, words: list[str], following: Iterable[str]) -> str:
         if words[1:2] != ["TABLE"] or (words[-2] == "." and _name(words[-3]) != "main"):
             return ""
         table = _name(words[-1])
@@ -156,7 +158,8 @@ class ForeignKeys:
             return ""
         if losing := self._without_copy(tables, reached):
             copies = self._copies(tables, table)
-            if self._should_be_off or self._declared.intersection(copies):
+            is_rebuilt = self._declared.intersection(copies) or (copies and _comes_back(table, losing, following))
+            if self._should_be_off or is_rebuilt:
                 raise Refused(
                     f"dropping {table} would delete or change rows of {', '.join(losing)}: {self._why}",
                     advice=f"{_OUTSIDE}, to keep those rows. If they should go, run DELETE FROM {table} first.",
@@ -233,6 +236,28 @@ class _Tables:
 
 def _name(token: str) -> str:
     return fold(unquoted(token))
+
+
+def _new_table(sql: str) -> str:
+    """The name that a CREATE TABLE or an ALTER TABLE ... RENAME TO gives to a table; otherwise ""."""
+    words = [*tokens(sql[:_BEGINNING])]
+    if words[:1] == ["ALTER"] and words[-3:-1] == ["RENAME", "TO"]:
+        return _name(words[-1])
+    if words[:1] == ["CREATE"] and "TABLE" in words[:3]:
+        return _table_after("TABLE", words)[0]
+    return ""
+
+
+def _comes_back(table: str, children: Sequence[str], following: Iterable[str]) -> bool:
+    """Whether the following statements make a table of this name again, while one of its children is still there."""
+    left = set(map(fold, children))
+    for sql in following:
+        words = [*islice(tokens(sql), 8)]
+        if words[:2] == ["DROP", "TABLE"]:
+            left.discard(_name(words[-1]))
+        elif words[:1] in (["ALTER"], ["CREATE"]) and _new_table(sql) == table:
+            return bool(left)
+    return False
 
 
 def _table_after(keyword: str, words: list[str]) -> tuple[str, list[str]]:

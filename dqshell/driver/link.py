@@ -31,7 +31,7 @@ from .cut_results import Cleanup
 from .event import ask_all
 from .leader import Search, another_cluster, search_with_others, shared
 from .network import Limits, Listener, Network
-from .servers import HANGS_ON_CUT_RESULTS, KINDS, QUESTIONS, check_statement, identify
+from .servers import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, KINDS, QUESTIONS, check_statement, identify
 from .statement import Statement
 
 MayOpen = Callable[[str, Sequence[ServerInfo]], bool]
@@ -58,7 +58,7 @@ class Link:
         voters      those who can confirm that the node leads
         delay       seconds that opening the database took: a round trip to the server, or two
         vote        a vote that has begun while the connection was made, if the first statement is a read
-        questions   returns the queries that follow each opening of the database, and are sent along
+        questions   returns the queries that follow each opening of the database, given the members
 
     `same_cluster_only`: raise an error, instead of a notice, if a later leader belongs to another cluster.
     """
@@ -90,7 +90,7 @@ class Link:
         self.voters: Voters | None = None
         self.vote: Vote | None = None
         self.delay = 0.0
-        self.questions: Callable[[], Sequence[str]] = tuple
+        self.questions: Callable[[Sequence[ServerInfo]], Sequence[str]] = lambda _: ()
         self.may_open: MayOpen = lambda *_: True
         self.has_lock: Callable[[], bool] = bool
         self.is_told = False  # whether an error has named the cause
@@ -217,12 +217,13 @@ class Link:
                 self.kind = identify(connection)
                 if self.kind.may(HANGS_ON_CUT_RESULTS):
                     is_deposed = partial(self._leader_besides, connection.address)
-                    connection.cleanup = Cleanup(self.limits, self.listener, is_deposed, self.has_lock)
+                    goes_on = self.kind.may(KEEPS_TRANSACTIONS)
+                    connection.cleanup = Cleanup(self.limits, self.listener, is_deposed, self.has_lock, goes_on)
                 is_known = True
                 self.is_bare = not self.may_open(connection.address, members)
                 if self._database is not None and not self.is_bare:
                     opened = monotonic()
-                    _open(connection, self._database, self.questions())
+                    _open(connection, self._database, self.questions(members))
                     self.delay = min(monotonic() - opened, _FARTHEST)
                     self._restore_settings(connection)
             except OperationalError as error:  # the node has just failed or lost the leadership
@@ -309,7 +310,7 @@ class Link:
         """Open the database on a bare connection. This creates it."""
         assert self.connection is not None
         assert self._database is not None
-        _open(self.connection, self._database, self.questions())
+        _open(self.connection, self._database, self.questions(self.members))
         self._restore_settings(self.connection)
         self.is_bare = False
 

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from ..errors import Refused
-from ..wire.messages import ServerInfo
 from .connection import Connection
+from .limits import SILENCE, Limits
+from .listener import Listener
 from .lost_locks import LostLocks
 from .remembered import Remembered
 from .silence import Awaited
@@ -18,7 +16,7 @@ from .transport.via import Via
 if TYPE_CHECKING:
     from ..products import Product
 
-SILENCE = 600.0  # seconds; no honest statement on a database in memory is known to take this long
+__all__ = ["SILENCE", "Limits", "Listener", "Network"]
 
 
 class Network:
@@ -48,59 +46,3 @@ class Network:
         from .witness import find_loss  # seldom needed, and it loads what reads SQL
 
         return find_loss(self.dial, self.timeout, address, awaited)
-
-
-@dataclass(eq=False, slots=True)
-class Limits:
-    """Time limits in seconds.
-
-    step       each step with one node; and the silence of a statement after which other nodes are asked who leads
-    wait       the search for a leader
-    busy       retries while another writer holds the database
-    statement  a hard limit for a statement; None for none
-    silence    the longest silence of a statement, if there is no hard limit
-    idle       how long an open transaction may be without a statement; 0 for ever, and None for the default of idle.py
-    """
-
-    step: float = 5.0
-    wait: float = 15.0
-    busy: float = 5.0
-    statement: float | None = None
-    silence: float | None = SILENCE
-    idle: float | None = None
-
-
-class Listener:
-    """Receives messages other than results. This base class logs warnings, and ignores the rest."""
-
-    def warning(self, message: str) -> None:
-        """A node is in danger, and somebody must act. It may be called from another thread."""
-        import logging  # seldom needed
-
-        logging.getLogger("dqshell").warning("%s", message)
-
-    def idle(self, message: str) -> None:
-        """The open transaction will soon be rolled back for being idle, or was. It is called from another thread."""
-
-    def notice(self, message: str) -> None:
-        """Something that the user should know, in one line."""
-
-    def detail(self, message: str) -> None:
-        """A detail for `--verbose`: which nodes were asked, or what was retried."""
-
-    def pausing(self) -> None:
-        """An answer is taking longer. Flush what was written so far. Called a few times for each answer."""
-
-    def waiting(self, message: str) -> None:
-        """What we are waiting for, repeated while the wait lasts; "" at its end."""
-
-    def stuck(self, message: str) -> None:
-        """A node has not answered for a long time, but still leads. Called once for each statement."""
-
-    def joined(self, members: Sequence[ServerInfo]) -> None:
-        """A leader was found; these are the members of its cluster."""
-
-    def creates(self, database: str, allowed: bool) -> None:
-        """A statement is about to create something in a new database. Raises Refused if that is not allowed."""
-        if not allowed:
-            raise Refused(f"there is no database {database!r}: nothing was ever created in a database of that name")

@@ -285,7 +285,9 @@ class Run:
                 self._behind = state.declared.prepare(connection, statement, self._behind, state.transaction.is_open)
                 if not statement.reads:
                     values = () if isinstance(params, BulkWork) else params
-                    self._notice = state.foreign_keys.prepare(connection, statement, values, state.transaction.is_open)
+                    following = (each.text for each in self._creation.behind)
+                    is_open = state.transaction.is_open
+                    self._notice = state.foreign_keys.prepare(connection, statement, values, is_open, following)
             except ConnectionLost as error:
                 if may_ask_another(error):
                     raise
@@ -302,10 +304,7 @@ class Run:
         # An open transaction that has written nothing leaves nothing in doubt.
         commits = transaction.would_commit(statement) and (not transaction.is_open or transaction.may_have_written)
         send = partial(self._send, connection, params, Phase.COMMITTING if commits else Phase.HARMLESS)
-
-        def commit() -> None:
-            state.commits.commit_open(connection, transaction.rewrites)
-
+        commit = partial(state.commits.commit_open, connection)
         if statement.deletes_database:
             result = delete_database(connection, send)
             state.drop("the database was deleted", quietly=True)  # the node keeps it as long as a connection is open
@@ -374,9 +373,9 @@ class Run:
             first = before + terminated(statement.sql)
             if statement.deletes_database:  # nothing may read the database after that
                 return execute(first + COMMIT, params)
-            return commits.commit(connection, execute, first, COMMIT, params, transaction.rewrites)
+            return commits.commit(connection, execute, first, COMMIT, params)
         if transaction.is_open and transaction.may_have_written and transaction.would_commit(statement):
-            return commits.commit(connection, execute, before, statement.sql, params, transaction.rewrites)
+            return commits.commit(connection, execute, before, statement.sql, params)
         if self._is_repeated and not before:
             return connection.exec_again(statement.sql, params, self._meanwhile, limit)
         return execute(before + statement.sql, params)

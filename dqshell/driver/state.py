@@ -58,7 +58,9 @@ class Transaction:
     `unbegun` is why it did not even begin, and `undone` the error for which the server rolled it back.
     `is_inherited`: it is lost only to this process, which was forked while it was open. `only_reads`: it has done
     nothing that a rollback would undo, and holds no lock. `has_read`: it has run a query, so it may hold a snapshot.
-    `rewrites`: it has run a statement that may write pages anew without changing rows.
+    `rewrites`: it has run a statement that may write pages anew without changing rows. `only_adds_to`: whoever knows
+    that it has only inserted rows into one table sets this to that table, as SQL, just before the COMMIT; or to "" if
+    it has only created things.
     """
 
     def __init__(self) -> None:
@@ -67,6 +69,7 @@ class Transaction:
         self.blocks_others = False
         self.only_reads = self.has_read = False
         self.rewrites = False
+        self.only_adds_to: str | None = None
         self.may_hold_lock = False  # also while the answer to BEGIN IMMEDIATE is awaited
         self.began = 0.0
         self.is_inherited = False
@@ -153,6 +156,7 @@ class Transaction:
         if not self.is_open:
             self.may_have_written = statement.control == BEGIN and not _BEGIN_TO_WRITE.isdisjoint(tokens(statement.sql))
             self.only_reads, self.has_read = not self.may_have_written, False
+            self.only_adds_to = None
         elif statement.reads:
             self.has_read = True
         elif not statement.control:
@@ -288,9 +292,9 @@ class State:
         self.link = link
         self.unsafe = unsafe
         self.declared = DeclaredTypes(partial(ReplyTimeout, link), unsafe or readonly)
-        self.commits = commits = LargeCommits(link, is_off=unsafe)
-        link.questions = lambda: FIRST_LOOK + commits.questions()
         self.transaction = transaction = Transaction()
+        self.commits = commits = LargeCommits(link, transaction, is_off=unsafe)
+        link.questions = lambda members: FIRST_LOOK + commits.questions(members)
         link.has_lock = lambda: transaction.may_hold_lock
         self.temporary = TemporaryObjects()
         self.reads = Reads()

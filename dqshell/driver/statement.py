@@ -276,7 +276,7 @@ def _folded(token: str) -> str:
     return fold(unquoted(token))
 
 
-def _outside_parentheses(words: Iterator[str]) -> Iterator[str]:
+def outside_parentheses(words: Iterator[str]) -> Iterator[str]:
     """These words without those in parentheses, which stay."""
     depth = 0
     for word in words:
@@ -288,7 +288,7 @@ def _outside_parentheses(words: Iterator[str]) -> Iterator[str]:
 
 def _verb_after_with(words: Iterator[str]) -> str:
     """The first keyword after the common table expressions."""
-    pairs = pairwise(_outside_parentheses(words))
+    pairs = pairwise(outside_parentheses(words))
     return next((word for before, word in pairs if before == ")" and word not in ("AS", ",")), "WITH")
 
 
@@ -301,7 +301,7 @@ def _optimizes(sql: str) -> bool:
 
 
 def _has_returning(sql: str) -> bool:
-    return "returning" in sql.lower() and "RETURNING" in _outside_parentheses(tokens(sql))
+    return "returning" in sql.lower() and "RETURNING" in outside_parentheses(tokens(sql))
 
 
 # Parameters. Servers do not check the number of values: missing ones become NULL, and some servers ignore extra ones.

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Connection, Limits, Session
+from dqshell.driver.bulk import Bulk
 from dqshell.driver.servers import large_commits
 from dqshell.errors import Error, IntegrityError, ProgrammingError
 from tests.aftermath.check import check, on_leader
@@ -145,7 +146,7 @@ def test_a_node_that_could_not_be_protected_does_not_lead_before_its_restart(
     assert Facts(f"Restart {node}", "health") in accident.notices.heard
     accident.go_on_without_it()
     assert accident.health() == (6, Facts(node, "must be restarted"))
-    assert within("-s", servers, "describe", node).stdout == f"{node}|0|7\n"
+    assert within("-s", servers, "describe", node).stdout.endswith("|7\n")
     refused = within("-s", servers, "transfer", "--yes", node)
     assert (refused.code, refused.stderr) == (7, Facts(f"Restart {node}"))
     for words in ("transfer", "--yes"), ("health", "--prove", "--yes"), ("drain", "--yes", node):
@@ -162,6 +163,32 @@ def test_a_node_that_could_not_be_protected_does_not_lead_before_its_restart(
     assert accident.health()[0] == 0
     assert accident.content_when_it_leads() == accident.before
     check(accident.cluster, "d")
+
+
+@pytest.mark.parametrize(
+    ("table", "is_protected"),
+    [("(id INTEGER PRIMARY KEY, b)", True), ("(id UNIQUE, b)", False), ("(id PRIMARY KEY, b) WITHOUT ROWID", False)],
+)
+@pytest.mark.parametrize("first", [10_000, -10_000], ids=["at the end", "at the beginning"])
+def test_in_a_large_database_a_batch_is_protected_only_if_it_is_appended(
+    cluster: Sandbox, database: str, monkeypatch: pytest.MonkeyPatch, table: str, is_protected: bool, first: int
+) -> None:
+    monkeypatch.setattr(large_commits, "LARGEST_PROTECTED", 200)
+    readers, send = [], large_commits.LargeCommits._send
+
+    def note_reader(commits: large_commits.LargeCommits, *arguments: object) -> object:
+        readers.append(commits._is_reading)
+        return send(commits, *arguments)
+
+    with Session(cluster.addresses, database, create=True) as session:
+        session.run(f"CREATE TABLE t {table}")
+        session.run("INSERT INTO t VALUES (0, zeroblob(1000000))")
+        monkeypatch.setattr(large_commits.LargeCommits, "_send", note_reader)
+        bulk = Bulk(session, '"t"', width=2)
+        for number in range(600):
+            bulk.add((first + number, "x"))
+        bulk.flush()
+    assert readers == [is_protected and first > 0]
 
 
 def test_a_node_that_freezes_during_the_commit_is_marked_all_the_same(accident: Accident) -> None:

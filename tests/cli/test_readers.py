@@ -92,7 +92,7 @@ def test_beyond_the_limit_of_the_file_the_node_waits(node: Sandbox, monkeypatch:
         result = session.run(ALL)
         wait_until(lambda: bool(notices.heard), "there was no warning")
         assert [f"{n}|{b}" for n, b in result.fetchall()] == LINES
-    assert notices.heard == [Facts("1 MiB", node.addresses[0], "Nothing is lost")]
+    assert notices.heard == [Facts("1,048,576 bytes", node.addresses[0], "Nothing is lost")]
 
 
 def test_a_signal_that_is_sent_twice_counts_once(node: Sandbox) -> None:
@@ -125,10 +125,18 @@ def test_a_result_without_an_end_names_the_node_and_its_restart_helps(node: Sand
     assert within("-s", address, "health").code == 0
 
 
+@pytest.mark.parametrize(("columns", "is_small"), [("count(*), sum(i) AS n", True), ("count(*), max(i)", False)])
+def test_a_time_limit_names_the_node_if_the_query_goes_on(node: Sandbox, columns: str, is_small: bool) -> None:
+    address, sql = node.addresses[0], f"{COUNT.format(-1)} SELECT {columns} FROM s"
+    done = within("-s", address, "--wait", "600" if is_small else "0.5", "--statement-timeout", "0.2", "d", sql)
+    assert (done.code, done.stderr) == (124, Facts("never ends", f"restart {address}"))
+    assert ("4 KB" in done.stderr) is not is_small
+
+
 @pytest.mark.parametrize("begin", ["", "BEGIN; INSERT INTO t VALUES (0, '');"])
 def test_queries_behind_a_failed_one_leave_nothing(node: Sandbox, begin: str) -> None:
     address = node.addresses[0]
-    slow = f"{ALL} WHERE (SELECT count(*) FROM t, t AS u WHERE t.n > u.n AND u.n < 2000)"
+    slow = f"{ALL} WHERE (SELECT count(*) FROM t, t AS u WHERE t.n > u.n AND u.n < 600)"
     script = f"{begin} SELECT 1; SELECT 2; SELECT misspelt FROM t; {slow}; {ENDLESS};"
     done = dqshell("-s", address, "--timeout", "0.3", "--wait", "0.3", "d", stdin=script)
     assert (done.code, done.stdout, "restart" in done.stderr) == (1, "1\n2\n", False)

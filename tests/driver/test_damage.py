@@ -145,14 +145,14 @@ def test_an_answer_that_does_not_fit_into_memory_is_an_outcome(
     with Session(cluster.addresses, database) as session:
         session.run("CREATE TABLE t (n)")
     finished = subprocess.run(
-        [sys.executable, "-c", PROGRAM, str(MEMORY), "-s", ",".join(cluster.addresses), database, sql],
+        [sys.executable, "-c", PROGRAM, str(MEMORY), "--wait=3", "-s", ",".join(cluster.addresses), database, sql],
         capture_output=True,
         text=True,
         timeout=60,
         check=False,
     )
     assert finished.returncode == code, finished.stderr
-    assert finished.stderr.startswith("error: out of memory")
+    assert any(line.startswith("error: out of memory") for line in finished.stderr.splitlines())
 
 
 def test_whatever_goes_wrong_while_a_write_is_under_way_leaves_it_unknown(

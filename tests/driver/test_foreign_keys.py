@@ -87,6 +87,23 @@ def test_a_rebuild_that_shows_late_is_stopped_before_its_commit(program, back):
     assert program.execute("SELECT * FROM orders").fetchall() == [(1,)]
 
 
+@pytest.mark.parametrize(
+    ("rest", "code"),
+    [
+        ("ALTER TABLE saved RENAME TO users", 7),
+        ("CREATE TABLE users (id INTEGER PRIMARY KEY)", 7),
+        ("DROP TABLE orders; CREATE TABLE users (id)", 0),
+        ("CREATE TABLE others (id)", 0),
+    ],
+)
+def test_the_rest_of_a_script_shows_a_rebuild_outside_a_transaction(program, cluster, database, rest, code):
+    program.executescript(SCHEMA.format("CASCADE"))
+    done = within("-s", ",".join(cluster.addresses), database, f"CREATE TABLE {SAVE_AND_DROP} {rest};")
+    assert done.code == code
+    if code:
+        assert program.execute("SELECT * FROM orders").fetchall() == [(1,)]
+
+
 def test_after_an_ignored_pragma_only_what_would_lose_rows_is_refused(program):
     program.executescript(SCHEMA.format("CASCADE"))
     program.execute("INSERT INTO users VALUES (2, 'b')")

@@ -10,16 +10,16 @@ stops a large one, whose transaction stays open. That one is then committed like
     4. The reader has also prevented the checkpoint after the commit. A write that changes nothing makes up for it.
 
 Between the steps 3 and 4, the WAL must not be so large that it ends the node (DIES_OF_READERS). No request shows how
-many pages a transaction has changed; the only certain limit is the size of the database. So a larger one gets no
-reader, and only the mark. So does VACUUM, which cannot run beside a reader.
+many pages a transaction has changed. There are two certain limits: the size of the database, and its growth if the
+transaction has only added pages. A commit without such a limit gets no reader, and only the mark. So does VACUUM.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple, Protocol, TypeVar
 
 from ...errors import (
     DatabaseError,
@@ -33,13 +33,13 @@ from ...errors import (
     TimedOut,
 )
 from ...interrupts import MOMENT
-from ...wire.messages import VOTER, Result
+from ...wire.messages import VOTER, Result, ServerInfo
 from ...wire.values import Params
 from ..connection import Connection, Unsent
 from ..link import Link
 from ..reply import ReplyTimeout
 from ..restarts import RestartMark, set_mark
-from ..statement import COMMIT
+from ..statement import COMMIT, unquoted
 from . import KEEPS_LOST_COMMITS
 
 _T = TypeVar("_T")
@@ -47,14 +47,23 @@ Execute = Callable[[str, Params], Result]
 
 # A commit is large if it changes this many rows, or the pages in use by this many.
 ROWS, PAGES = 500, 100
-LARGEST_PROTECTED = 7000  # pages of a database; with the 1,000 that may be in the WAL, that stays below 8,159
+LARGEST_PROTECTED = 7000  # pages; with the 1,000 that may be in the WAL, that stays below 8,159
 
 _IN_USE = "page_count - freelist_count"
 _COUNTS = "FROM pragma_page_count, pragma_freelist_count"
 _MEASURE = f"SELECT total_changes(), page_count, {_IN_USE} {_COUNTS}"
 # The page stays changed after the ROLLBACK TO, so it is written, with the content that it had.
 _CHECKPOINT = "ROLLBACK; BEGIN IMMEDIATE; SAVEPOINT s; PRAGMA user_version=0; ROLLBACK TO s; COMMIT"
+_IS_PLAIN = "SELECT count(*) = 1 AND min(rootpage) > 0 FROM main.sqlite_master WHERE tbl_name = ? COLLATE NOCASE"
+_FEW = 50  # rows that may be elsewhere, such as a commit token
 _STEP = 1.0  # seconds for each step with a node that may have failed
+
+
+class Work(Protocol):
+    """What is known about the open transaction; see state.Transaction."""
+
+    rewrites: bool
+    only_adds_to: str | None
 
 
 class _Size(NamedTuple):
@@ -73,7 +82,8 @@ class _Size(NamedTuple):
 class LargeCommits:
     """Commits the transactions on the connections of `link`. `is_off`: send everything as it is."""
 
-    def __init__(self, link: Link, is_off: bool) -> None:
+    def __init__(self, link: Link, work: Work, is_off: bool) -> None:
+        self._work = work
         self._link = link
         self._is_off = is_off
         self._known = _Size(0, 0, 0)  # as last seen on this connection
@@ -84,20 +94,22 @@ class LargeCommits:
 
     @property
     def are_dangerous(self) -> bool:
-        """Whether the connected node can keep a lost commit. A single voter never loses one."""
-        link = self._link
-        if self._is_off or not link.kind.may(KEEPS_LOST_COMMITS):
-            return False
-        return sum(member.role == VOTER for member in link.members) > 1
+        """Whether the connected node can keep a lost commit."""
+        return self._are_dangerous(self._link.members)
 
-    def questions(self) -> tuple[str, ...]:
+    def _are_dangerous(self, members: Sequence[ServerInfo]) -> bool:
+        if self._is_off or not self._link.kind.may(KEEPS_LOST_COMMITS):
+            return False
+        return sum(member.role == VOTER for member in members) > 1  # a single voter never loses the leadership
+
+    def questions(self, members: Sequence[ServerInfo]) -> tuple[str, ...]:
         """What `connected` will ask, so that it can be sent along with the opening of the database."""
-        return (_MEASURE,) if self._link.kind.may(KEEPS_LOST_COMMITS) else ()
+        return (_MEASURE,) if self._are_dangerous(members) else ()
 
     def connected(self, connection: Connection) -> None:
         """Learn the size of the database. If that fails, the first commit is measured."""
         self._known, self._changed = _Size(0, 0, 0), 0
-        if self.questions() and not self._link.is_bare:
+        if self.are_dangerous and not self._link.is_bare:
             with suppress(DatabaseError):
                 self._known = _Size.of(connection)
 
@@ -105,23 +117,18 @@ class LargeCommits:
         """A statement has changed these rows. They will not make a later transaction look large."""
         self._changed += rows
 
-    def commit_open(self, connection: Connection, rewrites: bool = False) -> None:
+    def commit_open(self, connection: Connection) -> None:
         """Commit a transaction that we have begun for a statement. Raises as Connection.exec does."""
         execute = partial(connection.exec, reply_timeout=ReplyTimeout(self._link, moment=MOMENT))
-        self.commit(connection, execute, "", COMMIT, (), rewrites)
+        self.commit(connection, execute, "", COMMIT, ())
 
-    def commit(
-        self, connection: Connection, execute: Execute, first: str, commit: str, params: Params, rewrites: bool
-    ) -> Result:
-        """Run the statements `first`, which have these `params`, and then `commit`. Raises as Connection.exec does.
-
-        `rewrites`: the transaction may have written pages anew without changing rows.
-        """
+    def commit(self, connection: Connection, execute: Execute, first: str, commit: str, params: Params) -> Result:
+        """Run the statements `first`, which have these `params`, and then `commit`. Raises as Connection.exec does."""
         if not self.are_dangerous:
             return execute(first + commit, params)
         changes, _, in_use = self._known
         is_large = f"total_changes() >= {changes + ROWS} OR abs({_IN_USE} - {in_use}) >= {PAGES}"
-        if rewrites:
+        if self._work.rewrites:
             is_large += f" OR {_IN_USE} >= {PAGES}"
         check = f"SELECT 1 {_COUNTS} WHERE {is_large}; "
         try:
@@ -133,7 +140,7 @@ class LargeCommits:
             raise
         try:
             with Unsent(connection):
-                self._prepare(connection, rewrites)
+                self._prepare(connection)
         except BaseException:
             if self._is_marked:
                 self._set_mark(connection.address, None)
@@ -150,7 +157,7 @@ class LargeCommits:
                     self._mark(connection)
         return self._send(connection, send)
 
-    def _prepare(self, connection: Connection, rewrites: bool) -> None:
+    def _prepare(self, connection: Connection) -> None:
         """Do the steps 1 and 2, unless it was the work of others that made the commit look large."""
         known, now = self._known, _Size.of(connection)
         self._known, self._was_measured = now, True
@@ -158,8 +165,12 @@ class LargeCommits:
             second = self._connect(connection)
             second.exec("BEGIN")
             before = _Size.of(second)
-            is_large = rewrites or now.changes - known.changes >= ROWS or abs(now.in_use - before.in_use) >= PAGES
-            self._is_reading = is_large and now.pages <= LARGEST_PROTECTED
+            rows, growth = now.changes - known.changes, now.in_use - before.in_use
+            is_large = self._work.rewrites or rows >= ROWS or abs(growth) >= PAGES
+            is_limited = now.pages <= LARGEST_PROTECTED or (
+                growth <= LARGEST_PROTECTED and self._has_only_added(connection, second, rows)
+            )
+            self._is_reading = is_large and is_limited
             if not self._is_reading:
                 second.exec("ROLLBACK")
         except DatabaseError:  # the commit must not fail for lack of a second connection
@@ -167,6 +178,24 @@ class LargeCommits:
             is_large = True
         if is_large:
             self._mark(connection)
+
+    def _has_only_added(self, connection: Connection, second: Connection, rows: int) -> bool:
+        """Whether the transaction has changed only a few of the pages that were there before it.
+
+        That is so if its `rows` went to the end of an ordinary table without indexes and triggers.
+        """
+        table = self._work.only_adds_to
+        if not table:
+            return table is not None
+        try:
+            if connection.query(_IS_PLAIN, [unquoted(table)]).fetchall() != [(1,)]:
+                return False
+            [(last,)] = second.query(f"SELECT max(_rowid_) FROM main.{table}").fetchall()
+            behind = "" if last is None else f"WHERE _rowid_ > {last!r}"
+            [(added,)] = connection.query(f"SELECT count(*) FROM main.{table} {behind}").fetchall()
+        except ProgrammingError:  # it has no rowid
+            return False
+        return rows - int(str(added)) <= _FEW
 
     def _connect(self, connection: Connection) -> Connection:
         if self._second is None or not self._second.is_valid():
