@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 
 from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER, ServerInfo
 from ..driver.leader import ELECTION, if_lost, nobody_elected, shared
-from ..driver.restarts import RestartMark
+from ..driver.restarts import RestartMark, how_to_mend
 from ..shell_command import shell_command
 from .node import Node, View, leads_its_own
 from .proving import Proof
@@ -130,14 +130,12 @@ def _problems(view: View, max_latency: float | None, leaderless: float) -> list[
 
 def _about_a_restart(node: Node) -> str:
     problem = f"{node.address} must be restarted: {node.restart_reason}"
-    if not node.is_leader:
-        return f"{problem}. Restart it before it leads again"
+    first = "Run dqshell transfer. " if node.is_leader else ""
     if node.restart_mark is RestartMark.CUT_RESULT:
-        return f"{problem}. Run dqshell transfer, and then restart it"
-    return (
-        f"{problem}. It leads again, so its writes may have damaged the data. Run dqshell transfer, restart it, and "
-        "then run PRAGMA integrity_check"
-    )
+        return f"{problem}. {first}Restart {node.address}"
+    if node.is_leader:
+        first = f"It leads, so it may have damaged the others: check with PRAGMA integrity_check. {first}"
+    return f"{problem}. {first}{how_to_mend(node.address)}"
 
 
 def nobody_leads(view: View, seconds: float) -> str:

@@ -31,6 +31,14 @@ class RestartMark(Enum):
         return "it lost the leadership during a large commit, and may keep changes that the other nodes do not have"
 
 
+def how_to_mend(node: str) -> str:
+    """The advice for a node that may have kept a lost commit. Its next snapshot would make that permanent."""
+    return (
+        f"Restart {node} now, before it leads again. Then run dqshell compare: if that node differs, it has stored "
+        "these changes in a snapshot, and must be replaced"
+    )
+
+
 _MARKS = {mark.value: mark for mark in RestartMark}
 
 

@@ -272,6 +272,8 @@ class Run:
             self._behind = safe_to_send_ahead(self._behind, state.transaction.is_open)
         with Unsent(connection):
             self._keeper.idle.resume(connection, statement)
+            if statement.lasts and not statement.control:
+                state.commits.check_node(connection)
             if not state.unsafe:
                 check_statement(statement, kind)
             if statement.pragma is not None:

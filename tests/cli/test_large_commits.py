@@ -13,8 +13,8 @@ from dqshell.driver import Connection, Limits, Session
 from dqshell.driver.bulk import Bulk
 from dqshell.driver.servers import large_commits
 from dqshell.errors import Error, IntegrityError, ProgrammingError
-from tests.aftermath.check import check, on_leader
-from tests.aftermath.client import Client
+from tests.aftermath.check import check, newest_snapshot, on_leader
+from tests.aftermath.client import TRANSFER, Client
 from tests.cli.program import within
 from tests.conftest import STEADY_LATENCY_MS, UNHURRIED_MS
 from tests.driver.nodes import Notices, leader_of, transfer
@@ -143,7 +143,7 @@ def test_a_node_that_could_not_be_protected_does_not_lead_before_its_restart(
     node, servers = accident.node, accident.servers
     assert within("-s", servers, "weight", node, "7").code == 0
     accident.lose([sql])
-    assert Facts(f"Restart {node}", "health") in accident.notices.heard
+    assert Facts(f"Restart {node}", "compare") in accident.notices.heard
     accident.go_on_without_it()
     assert accident.health() == (6, Facts(node, "must be restarted"))
     assert within("-s", servers, "describe", node).stdout.endswith("|7\n")
@@ -189,6 +189,50 @@ def test_in_a_large_database_a_batch_is_protected_only_if_it_is_appended(
             bulk.add((first + number, "x"))
         bulk.flush()
     assert readers == [is_protected and first > 0]
+
+
+def test_after_a_snapshot_compare_shows_that_a_restart_was_not_enough(
+    accident: Accident, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(large_commits, "LARGEST_PROTECTED", 1000)
+    cluster, node, servers = accident.cluster, accident.node, accident.servers
+    accident.lose(["UPDATE t SET v = 2"])
+    accident.go_on_without_it()
+    while not newest_snapshot(cluster.nodes[accident.number - 1]):
+        on_leader(cluster, "d", lambda client: client.execute("INSERT INTO other VALUES (1);" * 100), "write")
+    accident.restart()
+    compared = within("-s", servers, "--wait", "60", "compare", "d")
+    assert (compared.code, compared.stdout + compared.stderr) == (6, Facts(node))
+
+    assert within("-s", servers, "remove", "--yes", node).code == 0
+    cluster.wipe(accident.number)
+    cluster.start(accident.number)
+    id = str(cluster.nodes[accident.number - 1].id)
+    assert within("-s", servers, "--wait", "60", "add", "--yes", node, "--id", id, "--role", "voter").code == 0
+    assert accident.content_when_it_leads() == accident.before
+
+
+def test_a_commit_that_a_failed_transfer_refuses_is_not_repeated_on_that_node(
+    accident: Accident, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(large_commits, "LARGEST_PROTECTED", 1000)
+    cluster, send = accident.cluster, large_commits.LargeCommits._send
+    cluster.kill(accident.others[0])
+
+    def send_during_a_transfer(commits: large_commits.LargeCommits, *arguments: object) -> object:
+        with Client(cluster, accident.node) as client:
+            client.send(TRANSFER, cluster.nodes[accident.others[0] - 1].id)
+            with Client(cluster, accident.node) as later:
+                later.leader()  # by its answer, the transfer has begun
+            return send(commits, *arguments)
+
+    monkeypatch.setattr(large_commits.LargeCommits, "_send", send_during_a_transfer)
+    done = within("-s", accident.servers, "d", "UPDATE t SET v = v + 2")
+    assert (done.code, done.stderr) == (7, Facts("not applied", "dqshell transfer", f"Restart {accident.node}"))
+    cluster.start(accident.others[0])
+    assert within("-s", accident.servers, "transfer", "--yes").code == 0
+    accident.restart()
+    assert accident.content_when_it_leads() == accident.before
 
 
 def test_a_node_that_freezes_during_the_commit_is_marked_all_the_same(accident: Accident) -> None:

@@ -28,6 +28,7 @@ from ...errors import (
     NotApplied,
     OutcomeUnknown,
     ProgrammingError,
+    Refused,
     RowsYielded,
     StoppedByServer,
     TimedOut,
@@ -38,12 +39,12 @@ from ...wire.values import Params
 from ..connection import Connection, Unsent
 from ..link import Link
 from ..reply import ReplyTimeout
-from ..restarts import RestartMark, set_mark
+from ..restarts import RestartMark, how_to_mend, set_mark, split_weight
 from ..statement import COMMIT, unquoted
 from . import KEEPS_LOST_COMMITS
 
 _T = TypeVar("_T")
-Execute = Callable[[str, Params], Result]
+Execute = Callable[..., Result]  # takes the arguments of Connection.exec
 
 # A commit is large if it changes this many rows, or the pages in use by this many.
 ROWS, PAGES = 500, 100
@@ -89,6 +90,7 @@ class LargeCommits:
         self._known = _Size(0, 0, 0)  # as last seen on this connection
         self._changed = 0  # rows that statements have reported since
         self._was_measured = False  # whether `_known` is from the running statement
+        self._damaged = ""  # a node that has refused our commit, and may have kept it all the same
         self._second: Connection | None = None
         self._is_reading = self._is_marked = False  # the steps 1 and 2
 
@@ -112,6 +114,21 @@ class LargeCommits:
         if self.are_dangerous and not self._link.is_bare:
             with suppress(DatabaseError):
                 self._known = _Size.of(connection)
+
+    def check_node(self, connection: Connection) -> None:
+        """Before a write: refuse it if it would spread what the node has kept. That node may still lead, for example
+        after a transfer has failed. Raises Refused, DatabaseError."""
+        node = connection.address
+        if node != self._damaged:
+            return
+        _, mark = split_weight(connection.describe().weight)
+        if mark is None:
+            self._damaged = ""
+            return
+        raise Refused(
+            f"{node} leads, and may have kept a commit that failed; a write there may damage the data on all nodes",
+            advice=f"Run dqshell transfer. {how_to_mend(node)}.",
+        )
 
     def count(self, rows: int) -> None:
         """A statement has changed these rows. They will not make a later transaction look large."""
@@ -147,7 +164,9 @@ class LargeCommits:
             self.close()
             connection.close()  # so that the transaction ends
             raise
-        return self._send(connection, partial(execute, commit, ()))
+        # An interrupt cannot stop the commit, and without its answer the mark would have to stay.
+        patience = ReplyTimeout(self._link, moment=self._link.limits.step)
+        return self._send(connection, partial(execute, commit, reply_timeout=patience))
 
     def vacuum(self, connection: Connection, send: Callable[[], _T]) -> _T:
         """Run a VACUUM, which writes every page."""
@@ -220,17 +239,21 @@ class LargeCommits:
 
     def _after_failure(self, node: str, error: BaseException) -> None:
         listener = self._link.listener
-        restart = f"Restart {node} before it leads again, or it may damage the data on all nodes"
         if isinstance(error, TimedOut) or not isinstance(error, Error):
             self._is_marked = False
-            listener.warning(f"a large commit goes on. If {node} has lost the leadership meanwhile: {restart}")
+            listener.warning(
+                f"{node} goes on with a large commit. If it loses the leadership before the end, it may keep changes "
+                f"that the other nodes do not have. In that case: {how_to_mend(node)}"
+            )
         elif self._is_harmless(error):
             self._set_mark(node, None)
         else:
             self._set_mark(node, RestartMark.LOST_COMMIT)
+            if isinstance(error, NotApplied):
+                self._damaged = node
             listener.warning(
                 f"{node} failed or lost the leadership during a large commit, and may keep changes that the other "
-                f"nodes do not have. {restart}. Until then, dqshell health reports it"
+                f"nodes do not have. {how_to_mend(node)}"
             )
 
     def _is_harmless(self, error: Error) -> bool:
