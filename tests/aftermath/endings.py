@@ -54,7 +54,7 @@ def _signal(number: int) -> Callable[[Scene], None]:
 
 def _interrupt_twice(scene: Scene) -> None:
     scene.process.signal(signal.SIGINT)
-    scene.process.wait(0.01, poll=0.001)
+    scene.process.wait(0.1)  # two at once would count as one
     scene.process.signal(signal.SIGINT)
 
 

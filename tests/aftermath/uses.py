@@ -52,7 +52,7 @@ def _program(name: str, traffic: int = 16 * MB, codes: tuple[int, ...] = (0,)) -
 _COUNT = "SELECT count(*) FROM t;\n"
 _ENDLESS = "WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s) SELECT i, hex(zeroblob(500)) FROM s"
 _WIDE = "sql -e 'CREATE TABLE wide AS SELECT id, zeroblob({}) AS b FROM t LIMIT 10'"  # rows of so many bytes
-_NEARLY_FULL = f"sql -e '{WRITE}; {WRITE} WHERE id <= 400; {WRITE} WHERE id <= 400'"
+_NEARLY_FULL = f"sql -e '{WRITE}; {WRITE} WHERE id > 1600; {WRITE} WHERE id > 1600'"
 _DELETE_MAP = "kube delete configmap map1 -n default --yes"
 
 USES = {
@@ -111,7 +111,7 @@ USES = {
     "script-few-rows": Use(
         "sql", 16 * MB, f"{READ};\nUPDATE wide SET b = randomblob(length(b));\n", before=_WIDE.format(MB // 2)
     ),
-    # The first commit empties the WAL, and the last one brings it to 1,000 pages again.
+    # This commit brings the WAL to 1,000 pages. It changes other pages than those that are in the WAL already.
     "script-small-commit": Use("sql", 16 * MB, f"{READ};\n{WRITE} WHERE id <= 400;\n", before=_NEARLY_FULL),
     "script-large-database": Use("sql", 16 * MB, f"{READ};\n{WRITE};\n", before=_WIDE.format(2 * MB), resizes=True),
     "script-vacuum": Use("sql --yes", 16 * MB, f"{READ};\nVACUUM;\n", codes=(0, 7), resizes=True),
