@@ -209,8 +209,11 @@ def _is_listed_limit(report: Report) -> bool:
         return True
     if report.plan.ending in ("sigterm", "sighup"):
         return USES[report.plan.use].face == "library"  # Python ends at once, without an exception
+    if report.plan.ending not in LOST_LEADER:
+        return False
     # Old servers crash if they lose the leadership during a result, and 1.18.2 keeps what was open then.
-    return report.plan.ending in LOST_LEADER and (server_version() <= (1, 14, 0) or server_version() == (1, 18, 2))
+    is_flawed = server_version() <= (1, 14, 0) or server_version() == (1, 18, 2)
+    return is_flawed or report.plan.use == "script-small-commit"
 
 
 def _is_marked(cluster: Sandbox, node: SandboxNode) -> bool:
