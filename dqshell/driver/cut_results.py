@@ -11,7 +11,7 @@ import re
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from itertools import takewhile
+from itertools import islice, takewhile
 from time import monotonic
 
 from ..errors import Cancelled, ConnectionLost, Error, Interrupted, NoAnswer
@@ -40,6 +40,12 @@ def safe_to_send_ahead(queries: Sequence[str], in_transaction: bool) -> Sequence
     if in_transaction:
         return ()
     return list(takewhile(lambda sql: "WITH" not in tokens(sql), queries))
+
+
+def _is_constant(sql: str) -> bool:
+    """Whether a query is like SELECT 1, which checks a connection. It ends at once, and leaves nothing."""
+    words = [*islice(tokens(sql), 3)]
+    return len(words) == 2 and words[0] == "SELECT" and words[1].isdecimal()
 
 
 def _is_small(sql: str) -> bool:
@@ -78,6 +84,8 @@ class Cleanup:
         return _STEP
 
     def before_close(self, connection: Connection, failure: Error | None) -> None:
+        if _is_constant(connection.query_sql) and not connection.has_sent_ahead:
+            return
         if failure is None:
             self._discard(connection)
         else:

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.cli.program import COUNTING, Running, command, surroundings, within
+from tests.cli.program import COUNTING, MANY, Running, command, surroundings, within
 from tests.driver.nodes import leader_of
 from tests.facts import Facts
 from tests.limits import LIMIT
@@ -184,7 +184,7 @@ def test_whoever_could_read_a_file_can_read_the_next_one(servers: str, database:
 
 
 def test_a_reader_that_has_enough_ends_it_as_a_signal_would(servers: str, database: str) -> None:
-    words = command("-s", servers, "export", database, "--query", f"{COUNTING} SELECT n FROM c")
+    words = command("-s", servers, "export", database, "--query", f"{MANY} SELECT n FROM c")
     with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=surroundings()) as process:
         assert process.stdout is not None
         assert process.stdout.readline() == b"1\n"
@@ -233,7 +233,7 @@ def test_a_leader_that_dies_in_the_middle_leaves_no_half_of_it(fresh_cluster: Cl
     cluster = fresh_cluster()
     servers = ",".join(cluster.addresses)
     path = tmp_path / "long.csv"
-    query = COUNTING + "SELECT n FROM c"
+    query = MANY + "SELECT n FROM c"
     with Running("-s", servers, "export", "db", "--query", query, "-o", str(path)) as running:
         while not (tmp_path / "long.csv.partial").exists() or (tmp_path / "long.csv.partial").stat().st_size < 1 << 16:
             assert running.process.poll() is None
@@ -245,7 +245,7 @@ def test_a_leader_that_dies_in_the_middle_leaves_no_half_of_it(fresh_cluster: Cl
 
 def test_a_full_disk_is_an_error(servers: str, database: str, tmp_path: Path) -> None:
     path = tmp_path / "rows.csv"
-    query = COUNTING + "SELECT n FROM c"
+    query = MANY + "SELECT n FROM c"
     words = command("-s", servers, "export", database, "--query", query, "-o", str(path))
     full = subprocess.run(
         ["sh", "-c", 'ulimit -f 200; exec "$@"', "sh", *words],

@@ -459,10 +459,10 @@ def test_an_interrupt_waits_a_moment_for_the_answer_to_a_commit(
     write_rows(tmp_path / "rows.csv", 300)
     execute = Connection.exec
 
-    def interrupted(connection: Connection, sql: str, *arguments: Any) -> object:
-        if sql == "COMMIT":
+    def interrupted(connection: Connection, sql: str, *arguments: Any, **options: Any) -> object:
+        if sql.endswith("COMMIT"):
             interrupts.note()
-        return execute(connection, sql, *arguments)
+        return execute(connection, sql, *arguments, **options)
 
     with Session(cluster.addresses, database) as session:
         session.run("CREATE TABLE t (a INTEGER, b)")

@@ -10,12 +10,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.driver import Connection, Session
-from dqshell.driver.servers import HANGS_ON_CUT_RESULTS, identify
+from dqshell.driver import Session
 from dqshell.errors import Error
 from tests.addresses import NOBODY
 from tests.cli.frozen import TABLE, frozen_with
-from tests.cli.program import COUNTING, Running, command, surroundings
+from tests.cli.program import COUNTING, MANY, Running, command, surroundings
 from tests.driver.nodes import bytes_waiting_for, leader_of, leads, mend, wait_until
 from tests.facts import Facts
 from tests.limits import AT_ONCE, LIMIT
@@ -31,7 +30,7 @@ TRANSACTION = "CREATE TABLE IF NOT EXISTS t (a);\nBEGIN;\nINSERT INTO t VALUES (
 
 
 def test_while_rows_stream(cluster: Sandbox, database: str) -> None:
-    with Running("-s", cluster.addresses[0], database, COUNTING + "SELECT n FROM c") as running:
+    with Running("-s", cluster.addresses[0], database, MANY + "SELECT n FROM c") as running:
         assert running.stdout.readline() == b"1\n"
         running.interrupt()
         seconds, done = running.seconds_to_finish()
@@ -44,17 +43,13 @@ def test_while_rows_stream(cluster: Sandbox, database: str) -> None:
 
 
 def test_while_rows_stream_in_a_transaction_which_is_lost_by_that(cluster: Sandbox, database: str) -> None:
-    script = f"CREATE TABLE t (a); BEGIN; INSERT INTO t VALUES (1); {COUNTING} SELECT n FROM c"
+    script = f"CREATE TABLE t (a); BEGIN; INSERT INTO t VALUES (1); {MANY} SELECT n FROM c"
     with Running("-s", cluster.addresses[0], database, script) as running:
         assert running.stdout.readline() == b"1\n"
         running.interrupt()
         _, done = running.seconds_to_finish()
     assert done.code == 130
-    lines = done.stderr.splitlines()
-    with Connection.connect(cluster.addresses[0]) as connection:
-        if identify(connection).may(HANGS_ON_CUT_RESULTS):  # the result was too long to be read to its end
-            assert lines.pop(0) == Facts("notice", "locked", "restart")
-    assert lines[0] == Facts("transaction", "lost", "nothing")
+    assert done.first == Facts("transaction", "lost", "nothing")
 
 
 def test_while_the_first_row_is_awaited_for_which_the_node_may_go_on(fresh_cluster: ClusterFactory) -> None:
@@ -66,7 +61,7 @@ def test_while_the_first_row_is_awaited_for_which_the_node_may_go_on(fresh_clust
         running.interrupt()
         _, done = running.seconds_to_finish()
     assert done.code == 130
-    assert "answer nothing until it has finished or is restarted" in done.first
+    assert "answer nothing until it has finished or is restarted" in done.stderr
 
 
 def test_while_a_script_is_awaited(cluster: Sandbox, database: str) -> None:
@@ -218,7 +213,7 @@ def test_a_signal_that_comes_when_all_was_applied_does_not_look_as_if_it_had_end
 
 
 def test_sigterm_in_the_background_of_a_shell_where_ctrl_c_is_ignored(cluster: Sandbox, database: str) -> None:
-    words = command("-s", cluster.addresses[0], database, COUNTING + "SELECT n FROM c")
+    words = command("-s", cluster.addresses[0], database, MANY + "SELECT n FROM c")
     with subprocess.Popen(
         ["sh", "-c", 'trap "" INT; exec "$@"', "sh", *words],
         stdout=subprocess.PIPE,
@@ -353,7 +348,7 @@ def test_while_the_program_starts(milliseconds: int) -> None:
 
 
 def test_while_nobody_reads_the_output(cluster: Sandbox, database: str) -> None:
-    with Running("-s", cluster.addresses[0], database, COUNTING + "SELECT n FROM c") as running:
+    with Running("-s", cluster.addresses[0], database, MANY + "SELECT n FROM c") as running:
         assert running.stdout.readline() == b"1\n"
         time.sleep(0.5)  # the pipe is full
         running.interrupt()

@@ -201,7 +201,7 @@ def test_after_a_snapshot_compare_shows_that_a_restart_was_not_enough(
     while not newest_snapshot(cluster.nodes[accident.number - 1]):
         on_leader(cluster, "d", lambda client: client.execute("INSERT INTO other VALUES (1);" * 100), "write")
     accident.restart()
-    compared = within("-s", servers, "--wait", "60", "compare", "d")
+    compared = within("-s", servers, "compare", "d")
     assert (compared.code, compared.stdout + compared.stderr) == (6, Facts(node))
 
     assert within("-s", servers, "remove", "--yes", node).code == 0

@@ -177,9 +177,8 @@ def test_queries_that_are_sent_ahead_are_not_run_again_when_their_node_dies(
     servers = ",".join(cluster.addresses)
     script = tmp_path / "script.sql"
     quick = "SELECT 0 WHERE 0;" * 20  # queries are sent ahead only after a quick answer, and the first one connects
-    script.write_text(
-        f"{quick}SELECT 1;\n{COUNTING} SELECT n, zeroblob(500) FROM c;\nSELECT 'later';\nSELECT 'last';\n"
-    )
+    script.write_text(f"{quick}SELECT 1;\nSELECT n, zeroblob(500) FROM endless;\nSELECT 'later';\nSELECT 'last';\n")
+    assert within("-s", servers, "db", f"CREATE VIEW endless AS {COUNTING} SELECT n FROM c").code == 0
     with Running("-s", servers, "--read", str(script), "db") as running:
         shown = b""
         while not shown.startswith(b"1\n1|"):

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.addresses import NOBODY, NOBODY_ELSE
-from tests.cli.program import COUNTING, Running, command, dqshell, surroundings, within
+from tests.cli.program import MANY, Running, command, dqshell, surroundings, within
 from tests.facts import Facts
 from tests.limits import LIMIT
 
@@ -139,7 +139,7 @@ def test_results_and_everything_else_never_mix(servers: str, database: str) -> N
 
 
 def test_rows_arrive_while_the_query_goes_on(servers: str, database: str) -> None:
-    with Running("-s", servers, database, COUNTING + "SELECT n FROM c") as running:
+    with Running("-s", servers, database, MANY + "SELECT n FROM c") as running:
         assert running.stdout.read(4) == b"1\n2\n"
 
 
@@ -151,7 +151,7 @@ def test_a_statement_is_run_before_the_script_goes_on(servers: str, database: st
 
 
 def test_an_output_that_nobody_reads_on_ends_it_silently(servers: str, database: str) -> None:
-    words = command("-s", servers, database, COUNTING + "SELECT n, 'some more text' FROM c")
+    words = command("-s", servers, database, MANY + "SELECT n, 'some more text' FROM c")
     with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=surroundings()) as process:
         assert process.stdout is not None
         assert process.stdout.readline() == b"1|some more text\n"
@@ -170,7 +170,7 @@ def test_an_output_that_nobody_reads_on_ends_it_silently(servers: str, database:
 
 
 def test_an_output_that_is_full_is_an_error_and_not_silence(servers: str, database: str) -> None:
-    for arguments in ([database, "SELECT 1"], [database, COUNTING + "SELECT n FROM c"], ["nodes"], ["--help"]):
+    for arguments in ([database, "SELECT 1"], [database, MANY + "SELECT n FROM c"], ["nodes"], ["--help"]):
         with open("/dev/full", "wb") as full:
             done = subprocess.run(
                 command("-s", servers, *arguments) if arguments != ["--help"] else command("--help"),

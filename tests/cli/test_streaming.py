@@ -17,7 +17,7 @@ from dqshell.driver.network import Network
 from dqshell.driver.reply import ReplyTimeout
 from dqshell.driver.session import Session
 from tests.addresses import NOBODY
-from tests.cli.program import COUNTING, Running, command, surroundings
+from tests.cli.program import COUNTING, MANY, Running, command, surroundings
 from tests.driver.nodes import wait_until
 from tests.limits import LIMIT
 
@@ -120,7 +120,7 @@ def test_memory_does_not_grow_with_a_result(mode: str, servers: str, database: s
 
 
 def test_a_reader_that_has_enough_ends_the_program_at_once_and_silently(servers: str, database: str) -> None:
-    with Running("-s", servers, "-f", "csv", database, COUNTING + "SELECT n FROM c") as running:
+    with Running("-s", servers, "-f", "csv", database, MANY + "SELECT n FROM c") as running:
         assert running.stdout.read(3) == b"1\r\n"
         running.stdout.close()
         assert running.process.wait(LIMIT) == -signal.SIGPIPE
