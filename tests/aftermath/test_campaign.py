@@ -31,6 +31,7 @@ SHORT = [
     (10, "cursor-read", "sigint"),
     (22, "backup", "sigterm"),
     (26, "export", "sighup"),
+    (27, "prompt-transaction", "sighup"),
     (28, "select", "stall"),
     (37, "prompt-select", "stall"),
     (29, "script-reads", "transfer"),
