@@ -141,7 +141,7 @@ class Cleanup:
         if spent >= _QUIET and monotonic() - connection.last_used >= _QUIET and self._is_deposed():
             raise NoAnswer("another node has taken over")
         if spent >= _QUIET:
-            self._show(f"reading the rest of the result, so that the node stays sound: at most {limit:g} s")
+            self._show(f"discarding the rest of the result: at most {limit:g} s")
         return connection.discard(min(_QUIET, limit - spent))
 
     def _give_up(self, connection: Connection, why: str) -> None:

@@ -71,7 +71,7 @@ class Exchange:
 
         timeout    seconds for each step, unless a `reply_timeout` is given for the request
         last_used  when the last answer came
-        requests   how many were sent, at least in part
+        requests   how many were sent, at least in part; `bytes_sent` is their size
         cleanup    sees to results that nobody reads, if the server needs that
 
     `is_streaming`: the first rows of a result have arrived, and more are to come.
@@ -81,7 +81,7 @@ class Exchange:
         self.address = address
         self.timeout = timeout
         self.last_used = monotonic()
-        self.requests = 0
+        self.requests = self.bytes_sent = 0
         self.cleanup: Cleaner | None = None
         self.is_streaming = False
         self._stream = stream
@@ -185,6 +185,7 @@ class Exchange:
         silent = 0.0
         self._awaiting, self._has_queries, self.is_streaming = True, has_queries, False
         self.requests += 1
+        self.bytes_sent += len(data)
         self._request_size = len(data)
         try:
             while sent < len(data):

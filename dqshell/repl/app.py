@@ -14,10 +14,12 @@ from ..commands.framework.dot_command import named
 from ..commands.framework.unknown_words import unknown_at_prompt
 from ..commands.prompt.other_shells import from_mysql
 from ..errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted
+from ..interrupts import note
 from ..output.recent import RecentStatement
 from .appearance import prompt
 from .catalog import matching
-from .editor import Editor, PlainEditor, orderly_ends
+from .editor import Editor, PlainEditor
+from .ending import orderly_ends
 from .input import asks_for_help, ended, has_many_statements, interruption, is_complete, is_quit, unknown_word
 
 if TYPE_CHECKING:
@@ -43,6 +45,7 @@ class Prompt:
         self._console = console = background.console
         self._unfinished = ""  # the statement in which a command was typed
         self._unknown = False  # whether the outcome of the last statement is unknown
+        self._is_working = False  # whether input is being run
         self._is_plain = input is None and console.environment.is_dumb
         self._editor: Editor | PlainEditor = (
             PlainEditor(console, self._prompt, self._is_command)
@@ -53,10 +56,18 @@ class Prompt:
     def run(self) -> None:
         """Read and run input until the user leaves."""
         try:
-            with nullcontext() if self._is_plain else orderly_ends():
+            with nullcontext() if self._is_plain else orderly_ends(self._stop_work):
                 self._run_until_left()
         finally:
             self._background.stop()
+
+    def _stop_work(self) -> bool:
+        """Interrupt the input that is being run, and end the prompt afterwards. Returns False if there is none."""
+        if self._is_working:
+            self._console.environment.is_ending = True
+            self._console.end_pager()
+            note()
+        return self._is_working
 
     def _run_until_left(self) -> None:
         has_database = bool(self._interpreter.session.database)
@@ -164,6 +175,7 @@ class Prompt:
         interpreter.interrupted = False
         members = interpreter.session.members
         before = self._last_done()
+        self._is_working = True
         try:
             if self._is_offline(text):
                 interpreter.run(text)
@@ -178,10 +190,13 @@ class Prompt:
             if self._last_done() == before:  # otherwise its outcome was reported
                 self._console.error(Interrupted("interrupted while looking for the leader"))
         finally:  # input at a prompt does not affect the program's exit code
+            self._is_working = False
             is_unknown = interpreter.exit_code is ExitCode.UNKNOWN
             if is_unknown or self._last_done() != before:
                 self._unknown = is_unknown
             interpreter.exit_code = ExitCode.OK
+        if self._console.environment.is_ending:
+            return
         if interpreter.interrupted:
             self._editor.discard_typed()
         if interpreter.session.node is None or interpreter.session.members != members:

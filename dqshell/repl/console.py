@@ -134,9 +134,17 @@ class PromptConsole(Console):
             is_read = done.statement.reads
             self._elsewhere = f"{rows} written to {self._output_file.path}" if is_read else _what(done, in_transaction)
 
+    def end_pager(self) -> None:
+        """End the pager without waiting for the user, because the program ends."""
+        if self._pager is not None:
+            self._pager.terminate()
+
     def _finish_page(self) -> None:
-        pager, self._pager = self._pager, None
-        if pager is not None and (complaint := pager.finish()):
+        try:
+            complaint = "" if self._pager is None else self._pager.finish()
+        finally:
+            self._pager = None
+        if complaint:
             self.notice(complaint)
 
 
@@ -247,6 +255,10 @@ class Pager:
             self._wait()
             if not self._is_missing:
                 raise SeenEnough from None
+
+    def terminate(self) -> None:
+        if self._process is not None:
+            self._process.terminate()
 
     def _wait(self) -> int:
         """Wait until the user has left the pager. If it could not be run, write its input to the screen."""

@@ -5,11 +5,8 @@ from __future__ import annotations
 import asyncio
 import os
 import signal
-import termios
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Mapping
 from time import monotonic
-from types import FrameType
 from typing import TYPE_CHECKING
 
 from prompt_toolkit import PromptSession
@@ -284,33 +281,3 @@ def _key_bindings(is_command: IsCommand, tell: Callable[[str], object]) -> KeyBi
         event.current_buffer.open_in_editor()
 
     return keys
-
-
-# Disable marks around pasted text, wrap lines, and show the cursor.
-_AS_BEFORE = b"\x1b[?2004l\x1b[?7h\x1b[?25h\x1b[0m\r\n"
-
-
-@contextmanager
-def orderly_ends(terminal: int = 0) -> Iterator[None]:
-    """Restore the `terminal`, a file descriptor, before SIGTERM or SIGHUP ends the program as usual."""
-    try:
-        modes = termios.tcgetattr(terminal)
-    except termios.error:
-        yield
-        return
-
-    def end(number: int, frame: FrameType | None) -> None:
-        signal.signal(number, signal.SIG_DFL)
-        try:
-            termios.tcsetattr(terminal, termios.TCSANOW, modes)
-            os.write(terminal, _AS_BEFORE)
-        except (termios.error, OSError):
-            pass  # the terminal is closed
-        os.kill(os.getpid(), number)
-
-    before = {number: signal.signal(number, end) for number in (signal.SIGTERM, signal.SIGHUP)}
-    try:
-        yield
-    finally:
-        for number, handler in before.items():
-            signal.signal(number, handler)

@@ -213,7 +213,7 @@ def _is_listed_limit(report: Report) -> bool:
         return False
     # Old servers crash if they lose the leadership during a result, and 1.18.2 keeps what was open then.
     is_flawed = server_version() <= (1, 14, 0) or server_version() == (1, 18, 2)
-    return is_flawed or report.plan.use == "script-small-commit"
+    return is_flawed or report.plan.use in ("script-small-commit", "script-few-rows")  # these do not look large
 
 
 def _is_marked(cluster: Sandbox, node: SandboxNode) -> bool:

@@ -201,7 +201,7 @@ def test_after_a_snapshot_compare_shows_that_a_restart_was_not_enough(
     while not newest_snapshot(cluster.nodes[accident.number - 1]):
         on_leader(cluster, "d", lambda client: client.execute("INSERT INTO other VALUES (1);" * 100), "write")
     accident.restart()
-    compared = within("-s", servers, "compare", "d")
+    compared = within("-s", servers, "--wait", "4", "compare", "d")
     assert (compared.code, compared.stdout + compared.stderr) == (6, Facts(node))
 
     assert within("-s", servers, "remove", "--yes", node).code == 0
@@ -285,6 +285,14 @@ def test_small_commits_take_one_request(cluster: Sandbox, database: str) -> None
         for _ in range(5):
             assert session.run("UPDATE t SET v = v + 1").rows_affected == 400
         assert session._state.commits._second is None
+
+
+def test_a_large_value_that_replaces_one_of_its_size_is_noticed(cluster: Sandbox, database: str) -> None:
+    with Session(cluster.addresses, database, create=True) as session:
+        session.run("CREATE TABLE t AS SELECT zeroblob(1000000) AS b")
+        session.reconnect("test")
+        session.run("UPDATE t SET b = ?", [b"x" * 1_000_000])
+        assert session._state.commits._second is not None
 
 
 def test_large_statements_fail_as_small_ones_do(cluster: Sandbox, database: str) -> None:

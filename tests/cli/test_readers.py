@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import signal
 import subprocess
 import sys
@@ -17,7 +18,7 @@ from tests.cli.program import Running, dqshell, surroundings, within
 from tests.driver.nodes import Notices, wait_until
 from tests.facts import Facts
 from tests.limits import LIMIT
-from tests.repl.terminal import Terminal
+from tests.repl.terminal import ENTER, Terminal
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -154,6 +155,29 @@ print(cursor.fetchone()[0], flush=True)
     done = subprocess.run([sys.executable, "-c", program], env=surroundings(), capture_output=True, check=False)
     assert done.stdout == b"1\n"
     write_pages(node, "d")
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
+def test_a_signal_ends_the_prompt_and_its_pager_after_the_result(
+    node: Sandbox, tmp_path: Path, number: signal.Signals
+) -> None:
+    slow = f"SELECT n, b FROM t WHERE ({COUNT.format(1000)} SELECT count(*) + n FROM s);"
+    with Terminal("-s", node.addresses[0], "d", "-f", "list", home=tmp_path) as terminal:
+        terminal.run("BEGIN IMMEDIATE;")
+        terminal.type(slow + ENTER)
+        terminal.expect("1|000")
+        os.kill(terminal.pid, number)
+        assert terminal.wait_for_end() == -number
+    write_pages(node, "d")
+
+
+def test_a_signal_also_ends_a_pager_that_has_the_whole_result(node: Sandbox, tmp_path: Path) -> None:
+    with Terminal("-s", node.addresses[0], "d", "-f", "list", home=tmp_path) as terminal:
+        terminal.prompt()
+        terminal.type(f"SELECT n * 1001 FROM t LIMIT 500;{ENTER}")
+        terminal.expect("7007")
+        os.kill(terminal.pid, signal.SIGTERM)
+        assert terminal.wait_for_end() == -signal.SIGTERM
 
 
 def test_the_prompt_warns_of_an_idle_transaction_and_ends_it(node: Sandbox, tmp_path: Path) -> None:

@@ -70,7 +70,7 @@ def test_a_result_without_an_end_is_cut_off_with_a_notice(fresh_cluster: Cluster
         session.limits.wait, node = 1.0, session.node
         session.run(ROWS.format(-1))
     assert notices.heard[-1] == Facts(f"{node}", "locked", "restart")
-    assert waits[-2:] == [Facts("reading the rest", "1 s"), ""]
+    assert waits[-2:] == [Facts("discarding", "1 s"), ""]
 
 
 @pytest.mark.servers(since="1.18.2")

@@ -46,8 +46,9 @@ from . import KEEPS_LOST_COMMITS
 _T = TypeVar("_T")
 Execute = Callable[..., Result]  # takes the arguments of Connection.exec
 
-# A commit is large if it changes this many rows, or the pages in use by this many.
+# A commit is large if it changes this many rows, changes the pages in use by this many, or sends as much data.
 ROWS, PAGES = 500, 100
+_PAGE = 4096  # bytes
 LARGEST_PROTECTED = 7000  # pages; with the 1,000 that may be in the WAL, that stays below 8,159
 
 _IN_USE = "page_count - freelist_count"
@@ -80,6 +81,11 @@ class _Size(NamedTuple):
         return cls(*[int(str(value)) for value in row])
 
 
+def _size_of(sql: str, params: Params) -> int:
+    values = params if isinstance(params, (list, tuple)) else ()
+    return len(sql) + sum(len(value) for value in values if isinstance(value, (str, bytes)))
+
+
 class LargeCommits:
     """Commits the transactions on the connections of `link`. `is_off`: send everything as it is."""
 
@@ -89,6 +95,7 @@ class LargeCommits:
         self._is_off = is_off
         self._known = _Size(0, 0, 0)  # as last seen on this connection
         self._changed = 0  # rows that statements have reported since
+        self._sent_before = 0  # bytes on this connection before the present transaction
         self._was_measured = False  # whether `_known` is from the running statement
         self._damaged = ""  # a node that has refused our commit, and may have kept it all the same
         self._second: Connection | None = None
@@ -110,7 +117,7 @@ class LargeCommits:
 
     def connected(self, connection: Connection) -> None:
         """Learn the size of the database. If that fails, the first commit is measured."""
-        self._known, self._changed = _Size(0, 0, 0), 0
+        self._known, self._changed, self._sent_before = _Size(0, 0, 0), 0, 0
         if self.are_dangerous and not self._link.is_bare:
             with suppress(DatabaseError):
                 self._known = _Size.of(connection)
@@ -143,6 +150,8 @@ class LargeCommits:
         """Run the statements `first`, which have these `params`, and then `commit`. Raises as Connection.exec does."""
         if not self.are_dangerous:
             return execute(first + commit, params)
+        if connection.bytes_sent - self._sent_before + _size_of(first, params) >= PAGES * _PAGE:
+            self._work.rewrites = True  # large values may have replaced others of the same size
         changes, _, in_use = self._known
         is_large = f"total_changes() >= {changes + ROWS} OR abs({_IN_USE} - {in_use}) >= {PAGES}"
         if self._work.rewrites:
@@ -285,7 +294,7 @@ class LargeCommits:
         statement's."""
         if not self._was_measured:
             self._known = self._known._replace(changes=self._known.changes + self._changed)
-        self._changed, self._was_measured = 0, False
+        self._changed, self._was_measured, self._sent_before = 0, False, connection.bytes_sent
         if not self._is_marked:
             return
         self._is_marked = False

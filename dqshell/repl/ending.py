@@ -1,0 +1,62 @@
+"""End the prompt by SIGTERM or SIGHUP, and leave the terminal and the nodes in order."""
+
+from __future__ import annotations
+
+import os
+import signal
+import termios
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from time import sleep
+from types import FrameType
+
+from ..driver.keeper import finish_all
+from ..interrupts import ONCE
+
+# Disable marks around pasted text, wrap lines, and show the cursor.
+_AS_BEFORE = b"\x1b[?2004l\x1b[?7h\x1b[?25h\x1b[0m\r\n"
+
+
+@contextmanager
+def orderly_ends(stop_work: Callable[[], bool], terminal: int = 0) -> Iterator[None]:
+    """Restore the `terminal`, a file descriptor, before SIGTERM or SIGHUP ends the program as usual.
+
+    `stop_work` interrupts what is running, and returns whether there is anything. Then the program ends when this block
+    is left, so that the statement's result is read and its outcome told. A second signal ends it at once.
+    """
+    try:
+        modes = termios.tcgetattr(terminal)
+    except termios.error:
+        yield
+        return
+    received: list[int] = []
+
+    def end(number: int) -> None:
+        signal.signal(number, signal.SIG_DFL)
+        try:
+            termios.tcsetattr(terminal, termios.TCSANOW, modes)
+            os.write(terminal, _AS_BEFORE)
+        except (termios.error, OSError):
+            pass  # the terminal is closed
+        os.kill(os.getpid(), number)
+
+    def on_signal(number: int, _frame: FrameType | None) -> None:
+        if received:
+            end(number)
+        received.append(number)
+        signal.signal(number, signal.SIG_IGN)
+        sleep(ONCE)  # a terminal that is closed sends its signal twice
+        signal.signal(number, on_signal)
+        if not stop_work():
+            finish_all()  # the background may be reading the schema
+            end(number)
+
+    before = {number: signal.signal(number, on_signal) for number in (signal.SIGTERM, signal.SIGHUP)}
+    try:
+        yield
+    finally:
+        if received:
+            finish_all()
+            end(received[0])
+        for number, handler in before.items():
+            signal.signal(number, handler)
