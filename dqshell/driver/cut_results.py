@@ -39,7 +39,11 @@ def safe_to_send_ahead(queries: Sequence[str], in_transaction: bool) -> Sequence
     """
     if in_transaction:
         return ()
-    return list(takewhile(lambda sql: "WITH" not in tokens(sql), queries))
+    return list(takewhile(lambda sql: not _may_be_recursive(sql), queries))
+
+
+def _may_be_recursive(sql: str) -> bool:
+    return "with" in sql.lower() and "WITH" in tokens(sql)  # the first test only saves time
 
 
 def _is_constant(sql: str) -> bool:

@@ -19,6 +19,7 @@ from ..driver.statement import fold
 from ..errors import Error, InterfaceError
 from ..render.values import text_literal
 from ..sql_text import CLOSED_STRING
+from ..storage.segments import Frames
 from .changes import DELETE, INSERT, UNKNOWN, UNREADABLE, UPDATE, Change, Key, RowChanges, changed_columns
 from .history import Step, history
 from .log import Log, open_newest
@@ -119,12 +120,15 @@ class Selection:
         ]
         if goes_back and len(transactions) < self.last:
             return None
+        # A transaction that writes only the first page may have no change to show, like the one after a large commit.
+        only_first_page = {event.index for event in log.events if _writes_only_first_page(event.frames)}
+        shows_all = self._takes_all and only_first_page.isdisjoint(transactions[-self.last :])
         count = self.last
         while True:
             begin = transactions[-count] if count < len(transactions) else first
             left_out = LeftOut()
             steps = self._between(log, begin, last, left_out)
-            if self._takes_all and count == self.last:
+            if shows_all and count == self.last:
                 begun = list(islice(steps, 1))
                 steps = chain(begun, steps)
                 if not (left_out.noise or (self.hides_noise and any(product_of(one.tables) for one in begun))):
@@ -214,6 +218,10 @@ class Selection:
                 end = _end(self.since, self.until)
                 last = max([index for index in log.ends if (log.bounds(index)[0] or 0.0) <= end], default=log.first - 1)
         return first, last
+
+
+def _writes_only_first_page(frames: Frames | None) -> bool:
+    return frames is not None and len(frames.numbers) == 1 and frames.numbers[0] == 1
 
 
 @lru_cache(maxsize=64)

@@ -266,6 +266,20 @@ def test_protected_commits_leave_no_wal_and_no_mark(fresh_cluster: ClusterFactor
         assert connection.describe().weight == 0
 
 
+def test_the_write_that_changes_nothing_disturbs_neither_history_nor_undo(fresh_cluster: ClusterFactory) -> None:
+    cluster = fresh_cluster(2, latency_ms=STEADY_LATENCY_MS)
+    servers, home = ",".join(cluster.addresses), cluster.nodes[0].home
+    numbers = "WITH s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s LIMIT 600)"
+    script = f"CREATE TABLE t (n INTEGER PRIMARY KEY); {numbers} INSERT INTO t SELECT i FROM s; DELETE FROM t WHERE n"
+    assert within("-s", servers, "d", script).code == 0
+    last = within("history", "d", "--directory", home, "--last", "1", "-f", "list").stdout.splitlines()
+    assert (len(last), last[0]) == (600, Facts("delete"))
+    entry = int(last[0].partition("|")[0])
+    undo = within("history", "d", "--directory", home, "--undo", f"{entry}..{entry + 1}")
+    assert within("-s", servers, "d", stdin=undo.stdout).code == 0
+    assert within("-s", servers, "d", "SELECT count(*) FROM t").stdout == "600\n"
+
+
 def test_a_commit_too_large_for_a_reader_gets_none(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(2, latency_ms=STEADY_LATENCY_MS)
     with Session(cluster.addresses, "d", create=True, limits=Limits(step=30)) as session:

@@ -159,8 +159,8 @@ class LargeCommits:
         check = f"SELECT 1 {_COUNTS} WHERE {is_large}; "
         try:
             return execute(first + check + commit, params)
-        except RowsYielded:  # the row of the check ends the request
-            pass
+        except RowsYielded as stop:  # the row of the check ends the request
+            stop.with_traceback(None)  # which would keep the caller's rows in memory
         except ProgrammingError as error:
             error.message = error.message.replace(check, "")  # a text without its closing quote has swallowed it
             raise
