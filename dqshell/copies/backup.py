@@ -28,6 +28,7 @@ from ..storage.header import SCHEMA_VERSION
 from ..storage.pages import Sizes
 from ..storage.source import PIECE
 from .dump import fetch, no_database
+from .followers import Followers
 
 if TYPE_CHECKING:
     from ..datadir.data_places import DataPlace
@@ -72,11 +73,18 @@ def publish(main: Draft, note: Draft, progress: Progress, database: str, node: s
 
 
 def back_up(
-    connection: Connection, database: str, path: str, *, role: str, progress: Progress, leader_of: Target | None = None
+    connection: Connection,
+    database: str,
+    path: str,
+    *,
+    role: str,
+    progress: Progress,
+    leader_of: Target | None = None,
+    followers: Followers | None = None,
 ) -> Manifest:
     """Copy the node's database to the file `path`, and its description to PATH.json.
 
-    At the end, both files exist, or neither. `leader_of`: see `dump`.
+    At the end, both files exist, or neither. `leader_of`, `followers`: see `dump`.
     Raises Refused if a file exists, NotLeader, Error if the copy fails its check, and otherwise as `fetch` does.
     """
     for log in (path + "-wal", path + "-journal"):
@@ -88,7 +96,9 @@ def back_up(
         try:
             wal = _private(wal_path)
             try:
-                fetch(connection, database, main.file, wal, progress, leader_of, rows_to=main.partial)
+                fetch(
+                    connection, database, main.file, wal, progress, leader_of, rows_to=main.partial, followers=followers
+                )
             finally:
                 close(wal)
             _merge(main.partial, progress)

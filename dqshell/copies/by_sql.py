@@ -1,18 +1,19 @@
 """Copy a database from the leader with queries instead of DUMP: page by page, or row by row.
 
 Pages give the same file as DUMP, but only servers whose SQLite has the table sqlite_dbpage can send them. Rows give the
-same content in a new file, as VACUUM does. The caller keeps a read transaction open, so both show one moment.
+same content in a new file, as VACUUM does. Both are frozen first (see driver/frozen.py), so they show one moment.
 """
 
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Iterator
-from contextlib import closing
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing, contextmanager
 from typing import Any, BinaryIO
 
 from ..driver import Connection
-from ..driver.servers.shrinking import Shape, when_unlocked
+from ..driver.frozen import Frozen, Query
+from ..driver.servers.shrinking import when_unlocked
 from ..driver.statement import fold, quoted
 from ..errors import Error, ProgrammingError
 from ..interrupts import look
@@ -22,9 +23,14 @@ from ..wire.values import Params
 _WIDE = 250  # pages in a row of the result; a server sends each row by itself, which costs more than a page
 _AT_ONCE = 8 * _WIDE  # pages in a result; an interrupt waits for its end
 _PAGES = "WITH RECURSIVE s(n) AS (SELECT ?1 UNION ALL SELECT n + {0} FROM s WHERE n + {0} <= ?2) SELECT {1} FROM s"
-_PAGE = "(SELECT data FROM sqlite_dbpage WHERE pgno = n + {}) AS _"
+_PAGE = "(SELECT data FROM sqlite_dbpage WHERE pgno = n + {number}) AS _"
+_FROZEN_PAGE = "(SELECT c0 FROM {table} WHERE rowid = n + {number}) AS _"
+_ALL_PAGES = Query("SELECT data FROM sqlite_dbpage", 1)
+_SIZE = Query("SELECT * FROM pragma_page_count, pragma_page_size", 2)
 
-_SETTINGS = ("encoding", "page_size", "auto_vacuum", "user_version", "application_id")
+_SETTINGS = ("encoding", "page_size", "auto_vacuum", "user_version", "application_id", "schema_version")
+_ALL_SETTINGS = Query("SELECT * FROM " + ", ".join(f"pragma_{name}" for name in _SETTINGS), len(_SETTINGS))
+_OBJECTS = "SELECT type, name, tbl_name, rootpage, sql FROM sqlite_master ORDER BY rowid"
 _ROWIDS = ("_rowid_", "rowid", "oid")
 
 # Texts travel as hex digits, because the protocol ends them at a NUL. An expression has no declared type, so the server
@@ -32,9 +38,16 @@ _ROWIDS = ("_rowid_", "rowid", "oid")
 _SELECTED = "CASE typeof({0}) WHEN 'text' THEN hex({0}) ELSE {0} END AS _"
 _INSERTED = "CASE typeof(?{0}) WHEN 'text' THEN CAST(from_hex(?{0}) AS TEXT) ELSE ?{0} END"
 
+Freeze = Callable[[Sequence[Query], object], Frozen | None]
+"""`driver.frozen.freeze` for the leader and the database at hand."""
+
 
 def _query(leader: Connection, sql: str, params: Params = ()) -> Rows:
     return when_unlocked(leader, lambda: leader.query(sql, params))
+
+
+def _ask(leader: Connection, sql: str, *params: str) -> list[Any]:
+    return _query(leader, sql, params).fetchall()
 
 
 def sends_pages(leader: Connection) -> bool:
@@ -46,25 +59,54 @@ def sends_pages(leader: Connection) -> bool:
     return True
 
 
-def copy_pages(leader: Connection, shape: Shape, file: BinaryIO, copied: Callable[[int], object]) -> None:
-    """Write all pages into the file. `copied` is called with the bytes so far. Raises DatabaseError, OSError."""
-    wide = min(_WIDE, shape.pages)
-    sql = _PAGES.format(wide, ",".join(map(_PAGE.format, range(wide))))
-    size = 0
-    for first in range(1, shape.pages + 1, _AT_ONCE):
-        for rows in _query(leader, sql, (first, min(first + _AT_ONCE - 1, shape.pages))):
-            for row in rows:
-                size += file.write(b"".join([page for page in row if isinstance(page, bytes)]))  # NULL after the last
-            copied(size)
-    if size != shape.pages * shape.page_size:
-        raise Error(f"{leader.address} sent {size:,} bytes for {shape.pages:,} pages")
+@contextmanager
+def _transaction(leader: Connection) -> Iterator[None]:
+    """A read transaction, for what cannot be frozen. After a failure, the caller must close the connection."""
+    when_unlocked(leader, lambda: leader.exec("BEGIN"))
+    yield
+    when_unlocked(leader, lambda: leader.exec("ROLLBACK"))
 
 
-def copy_rows(leader: Connection, path: str, progress: Callable[[str], object]) -> None:
+def copy_pages(
+    leader: Connection,
+    freeze: Freeze,
+    file: BinaryIO,
+    begun: Callable[[Connection], object],
+    copied: Callable[[int, int], object],
+) -> None:
+    """Write all pages into the file. Raises DatabaseError, OSError.
+
+    When the moment of the copy is fixed, `begun` is called with the connection that will carry it. `copied` is called
+    with the bytes so far and in all.
+    """
+
+    def copy(source: Connection, size_sql: str, page_sql: str, table: str = "") -> None:
+        [(pages, page_size)] = _ask(source, size_sql)
+        begun(source)
+        wide = min(_WIDE, pages)
+        sql = _PAGES.format(wide, ",".join(page_sql.format(table=table, number=number) for number in range(wide)))
+        size = 0
+        for first in range(1, pages + 1, _AT_ONCE):
+            for rows in _query(source, sql, (first, min(first + _AT_ONCE - 1, pages))):
+                for row in rows:  # the last one ends with NULLs
+                    size += file.write(b"".join([page for page in row if isinstance(page, bytes)]))
+                copied(size, pages * page_size)
+        if size != pages * page_size:
+            raise Error(f"{leader.address} sent {size:,} bytes for {pages:,} pages")
+
+    if frozen := freeze([_SIZE, _ALL_PAGES], None):
+        with frozen.connection:
+            copy(frozen.connection, frozen.queries[0], _FROZEN_PAGE, frozen.tables[1])
+    else:
+        with _transaction(leader):
+            copy(leader, _SIZE.sql, _PAGE)
+
+
+def copy_rows(leader: Connection, freeze: Freeze, path: str, progress: Callable[[str], object]) -> None:
     """Make the same database in the empty file `path`. Raises DatabaseError, Error."""
     try:
         with closing(sqlite3.connect(path, isolation_level=None)) as copy:
-            _RowCopy(leader, copy, progress).run()
+            _RowCopy(leader, copy, progress).run(freeze)
     except (sqlite3.Error, UnicodeEncodeError) as error:
         raise Error(
             f"the database must be copied row by row, and SQLite {sqlite3.sqlite_version} on this machine failed: "
@@ -81,49 +123,71 @@ class _RowCopy:
         self._copy = copy
         self._progress = progress
 
-    def run(self) -> None:
+    def run(self, freeze: Freeze) -> None:
+        leader = self._leader
+        [(version,)] = _ask(leader, "PRAGMA schema_version")
+        objects, columns, queries = self._plan()
+        if frozen := freeze(queries, version):
+            with frozen.connection:
+                self._make(frozen.connection, objects, columns, frozen.queries)
+        else:
+            with _transaction(leader):
+                objects, columns, queries = self._plan()
+                self._make(leader, objects, columns, [query.sql for query in queries])
+
+    def _plan(self) -> tuple[list[Any], dict[str, list[str]], list[Query]]:
+        """The rows of the schema, the columns of each table, and the queries: for the settings, and for each table."""
+        objects = _ask(self._leader, _OBJECTS)
+        names = [name for kind, name, _, root, _ in objects if kind == "table" and root]
+        names.sort(key=lambda name: name == "sqlite_sequence")  # other INSERTs change it
+        columns = {name: self._columns(name) for name in names}
+        queries = [
+            Query(f"SELECT {', '.join(map(_SELECTED.format, own))} FROM main.{quoted(name)}", len(own))
+            for name, own in columns.items()
+        ]
+        return objects, columns, [_ALL_SETTINGS, *queries]
+
+    def _columns(self, table: str) -> list[str]:
+        found = _ask(self._leader, "SELECT name, hidden FROM pragma_table_xinfo(?, 'main')", table)
+        columns = [quoted(name) for name, is_generated in found if not is_generated]
+        if not _ask(self._leader, "SELECT 1 FROM pragma_index_info(?, 'main')", table):  # it has rows for WITHOUT ROWID
+            taken = {fold(name) for name, _ in found}
+            columns += [name for name in _ROWIDS if name not in taken][:1]
+        return columns
+
+    def _make(self, source: Connection, objects: list[Any], columns: dict[str, list[str]], queries: list[str]) -> None:
         copy = self._copy
         copy.create_function("from_hex", 1, bytes.fromhex)
-        for name in _SETTINGS:
-            [(value,)] = self._ask(f"PRAGMA {name}")
+        [(*settings, version)] = _ask(source, queries[0])
+        for name, value in zip(_SETTINGS[:-1], settings, strict=True):
             copy.execute(f"PRAGMA {name}={value!r}")
         # With writable_schema, SQLite's own tables can be created like others.
         for setting in ("journal_mode=OFF", "synchronous=OFF", "ignore_check_constraints=ON", "writable_schema=ON"):
             copy.execute(f"PRAGMA {setting}")
         copy.execute("BEGIN")
-        objects = self._ask("SELECT type, name, tbl_name, rootpage, sql FROM sqlite_master ORDER BY rowid")
-        tables = [(name, sql) for kind, name, _, root, sql in objects if kind == "table" and root]
-        for name, sql in sorted(tables, key=lambda table: table[0] == "sqlite_sequence"):  # other INSERTs change it
+        creating = {name: sql for kind, name, _, _, sql in objects if kind == "table"}
+        for name, select in zip(columns, queries[1:], strict=True):
             if not copy.execute("SELECT 1 FROM sqlite_master WHERE name = ?", [name]).fetchall():
-                copy.execute(sql)
+                copy.execute(creating[name])
             copy.execute(f"DELETE FROM {quoted(name)}")
-            self._fill(name)
+            self._fill(name, columns[name], _rows(source, select))
         for kind, _, _, _, sql in objects:
             if kind == "index" and sql is not None:
                 copy.execute(sql)
         # Views, triggers and virtual tables have no pages. So this SQLite need not know their functions and modules.
         copy.executemany("INSERT INTO sqlite_master VALUES (?, ?, ?, ?, ?)", [one for one in objects if not one[3]])
-        [(version,)] = self._ask("PRAGMA schema_version")
         copy.execute(f"PRAGMA schema_version={version}")
         copy.execute("COMMIT")
 
-    def _fill(self, table: str) -> None:
+    def _fill(self, table: str, columns: list[str], rows: Iterator[Any]) -> None:
         self._progress(f"copying the rows of {table} from {self._leader.address}")
-        found = self._ask("SELECT name, hidden FROM pragma_table_xinfo(?, 'main')", table)
-        columns = [quoted(name) for name, is_generated in found if not is_generated]
-        if not self._ask("SELECT 1 FROM pragma_index_info(?, 'main')", table):  # it has rows for WITHOUT ROWID
-            taken = {fold(name) for name, _ in found}
-            columns += [name for name in _ROWIDS if name not in taken][:1]
-        select = f"SELECT {', '.join(map(_SELECTED.format, columns))} FROM main.{quoted(table)}"
         values = ", ".join(map(_INSERTED.format, range(1, len(columns) + 1)))
         # ABORT overrides the table's own rule, which might drop a row without an error.
         insert = f"INSERT OR ABORT INTO {quoted(table)} ({', '.join(columns)}) VALUES ({values})"
-        self._copy.executemany(insert, self._rows(select))
+        self._copy.executemany(insert, rows)
 
-    def _rows(self, sql: str) -> Iterator[Any]:
-        for rows in _query(self._leader, sql):
-            look()
-            yield from rows
 
-    def _ask(self, sql: str, *params: str) -> list[Any]:
-        return _query(self._leader, sql, params).fetchall()
+def _rows(source: Connection, sql: str) -> Iterator[Any]:
+    for rows in _query(source, sql):
+        look()
+        yield from rows

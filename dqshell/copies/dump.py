@@ -5,7 +5,7 @@ This is the only place that asks for a user's database on servers where DUMP may
     node      database                        how
     leader    large, and never vacuumed       DUMP
     leader    any other                       its pages by SQL, if the server can; otherwise as for a follower
-    follower  safe, as its leader tells       DUMP
+    follower  safe, as its leader tells       DUMP; if it may have been vacuumed, once the node has caught up
     follower  not known to be safe            refused; but a backup takes a leader's rows by SQL
 """
 
@@ -14,6 +14,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
+from functools import partial
 from time import monotonic
 from typing import BinaryIO
 
@@ -24,28 +25,34 @@ from ..driver import SPARE, Connection, Network
 from ..driver.crashes import may_ask_another, suspected
 from ..driver.current import Voters
 from ..driver.databases import apply_log, found_by
+from ..driver.frozen import freeze
 from ..driver.servers import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, check_database, identify
 from ..driver.servers.shrinking import Shape, when_unlocked
 from ..errors import (
+    Abandoned,
     Busy,
     DatabaseClosed,
     DatabaseError,
     EndangersServer,
     Error,
+    Interrupted,
     LeadershipLost,
     NotLeader,
     OutcomeUnknown,
     ProgrammingError,
     ReadCutOff,
+    TimedOut,
 )
 from ..interrupts import sleep
 from ..storage.header import MAGIC
 from ..wire.messages import Failure, QuerySql
 from .by_sql import copy_pages, copy_rows, sends_pages
+from .followers import Followers
 
 _TELL = 0.1  # seconds between two progress messages
 _PAUSE = 0.1  # seconds before the voters are asked again
 _BUSY = 5  # SQLite's code
+_OTHER_WAYS = "On its machine, backup --directory DIR copies it without asking the node. dump --unsafe takes the risk."
 
 
 def dump(
@@ -56,21 +63,25 @@ def dump(
     leader_of: Target | None = None,
     replace: bool = False,
     unsafe: bool = False,
+    followers: Followers | None = None,
 ) -> list[tuple[str, int]]:
     """Copy the database's files into `directory`, as DATABASE and DATABASE-wal. Returns their paths and sizes in bytes.
 
     Creates the directory if necessary, and leaves no file unless both are complete. `leader_of`: the cluster that the
     node must lead when the copy begins, so that it contains everything committed before. `replace`: overwrite existing
     files; otherwise they raise Refused. `unsafe`: ask also if that may crash the node; otherwise that raises
-    EndangersServer. Also raises ReadCutOff, NotLeader, ProgrammingError if the database does not exist, and Error if a
-    file cannot be written.
+    EndangersServer. `followers` waits for a node that does not lead, where that is necessary; without it, such a node
+    is refused. Also raises ReadCutOff, NotLeader, ProgrammingError if the database does not exist, and Error if a file
+    cannot be written.
     """
     check_database(database)
     path = os.path.join(directory, database.replace("/", "%2F"))
     with explained("make", directory):
         os.makedirs(directory or ".", exist_ok=True)
     with Draft(path, replace) as main, Draft(path + "-wal", replace) as wal:
-        sizes = fetch(connection, database, main.file, wal.file, progress, leader_of, unsafe=unsafe)
+        sizes = fetch(
+            connection, database, main.file, wal.file, progress, leader_of, unsafe=unsafe, followers=followers
+        )
         main.sync()
         wal.publish()  # first, because the main file alone looks complete, but lacks the latest changes
         main.publish()
@@ -89,6 +100,7 @@ def fetch(
     unsafe: bool = False,
     rows_to: str = "",
     has_it: bool = False,
+    followers: Followers | None = None,
 ) -> tuple[int, int]:
     """Write the node's copy of the database into two files. Returns their sizes. Memory use does not depend on them.
 
@@ -100,7 +112,7 @@ def fetch(
     if leader_of is not None:
         _confirm_leader(connection, leader_of, progress)
     try:
-        copy = _Copy(connection, database, (main, wal), progress, begun)
+        copy = _Copy(connection, database, (main, wal), progress, begun, followers)
         sizes = copy.run(leader_of is not None, unsafe, rows_to, has_it)
     except OutcomeUnknown as error:
         error.message += "; the copy was incomplete, and was deleted"
@@ -161,6 +173,16 @@ class NotSafe(EndangersServer):
     is_passing = False
 
 
+class NeedsMark(NotSafe):
+    """A follower may lag, and the write that would tell is not allowed."""
+
+
+class Lags(NotSafe):
+    """A follower has not caught up in time."""
+
+    is_passing = True
+
+
 class _Copy:
     """One run of `fetch`."""
 
@@ -171,6 +193,7 @@ class _Copy:
         files: tuple[BinaryIO, BinaryIO],
         progress: Progress,
         begun: Callable[[], object],
+        followers: Followers | None,
     ) -> None:
         self._connection = connection
         self._network = Network(connection.timeout, connection.dial)
@@ -178,6 +201,7 @@ class _Copy:
         self._files = files
         self._progress = progress
         self._begun = begun
+        self._followers = followers
         self._told = 0.0
         self._silence = 3 * connection.timeout + 10  # seconds during a copy; enough to tell whether it is the network
 
@@ -196,7 +220,7 @@ class _Copy:
                 raise _not_leading(connection, refusal.message)
             if kind.may(CRASHES_ON_DUMP) and not unsafe:
                 if not leads:
-                    self._check(self._ask_its_leader())
+                    self._check_follower()
                 elif sizes := self._by_sql(rows_to):
                     return sizes
             may_confuse = kind.may(COMPARES_BEGINNINGS) and not leads and not has_it
@@ -222,54 +246,80 @@ class _Copy:
         if shape.danger:
             raise self._refusal(shape.danger, f"A backup from the leader is safe. {shape.cure(self._database)}")
 
-    def _refusal(self, reason: str, advice: str) -> NotSafe:
-        return NotSafe(
+    def _refusal(self, reason: str, advice: str, kind: type[NotSafe] = NotSafe) -> NotSafe:
+        return kind(
             f"{self._connection.address} was not asked for a copy of {self._database!r}: dqlite 1.18.3 and later crash "
             f"when they copy a database that has just shrunk, and {reason}",
             advice=advice,
         )
 
-    def _ask_its_leader(self) -> Shape:
-        """Only a leader runs SQL. Its answer holds for the nodes that follow it."""
-        follower = self._connection
+    def _check_follower(self) -> None:
+        """Only a leader runs SQL. Its answer holds for the nodes that follow it, and have caught up."""
+        follower, why = self._connection, ""
         try:
             if address := follower.leader().address:
                 with self._network.connect(address) as leader:
                     if not any(one.address == follower.address and one.role == SPARE for one in leader.cluster()):
                         leader.open(self._database)
-                        if (shape := Shape.of(leader)).is_blank:
-                            raise no_database(follower, self._database)
-                        return shape
-        except ProgrammingError:
+                        self._check_with(leader)
+                        return
+        except (ProgrammingError, Interrupted, Abandoned):
             raise
         except DatabaseError as error:
             if not may_ask_another(error):
                 raise
-        refusal = self._refusal(
-            "only a leader that this node follows can tell whether it has",
-            "On its machine, backup --directory DIR copies it without asking the node. dump --unsafe takes the risk.",
-        )
+            why = f" ({error.message})"
+        refusal = self._refusal(f"only a leader that this node follows can tell whether it has{why}", _OTHER_WAYS)
         refusal.is_passing = True
         raise refusal
+
+    def _check_with(self, leader: Connection) -> None:
+        address, followers = self._connection.address, self._followers
+        shape = Shape.of(leader)
+        if shape.is_blank:
+            raise no_database(self._connection, self._database)
+        self._check(shape)
+        if shape.was_never_vacuumed:
+            return
+        # An older leader could not delete the mark's database.
+        if followers is None or not identify(leader).may(CRASHES_ON_DUMP):
+            raise self._refusal("nothing shows that this node has caught up", _OTHER_WAYS, NeedsMark)
+        if followers.readonly:
+            reason = "only a write shows that this node has caught up, which a read-only session does not make"
+            raise self._refusal(reason, f"Run it in a session that may write. {_OTHER_WAYS}", NeedsMark)
+        try:
+            followers.wait_for(address, leader.address, self._database, shape.schema_version)
+        except TimedOut:
+            advice = f"Run it again later, or allow more time with --wait. {_OTHER_WAYS}"
+            raise self._refusal("this node has not caught up with the leader", advice, Lags) from None
+        self._check(Shape.of(leader))  # somebody may have run VACUUM while we waited
 
     def _by_sql(self, rows_to: str) -> tuple[int, int] | None:
         """Copy the leader's database with queries. Returns None if DUMP is to be used instead."""
         leader, main = self._connection, self._files[0]
+        frozen = partial(freeze, self._connect_again, self._database)
         with _reading(leader):
             shape = Shape.of(leader)
             if shape.is_large and shape.was_never_vacuumed:
                 return None
             if sends_pages(leader):
-                self._begun()
-                leader.timeout = self._silence
-                copy_pages(leader, shape, main, lambda done: self._tell(done, shape.pages * shape.page_size))
+                copy_pages(leader, frozen, main, self._pages_are_ready, self._tell)
             elif shape.danger and rows_to:
-                copy_rows(leader, rows_to, self._progress)
+                copy_rows(leader, frozen, rows_to, self._progress)
             else:
                 self._check(shape)
                 return None
         main.flush()
         return os.fstat(main.fileno()).st_size, 0
+
+    def _connect_again(self) -> Connection:
+        connection = self._network.connect(self._connection.address)
+        connection.timeout = self._connection.timeout
+        return connection
+
+    def _pages_are_ready(self, source: Connection) -> None:
+        self._begun()
+        source.timeout = self._silence
 
     def _by_dump(self) -> tuple[int, int]:
         connection, files = self._connection, self._files
@@ -307,11 +357,9 @@ class _Copy:
 
 @contextmanager
 def _reading(leader: Connection) -> Iterator[None]:
-    """A read transaction. It holds checkpoints up, so it must not outlive a failure. Raises NotLeader."""
+    """Close the connection after a failure, so that the node keeps no transaction open. Raises NotLeader."""
     try:
-        when_unlocked(leader, lambda: leader.exec("BEGIN"))
         yield
-        when_unlocked(leader, lambda: leader.exec("ROLLBACK"))
     except (NotLeader, DatabaseClosed, LeadershipLost) as error:
         leader.close()
         raise _not_leading(leader, error.message) from None

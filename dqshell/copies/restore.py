@@ -19,10 +19,10 @@ from typing import Any
 from ..cluster.progress import Progress
 from ..driver import Result, Session, Value
 from ..driver.bulk import Bulk, most_rows
-from ..driver.databases import find
+from ..driver.databases import exists, find
 from ..driver.exactly_once.token import TABLE
 from ..driver.schema_changes import change_schema, keeping_copies_safe
-from ..driver.servers import COMPARES_BEGINNINGS
+from ..driver.servers import COMPARES_BEGINNINGS, MIXES_DATABASES
 from ..driver.state import Transaction
 from ..driver.statement import Statement, quoted
 from ..errors import (
@@ -56,7 +56,7 @@ def plan(session: Session, source: SqliteFile, force: bool) -> Restore:
     """Compare the file with the database. Raises Refused if something must not be replaced."""
     if any(table.name == UNFINISHED for table in source.tables):
         raise Refused(f"{source.path} holds only part of an earlier restore: it has a table {UNFINISHED}")
-    restore = Restore(source, session, _tables_and_views(session))
+    restore = Restore(source, session, [] if session.is_missing() else _tables_and_views(session))
     if session.kind.may(COMPARES_BEGINNINGS):
         _check_name(session)
     if not restore.replaces:
@@ -146,17 +146,32 @@ class Restore:
             text += f"; all that {self.database} has now is dropped: {_listed(self.replaces)}"
         return text
 
-    def try_out(self) -> None:
-        """Find out whether the server can make the tables and indexes. Changes nothing. Raises Error."""
+    def try_out(self) -> bool:
+        """Find out whether the server can make the tables and indexes. Changes nothing. Raises Error.
+
+        Any open database will do for that. Returns False if we know none, and opening a new one may harm the server.
+        """
         tables = [table.sql for table in self.source.tables if not table.is_shadow]
         plain = self._plain
+        database: str | None = self.database
+        if plain.is_missing() and plain.kind.may(MIXES_DATABASES):
+            known = (
+                name for name in plain.known_databases if exists(name, plain.node or "", plain.members, plain.network)
+            )
+            database = next(known, None)
+        if database is None:
+            return False
         with plain.network.connect(plain.node or plain.addresses[0]) as leader:
+            leader.open(database)
             try_schema(leader, tables + [sql for _, sql in self.source.indexes], self.source.path, self.database)
+        return True
 
     def carry_out(self, progress: Progress) -> int:
         """Restore the file. Returns the number of rows. Raises Error; for a single transaction, its outcome is that of
         the whole restore."""
         self._progress = progress
+        if self._plain.is_new():
+            self._plain.creation.create()
         if self.in_batches:
             self.try_out()  # a failure would leave a part behind
             self._restore_in_batches()

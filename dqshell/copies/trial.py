@@ -19,7 +19,6 @@ _NAMED = re.compile(rf"CREATE (?:VIRTUAL |UNIQUE )?(\w+) ({QUOTED_NAME}|{STRING}
 
 def try_schema(leader: Connection, statements: Iterable[str], path: str, database: str) -> None:
     """Make the objects as temporary ones, which end with the connection. Raises ProgrammingError, DatabaseError."""
-    leader.open(database)
     leader.exec("PRAGMA temp_store=MEMORY")
     for sql in statements:
         try:

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from ..errors import ProgrammingError, Refused
 from ..wire.messages import ServerInfo
-from .connection import Connection
+from .connection import Connection, Unsent
 from .databases import find
 from .remembered import Databases
 from .reply import Result
@@ -134,12 +134,29 @@ class Creation:
             if reason and creates(statement):
                 advice = "This machine's SQLite has checked it. If the server's is newer, set DQSHELL_CREATE=true."
             raise ProgrammingError(f"there is no database {self._database!r}{reason}", advice=advice)
+        self._check_name()
+        self._announce()
+        self._make(connection)
+
+    def create(self) -> None:
+        """Create a database that is missing or new, for a command whose purpose is to fill it. So the listener is asked
+        only if that may harm the server. Raises Refused, DatabaseError."""
+        assert self._link.connection is not None
+        self._check_name()
+        if self._link.kind.may(MIXES_DATABASES):
+            self._announce()
+        if self._link.is_bare:  # a name that is remembered, or that of a product, was opened without a look
+            with Unsent(self._link.connection):
+                self._make(self._link.connection)
+
+    def _check_name(self) -> None:
         if self._other:
             raise Refused(
                 f"this server would confuse a database {self._database!r} with {self._other!r}",
                 advice="Choose another name. Servers since 1.15.0 compare whole names.",
             )
-        self._announce()
+
+    def _make(self, connection: Connection) -> None:
         self._open(connection)
         self.is_settled = True
         if self._known is not None:

@@ -23,11 +23,12 @@ from .reply import Result
 from .run import BulkWork, Run
 from .servers import DIES_OF_READERS, KEEPS_TRANSACTIONS, Releases, check_database
 from .state import State, TemporaryObjects
-from .statement import Statement
+from .statement import BEGIN, Statement, spans
 
 if TYPE_CHECKING:
     from .exactly_once.journal import Journal
     from .exactly_once.writes import ExactlyOnce
+    from .frozen import FrozenReader, Query
 
 
 class Session:
@@ -41,7 +42,7 @@ class Session:
     listener           receives notices
     same_cluster_only  raise an error, instead of a notice, if a later leader belongs to another cluster
     unsafe             also send statements that are known to crash servers
-    readonly           refuse statements that may change anything
+    readonly           refuse statements that may change anything; BEGIN takes no write lock
     exactly_once       writes carry commit tokens, which settle unknown outcomes (see exactly_once): a statement
                        that was not applied is run again, a transaction that was not applied raises an error
     journal            opens the file for tokens that could not be settled in time
@@ -295,6 +296,8 @@ class Session:
                 advice="It was not sent.",
                 statement=statement.sql,
             )
+        if self.readonly and statement.control == BEGIN:
+            statement = _without_lock(statement)
         if statement.deletes_database:
             self._check_deletion(is_meant=False)
         run = Run(self._state, self.keeper, self.creation, self._once, statement, behind, is_repeated, meanwhile)
@@ -323,6 +326,21 @@ class Session:
         """Whether an open transaction endangers the node for as long as it lasts."""
         return self.transaction.is_open and self.transaction.only_reads and self.kind.may(DIES_OF_READERS)
 
+    def freeze(self, plan: Callable[[], Sequence[Query]]) -> FrozenReader | None:
+        """Freeze the results of long queries, if this server needs that (see frozen.py). Raises as `run` does.
+
+        `plan` returns the queries, and may read the schema for that. None means that the caller must run them itself.
+        """
+        if self.transaction.is_open or self.transaction.is_lost or self.is_missing():
+            return None
+        if not self.kind.may(DIES_OF_READERS):
+            return None
+        from .frozen import FrozenReader
+
+        [(version,)] = self.run("PRAGMA schema_version").fetchall()
+        queries = plan()
+        return FrozenReader.make(self._state.link, queries, version) if queries else None
+
     def in_flight(self) -> Error:
         """The outcome of the running statement if nobody waits for its answer any longer."""
         return interrupted("") if self._run is None else self._run.if_abandoned()
@@ -349,3 +367,12 @@ class Session:
         else:
             return
         raise Refused(reason, advice=advice, statement="PRAGMA delete_database")
+
+
+def _without_lock(begin: Statement) -> Statement:
+    """BEGIN IMMEDIATE or EXCLUSIVE as a plain BEGIN."""
+    words = [(start, text) for start, text, is_comment in spans(begin.sql) if not is_comment and text != ";"]
+    for start, text in words[1:2]:
+        if text.upper() in ("IMMEDIATE", "EXCLUSIVE"):
+            return Statement(begin.sql[:start] + begin.sql[start + len(text) :])
+    return begin

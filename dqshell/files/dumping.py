@@ -1,4 +1,4 @@
-"""Write a database as SQL, as `.dump` does in sqlite3, from a single transaction.
+"""Write a database as SQL, as `.dump` does in sqlite3, as of one moment.
 
 The table of commit tokens is included only if it is named, because its rows have no meaning in another database, or
 later.
@@ -6,21 +6,33 @@ later.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
-from contextlib import suppress
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from typing import NamedTuple
 
 from ..driver import Session
 from ..driver.exactly_once.token import TABLE
+from ..driver.frozen import FrozenReader, Query
 from ..driver.statement import quoted
-from ..errors import Error, InterfaceError, ProgrammingError
+from ..errors import InterfaceError, ProgrammingError
 from ..output.console import Console, safe
 from ..render.literals import Insert
 from ..render.settings import Settings
 from ..render.values import text_literal
+from ..sql.reading import one_moment
 from ..sql.schema import closed
 from .nul_texts import WholeTexts
 
-_SAVEPOINT = "dqshell_dump"  # begins a transaction, or joins the open one
+
+class _Rows(NamedTuple):
+    """The place of a table's rows in a dump. `has_rowid`: the first of the `columns` is the rowid."""
+
+    table: str
+    columns: list[str]
+    has_rowid: bool
+    sql: str
+
+
+_Part = str | _Rows
 
 
 class SqlDump:
@@ -36,24 +48,36 @@ class SqlDump:
         self._options = options
         self._data_only = "data_only" in options
         self._writable_schema = False
+        self._planned: list[_Part] = []
 
     def run(self) -> None:
         """Write the dump. Raises Error."""
-        self._session.run(f"SAVEPOINT {_SAVEPOINT}")
+        self._session.connect()
+        self._check()
+        if frozen := self._session.freeze(self._plan):
+            with frozen:
+                self._write_all(self._planned, frozen)
+        else:
+            with one_moment(self._session):
+                self._write_all(self._parts(), None)
+
+    def _plan(self) -> list[Query]:
+        self._planned = list(self._parts())
+        return [Query(part.sql, len(part.columns)) for part in self._planned if isinstance(part, _Rows)]
+
+    def _write_all(self, parts: Iterable[_Part], frozen: FrozenReader | None) -> None:
+        queries = iter(frozen.queries if frozen else ())
         try:
-            self._check()
-            try:
-                self._run()
-            except BaseException:
-                if not self._data_only:
-                    self._write("ROLLBACK; -- the dump is incomplete\n")
-                raise
-        finally:
-            with suppress(Error):  # the transaction only read
-                if self._session.transaction.is_open:
-                    self._session.run(f"RELEASE {_SAVEPOINT}")
-                elif self._session.transaction.is_lost:
-                    self._session.run("ROLLBACK")
+            for part in parts:
+                if isinstance(part, str):
+                    self._write(part)
+                else:
+                    sql = next(queries) if frozen else part.sql
+                    self._write_rows(part, WholeTexts(frozen or self._session, sql, ["_"] * len(part.columns)))
+        except BaseException:
+            if not self._data_only:
+                self._write("ROLLBACK; -- the dump is incomplete\n")
+            raise
 
     def _check(self) -> None:
         """Refuse a mistyped database name, because its empty dump would look like a backup. Raises InterfaceError.
@@ -67,28 +91,30 @@ class SqlDump:
             if not self._fetch(f"SELECT 1 FROM sqlite_schema AS o WHERE {_like(pattern)} LIMIT 1"):
                 self._console.notice(f"nothing matches {pattern!r}, so the dump does not contain it")
 
-    def _run(self) -> None:
+    def _parts(self) -> Iterator[_Part]:
+        """Yield the dump, as far as the schema tells it."""
+        self._writable_schema = False
         if not self._data_only:
-            self._write("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n")
+            yield "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n"
         which = " OR ".join(map(_like, self._patterns)) or f"tbl_name <> '{TABLE}'"
         tables = self._fetch(
             f"SELECT name, sql FROM sqlite_schema AS o WHERE ({which}) AND type = 'table' AND sql NOT NULL "
             "ORDER BY tbl_name = 'sqlite_sequence', rowid"
         )
         for name, sql in tables:
-            self._table(name, sql)
+            yield from self._table(name, sql)
         if not self._data_only:
             for (sql,) in self._fetch(
                 f"SELECT sql FROM sqlite_schema AS o WHERE ({which}) AND sql NOT NULL "
                 "AND type IN ('index', 'trigger', 'view') ORDER BY rowid"
             ):
-                self._write(sql + ("\n;\n" if "--" in sql else ";\n"))
+                yield sql + ("\n;\n" if "--" in sql else ";\n")
         if self._writable_schema:
-            self._write("PRAGMA writable_schema=OFF;\n")
+            yield "PRAGMA writable_schema=OFF;\n"
         if not self._data_only:
-            self._write("COMMIT;\n")
+            yield "COMMIT;\n"
 
-    def _table(self, name: str, sql: str) -> None:
+    def _table(self, name: str, sql: str) -> Iterator[_Part]:
         schema = ""
         if name == "sqlite_sequence" and "nosys" not in self._options:
             schema = "DELETE FROM sqlite_sequence;\n"
@@ -98,43 +124,47 @@ class SqlDump:
             return
         elif sql.startswith("CREATE VIRTUAL TABLE"):
             if not self._data_only:
-                self._virtual_table(name, sql)
+                yield from self._virtual_table(name, sql)
                 return
         else:
             schema = f"{closed(sql)};\n"
         if not self._data_only:
-            self._write(schema)
-        self._rows(name)
+            yield schema
+        yield self._rows(name)
 
-    def _virtual_table(self, name: str, sql: str) -> None:
-        """Write a virtual table as a row of the schema. Its shadow tables are dumped as ordinary ones, so it must not
+    def _virtual_table(self, name: str, sql: str) -> Iterator[str]:
+        """Yield a virtual table as a row of the schema. Its shadow tables are dumped as ordinary ones, so it must not
         create them."""
         if not self._writable_schema:
-            self._write("PRAGMA writable_schema=ON;\n")
+            yield "PRAGMA writable_schema=ON;\n"
             self._writable_schema = True
         quoted = text_literal(name)
-        self._write(
+        yield (
             "INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)"
             f"VALUES('table',{quoted},{quoted},0,{text_literal(sql)});\n"
         )
 
-    def _rows(self, name: str) -> None:
+    def _rows(self, name: str) -> _Rows:
         columns = [column for (column,) in self._fetch("SELECT name FROM pragma_table_info(?, 'main')", name)]
         # Every page repeats the names, so make them short.
         selected = [f"{quoted(column)} AS _" for column in columns]
-        settings = Settings("insert")
-        settings.table = name
-        settings.lossless = True
-        if "preserve_rowids" in self._options and (rowid := self._rowid(name, columns)):
-            settings.headers = True
+        rowid = self._rowid(name, columns) if "preserve_rowids" in self._options else ""
+        if rowid:
             columns.insert(0, rowid)
             selected.insert(0, rowid)
+        return _Rows(name, columns, bool(rowid), f"SELECT {','.join(selected)} FROM main.{quoted(name)}")
+
+    def _write_rows(self, rows: _Rows, whole: WholeTexts) -> None:
+        settings = Settings("insert")
+        settings.table = rows.table
+        settings.lossless = True
+        if rows.has_rowid:
+            settings.headers = True
         renderer = Insert(settings, self._write)
         renderer.keeps_line_breaks = "newlines" in self._options
-        whole = WholeTexts(self._session, f"SELECT {','.join(selected)} FROM main.{quoted(name)}", ["_"] * len(columns))
         result = whole.run()
         try:
-            renderer.columns(columns)
+            renderer.columns(rows.columns)
             for page in whole.pages(result, renderer.form):
                 renderer.text(page) if isinstance(page, str) else renderer.rows(page)
         finally:

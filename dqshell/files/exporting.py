@@ -5,12 +5,13 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from io import BufferedWriter, TextIOWrapper
 from typing import IO
 
 from ..draft import Draft, explained
 from ..driver import Session
+from ..driver.frozen import Query
 from ..driver.statement import Statement, quoted
 from ..environment import Writer
 from ..errors import Cancelled, InterfaceError, Interrupted
@@ -59,19 +60,32 @@ def export(
     write: Write,
     tell: Callable[[str], object] = str,
     is_table: bool = False,
+    may_freeze: bool = False,
 ) -> None:
     """Write the result of a query. Raises Error.
 
     `tell` is called with what the format cannot hold. `is_table`: first look for texts with a NUL, which servers cut
-    off. This reads all rows once more.
+    off. This reads all rows once more. `may_freeze`: it is no view, which may take any time while writers wait.
     """
     statement = Statement(sql)
     if not (statement.reads and statement.yields_rows):
         raise InterfaceError("only a query that changes nothing can be exported")
+    names = (session.run(f"SELECT * FROM ({statement.sql}\n) LIMIT 0").columns or []) if is_table else []
+    frozen = session.freeze(lambda: [Query(statement.sql, len(names))]) if may_freeze else None
+    with frozen or nullcontext():
+        whole = WholeTexts(frozen or session, frozen.queries[0] if frozen else statement.sql, names)
+        _write_rows(whole, settings, write, tell)
+
+
+def is_view(session: Session, table: str) -> bool:
+    sql = "SELECT 1 FROM sqlite_master WHERE type = 'view' AND name = ? COLLATE NOCASE"
+    return bool(session.run(sql, [table]).fetchall())
+
+
+def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Callable[[str], object]) -> None:
     settings.lossless = True
     renderer = open_renderer(settings, write)
-    names = (session.run(f"SELECT * FROM ({statement.sql}\n) LIMIT 0").columns or []) if is_table else []
-    whole = WholeTexts(session, statement.sql, names)
+    names = whole.names
     if whole.cut and not renderer.keeps_nul:
         cut = ", ".join(names[place] for place in whole.cut)
         tell(f"texts are cut off at a NUL in {cut}; the formats json, jsonl and insert write them completely")

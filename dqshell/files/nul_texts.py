@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ..driver import Result, Session, Value
 from ..driver.statement import quoted
+
+if TYPE_CHECKING:
+    from ..driver.frozen import FrozenReader
 
 _HAS_ONE = "(typeof({0}) = 'text' AND instr({0}, char(0)) > 0)"
 # A third faster, because numbers sort before texts, and blobs after them.
@@ -20,7 +23,7 @@ class WholeTexts:
     query is run.
     """
 
-    def __init__(self, session: Session, sql: str, names: Sequence[str]) -> None:
+    def __init__(self, session: Session | FrozenReader, sql: str, names: Sequence[str]) -> None:
         self._session = session
         self._sql = sql
         self.names = names

@@ -21,7 +21,8 @@ from time import monotonic
 
 from ..cluster.progress import Progress
 from ..cluster.target import Target
-from ..copies.dump import NotSafe, fetch
+from ..copies.dump import Lags, NotSafe, fetch
+from ..copies.followers import Followers
 from ..datadir.data_places import DataPlace
 from ..draft import scratch_file
 from ..driver import SPARE, Connection, Listener
@@ -85,6 +86,7 @@ class _NodeCopy(Pages):
         progress: Progress,
         leader_of: Target | None = None,
         begun: Callable[[], object] = bool,
+        followers: Followers | None = None,
     ) -> None:
         """Make a new copy. The arguments are those of `fetch`, and it raises the same."""
         has_it = bool(self.hashes)
@@ -92,7 +94,7 @@ class _NodeCopy(Pages):
         self.clear()
         self.file.seek(0)
         with scratch_file() as wal:
-            fetch(connection, database, self.file, wal, progress, leader_of, begun, has_it=has_it)
+            fetch(connection, database, self.file, wal, progress, leader_of, begun, has_it=has_it, followers=followers)
             try:
                 self._read(ByteSource(self.file), ByteSource(wal))
             except Damaged as error:
@@ -125,6 +127,7 @@ class Comparison:
     ) -> None:
         self._listener = listener or Listener()
         self._readonly = readonly
+        self._followers = Followers(target, self._listener, readonly)
         self._target = target
         self._database = database
         self._connect = connect
@@ -161,7 +164,7 @@ class Comparison:
                 if was_ready or result.state != SAME:
                     return result
             except _NotCopied as error:
-                result.state, result.problem = UNKNOWN, str(error)
+                result.state, result.problem = error.state, str(error)
                 return result
             except (Interrupted, NoLeader, ProgrammingError):
                 raise
@@ -253,7 +256,7 @@ class Comparison:
             def take() -> None:
                 with _errors_of_node(), suppress(ProgrammingError):  # there is none
                     try:
-                        node.take(connection, self._database, self._progress)
+                        node.take(connection, self._database, self._progress, followers=self._followers)
                     except NotSafe as error:
                         if follows or not error.is_passing:
                             raise
@@ -267,6 +270,14 @@ class Comparison:
 
 class _NotCopied(Exception):
     """A node did not send its copy."""
+
+    state = UNKNOWN
+
+
+class _Behind(_NotCopied):
+    """A node lags too far behind to be asked for a copy."""
+
+    state = BEHIND
 
 
 class _NoMark(Exception):
@@ -287,6 +298,8 @@ def _errors_of_node() -> Iterator[None]:
         yield
     except (Interrupted, ProgrammingError):
         raise
+    except Lags:
+        raise _Behind("it lacks recent transactions") from None
     except Error as error:
         if not may_ask_another(error) or (isinstance(error, NotSafe) and not error.is_passing):
             raise  # it holds for all nodes

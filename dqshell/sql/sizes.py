@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from itertools import chain
 from math import ceil
 from typing import Any
 
+from ..driver.frozen import Query
 from ..render.values import text_literal
 
 Ask = Callable[[str], list[Any]]  # returns the rows of a query
@@ -14,7 +16,8 @@ Ask = Callable[[str], list[Any]]  # returns the rows of a query
 _AT_ONCE = 20  # objects in a query; old servers answer nobody else until it is done
 _PAGE_HEADER = 8  # bytes
 
-_OBJECTS = """SELECT name, type, tbl_name, EXISTS (SELECT 1 FROM pragma_index_info(o.name, 'main'))
+_OBJECTS = """SELECT 'sqlite_schema', 'table', 'sqlite_schema', 0
+    UNION ALL SELECT name, type, tbl_name, EXISTS (SELECT 1 FROM pragma_index_info(o.name, 'main'))
     FROM main.sqlite_master AS o WHERE rootpage"""
 _FILE = "SELECT page_count, freelist_count, page_size FROM pragma_page_count, pragma_freelist_count, pragma_page_size"
 # GROUP BY might sort in a temporary file, which crashes old servers. On a node, the column pgsize has garbage.
@@ -54,20 +57,31 @@ def can_measure(ask: Ask) -> bool:
 
 def measure(ask: Ask) -> Sizes:
     """Read all pages of the database."""
-    [(pages, free, page_size)] = ask(_FILE)
-    objects = [("sqlite_schema", "table", "sqlite_schema", False), *ask(_OBJECTS)]
+    return sizes_from([ask(query.sql) for query in plan(ask)])
+
+
+def plan(ask: Ask) -> list[Query]:
+    """The queries that read all pages."""
+    names = [name for name, *_ in ask(_OBJECTS)]
+    queries = [Query(_FILE, 3), Query(_OBJECTS, 4)]
+    for begin in range(0, len(names), _AT_ONCE):
+        some = names[begin : begin + _AT_ONCE]
+        queries.append(Query(" UNION ALL ".join(_PAGES.format(_names(name)) for name in some), 6))
+    return queries
+
+
+def sizes_from(results: Sequence[list[Any]]) -> Sizes:
+    """Read the results of these queries."""
+    [(pages, free, page_size)], objects, *measured = results
     parts, gain = [], free
-    for begin in range(0, len(objects), _AT_ONCE):
-        some = objects[begin : begin + _AT_ONCE]
-        sql = " UNION ALL ".join(_PAGES.format(_names(name)) for name, *_ in some)
-        for (name, kind, table, is_index), figures in zip(some, ask(sql), strict=True):
-            used, leaves, inner, cells, in_leaves, unused = map(int, figures)
-            room = page_size - _PAGE_HEADER
-            needed = _leaves_needed(in_leaves, room * leaves - unused, room)
-            saved = max(leaves - needed, 0)
-            gain += saved + inner * saved // max(leaves, 1)
-            # The inner pages of an index have entries, too. A table WITHOUT ROWID is stored as an index.
-            parts.append(Part(name, kind, table, cells if is_index else in_leaves, used))
+    for (name, kind, table, is_index), figures in zip(objects, chain(*measured), strict=True):
+        used, leaves, inner, cells, in_leaves, unused = map(int, figures)
+        room = page_size - _PAGE_HEADER
+        needed = _leaves_needed(in_leaves, room * leaves - unused, room)
+        saved = max(leaves - needed, 0)
+        gain += saved + inner * saved // max(leaves, 1)
+        # The inner pages of an index have entries, too. A table WITHOUT ROWID is stored as an index.
+        parts.append(Part(name, kind, table, cells if is_index else in_leaves, used))
     return Sizes(pages, free, page_size, sorted(parts, key=lambda part: (-part.pages, part.name)), gain)
 
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Session
+from dqshell.driver.servers import SEVERAL_DATABASES
 from tests.addresses import NOBODY
 from tests.cli.program import Finished, Running, command, surroundings, within
 from tests.conftest import UNHURRIED_MS
@@ -88,7 +89,7 @@ def test_a_backup_is_made_and_restored_at_the_prompt(servers: str, database: str
     assert (done.code, done.stderr) == (0, "")
     assert count(tmp_path / "copy.db") == 10
     done = within("-s", servers, database, f".restore {tmp_path}/copy.db {database}.copy")
-    assert (done.code, done.stderr) == (0, "")
+    assert done.code == 0, done
     assert within("-s", servers, f"{database}.copy", "SELECT count(*) FROM t").stdout == "10\n"
     done = within("-s", servers, database, f".restore {tmp_path}/copy.db")
     assert done.code != 0
@@ -186,7 +187,8 @@ def test_a_backup_is_restored_under_another_name(servers: str, database: str, tm
     assert done.stdout == f"{path} (1 table, 10 rows) is restored into {again}, in one transaction\n"
     assert within("-s", servers, again, "SELECT * FROM t").code == 1
     done = within("-s", servers, "restore", path, again)
-    assert (done.code, done.stderr) == (0, "")
+    assert done.code == 0, done
+    assert done.stderr == "" or SEVERAL_DATABASES in done.first
     assert done.stdout.startswith(f"{path} was restored into {again}: 10 rows in ")
     query = "SELECT n, hex(data) FROM t"
     assert within("-s", servers, again, query).stdout == within("-s", servers, database, query).stdout

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+import sqlite3
+from contextlib import closing
 from itertools import count
 from typing import TYPE_CHECKING
 
@@ -307,3 +309,60 @@ def test_a_prompt_needs_no_database(cluster: Sandbox, servers: str, new: str, tm
             screen.type(f"{typed}\r")
             screen.wait_for(lambda: sum(line.startswith(shown) for line in screen.lines) > before, shown)  # noqa: B023
     assert within("-s", servers, "-e", "SELECT 1").code == ExitCode.USAGE, "a script names its database"
+
+
+@pytest.fixture
+def file(tmp_path: Path) -> str:
+    """An SQLite file, beside rows.csv."""
+    (tmp_path / "rows.csv").write_text("a\n1\n")
+    with closing(sqlite3.connect(tmp_path / "file.db")) as connection:
+        connection.executescript("CREATE TABLE t (a); INSERT INTO t VALUES (1)")
+    return str(tmp_path / "file.db")
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        "restore FILE NEW",
+        "restore --yes --exactly-once FILE NEW",
+        "NEW|.restore FILE",
+        "import NEW CSV --table t -H",
+        "NEW|.import --csv CSV t",
+    ],
+)
+def test_every_command_that_creates_a_database_gives_the_warning_once(
+    words: str, servers: str, new: str, warning: str, file: str
+) -> None:
+    words = words.replace("NEW", new).replace("FILE", file).replace("CSV", file.replace("file.db", "rows.csv"))
+    done = within("-s", servers, *words.split("|" if "|" in words else " "))
+    assert (done.code, done.stderr.count(SEVERAL_DATABASES)) == (0, bool(warning)), done
+    assert within("-s", servers, new, "SELECT a FROM t").stdout == "1\n"
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        "restore --dry-run FILE NEW",
+        "health --write NEW",
+        "backup NEW FILE.new",
+        "dump --leader NEW -o FILE.new",
+        "compare NEW",
+        "size NEW",
+        "export NEW t",
+        "sessions NEW",
+        "kube top --database NEW",
+    ],
+)
+def test_other_commands_open_no_second_database_where_that_does_harm(
+    words: str, cluster: Sandbox, servers: str, new: str, warning: str, file: str
+) -> None:
+    if not warning:
+        pytest.skip("this server can have several")
+    done = within("-s", servers, *words.replace("NEW", new).replace("FILE", file).split())
+    assert not is_there(cluster, new), done
+    assert (done.code == 0, SEVERAL_DATABASES in done.stderr) == ("restore" in words,) * 2, done
+
+
+def test_restore_warns_also_of_the_name_of_a_product(fresh_cluster, warning: str, file: str) -> None:
+    done = within("-s", fresh_cluster(1).addresses[0], "restore", file, "k8s")
+    assert (done.code, done.stderr.count(SEVERAL_DATABASES)) == (0, bool(warning)), done

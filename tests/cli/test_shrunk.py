@@ -15,7 +15,7 @@ import pytest
 from dqshell.cluster.proofs import wait_until_caught_up
 from dqshell.cluster.target import Target
 from dqshell.copies import dump, restore
-from dqshell.driver import Connection, Listener, Session
+from dqshell.driver import VOTER, Connection, Listener, Session
 from dqshell.driver.exchange import Exchange
 from dqshell.driver.servers.shrinking import GROW
 from dqshell.errors import Cancelled
@@ -23,7 +23,8 @@ from dqshell.sandbox.local import Sandbox
 from dqshell.wire import messages
 from tests.cli.program import Finished, Running, command, surroundings, within
 from tests.conftest import STEADY_LATENCY_MS, UNHURRIED_MS, ClusterFactory, running_sandbox
-from tests.driver.nodes import leader_of, wait_until
+from tests.driver.nodes import leader_of, lone_node, wait_until
+from tests.driver.proxy import Proxy
 from tests.facts import Facts
 
 crashing = pytest.mark.servers(since="1.18.3")
@@ -197,6 +198,45 @@ def test_followers_are_not_copied_until_the_advice_is_followed(is_automatic, nod
 
 
 @crashing
+def test_a_follower_that_has_not_received_the_cure_is_not_copied(
+    fresh_cluster, launcher, free_port, database, tmp_path, monkeypatch
+) -> None:
+    """Its line from the leader goes silent after the VACUUM. So a DUMP would overrun its heap."""
+    cluster, address, copies = fresh_cluster(2, UNHURRIED_MS), f"127.0.0.1:{free_port}", tmp_path / "copies"
+    advice = shrink(cluster, database).stderr
+    # With this latency, it names its leader for a minute after it has last heard of it.
+    with lone_node(3, address, tmp_path / "node", launcher, latency_ms=4000), closing(Proxy(address)) as line:
+        with Connection.connect(cluster.addresses[leader_of(cluster) - 1]) as leader:
+            leader.add(3, line.address)
+            leader.assign(3, VOTER)
+        wait_until_caught_up(line.address, database, Target(cluster.addresses, cluster.network), Listener(), False)
+        for wire in line.wires:
+            wire.cut("silence")
+        follow(cluster, advice)
+        asked: set[tuple[str, str]] = set()
+        ask = Connection.dump
+        monkeypatch.setattr(Connection, "dump", lambda self, name: asked.add((self.address, name)) or ask(self, name))
+        done = run(cluster, "--wait", "1", "compare", database)
+        assert (done.code, done.stdout) == (1, Facts(line.address, "lags behind")), done
+        done = run(cluster, "--wait", "1", "dump", line.address, database, "-o", str(copies))
+        assert (done.code, done.stderr) == (7, Facts(line.address, "has not caught up", "--wait")), done
+        done = run(cluster, "--wait", "1", "backup", "--node", line.address, database, f"{copies}/copy.db")
+        assert (done.code, (line.address, database) in asked, list(copies.iterdir())) == (7, False, []), done
+
+
+@crashing
+def test_a_read_only_session_writes_no_mark_and_backs_up_the_leader(nodes, database, dumps, tmp_path) -> None:
+    follow(nodes, shrink(nodes, database).stderr)
+    node = follower(nodes)
+    for words in (["compare", database], ["dump", node, database, "-o", str(tmp_path)]):
+        done = run(nodes, "--readonly", *words)
+        assert (done.code, done.stderr) == (7, Facts("read-only")), done
+    done = run(nodes, "--readonly", "backup", "--node", node, database, f"{tmp_path}/copy.db")
+    assert (done.code, done.stdout, done.stderr) == (0, Facts("(leader)"), Facts("from the leader instead")), done
+    assert (dumps, rows(tmp_path / "copy.db")) == ([], [(300,)])
+
+
+@crashing
 def test_our_own_vacuum_says_how_to_end_the_danger_for_other_programs(nodes, database) -> None:
     done = shrink(nodes, database)
     assert done.stderr == Facts("warning", "another program")
@@ -257,13 +297,13 @@ def test_a_request_that_kills_a_node_reaches_no_other(
     killed: list[str] = []
     send = Exchange._send
 
-    def kill(self: Exchange, request: bytes, reply_timeout: None) -> None:
+    def kill(self: Exchange, request: bytes, *more, **named) -> None:
         if not any(part in request for part in deadly):
-            return send(self, request, reply_timeout)
+            return send(self, request, *more, **named)
         number = cluster.addresses.index(self.address) + 1
         killed.append(self.address)
         cluster.pause(number)
-        send(self, request, reply_timeout)
+        send(self, request, *more, **named)
         return cluster.kill(number)
 
     monkeypatch.setattr(Exchange, "_send", kill)

@@ -36,7 +36,7 @@ from dqshell.errors import (
     Refused,
 )
 from tests.driver.nodes import leader_of, transfer
-from tests.driver.proxy import Cut, through
+from tests.driver.proxy import Cut, Wire, through
 from tests.facts import Facts
 
 if TYPE_CHECKING:
@@ -128,15 +128,14 @@ def test_a_dump_writes_over_nothing(taken: str, cluster: Sandbox, database: str,
 
 @pytest.mark.parametrize("way", ["fin", "rst", "silence"])
 def test_a_copy_that_is_cut_off_leaves_nothing_behind(
-    way: str, cluster: Sandbox, database: str, tmp_path: Path
+    way: str, cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     fill(cluster, database, 100, 10_000)
     address = cluster.addresses[leader_of(cluster) - 1]
-    with through([address]) as proxies, Network(1.0).connect(address) as connection:
-        connection.leader()
-        proxies[address].wires[-1].arm(Cut("server", 400_000, way))  # type: ignore[arg-type]
-        with pytest.raises(ReadCutOff) as caught:
-            dump(connection, database, str(tmp_path), silence)
+    start = Wire.start  # the copy may use another connection, so all are cut
+    monkeypatch.setattr(Wire, "start", lambda wire: (wire.arm(Cut("server", 400_000, way)), start(wire)))
+    with through([address]), Network(1.0).connect(address) as connection, pytest.raises(ReadCutOff) as caught:
+        dump(connection, database, str(tmp_path), silence)
     assert caught.value.message == Facts("incomplete", "was deleted")
     assert caught.value.node == address
     assert caught.value.exit_code is ExitCode.NOT_APPLIED

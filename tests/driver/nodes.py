@@ -65,10 +65,11 @@ def leader_of(cluster: Sandbox, among: list[int] | None = None) -> int:
 
 
 @contextmanager
-def lone_node(id: int, address: str, directory: Path, launcher: list[str]) -> Iterator[None]:
+def lone_node(id: int, address: str, directory: Path, launcher: list[str], latency_ms: int = 40) -> Iterator[None]:
     """A node that belongs to no sandbox, with whatever data is in the directory."""
     directory.mkdir(exist_ok=True)
-    command = [*launcher, sys.executable, "-IS", str(script.__file__), str(id), address, str(directory), "40", "1"]
+    arguments = [str(id), address, str(directory), str(latency_ms), "1"]
+    command = [*launcher, sys.executable, "-IS", str(script.__file__), *arguments]
     with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
         try:
             assert process.stdout is not None

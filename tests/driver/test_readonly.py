@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from contextlib import closing
 from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.driver import Session
+from dqshell.driver import Limits, Session, connect, dbapi, run_transaction
 from dqshell.driver.exactly_once.journal import Doubt, Journal
 from dqshell.driver.exactly_once.token import CommitToken
 from dqshell.errors import ExitCode, Refused
@@ -69,3 +70,27 @@ def test_reading_goes_on_in_transactions_too(session: Session) -> None:
 @pytest.mark.servers(before="1.12", since="1.18.2")  # the others only explain what reads
 def test_a_write_is_explained(session: Session) -> None:
     assert session.run("EXPLAIN DELETE FROM t").fetchall()
+
+
+@pytest.mark.parametrize("begin", ["BEGIN IMMEDIATE", "/* EXCLUSIVE */ begin--\nexclusive transaction;"])
+def test_begin_takes_no_write_lock(begin: str, session: Session, cluster: Sandbox, database: str) -> None:
+    session.run(begin)
+    assert session.run("SELECT count(*) FROM t").fetchall() == [(0,)]
+    write_at_once(cluster, database)
+    assert session.run("SELECT count(*) FROM t").fetchall() == [(0,)], "it is a transaction all the same"
+    session.run("COMMIT")
+
+
+def test_the_library_takes_no_write_lock(session: Session, cluster: Sandbox, database: str) -> None:
+    def read(connection: dbapi.Connection) -> None:
+        connection.execute("SELECT * FROM t").fetchall()
+        write_at_once(cluster, database)
+
+    with closing(connect(cluster.addresses, database, read_only=True, begin="immediate")) as reader:
+        run_transaction(reader, read)
+        read(reader)
+
+
+def write_at_once(cluster: Sandbox, database: str) -> None:
+    with Session(cluster.addresses, database, limits=Limits(busy=0.0)) as writer:
+        writer.run("INSERT INTO t VALUES (1)")

@@ -39,7 +39,8 @@ def compare(
     behind has --wait seconds to catch up; if it does not, or does not answer, the exit code is 1.
 
     Before it calls a node different, it writes a mark that changes no row and no table, and checks that the node
-    applies it. With --readonly, a difference counts only while others write.
+    applies it. With --readonly, a difference counts only while others write. From dqlite 1.18.3 on, a large database
+    that may have been vacuumed needs such a mark before any copy; then --readonly exits with 7.
 
     To answer, a node copies the whole database in its memory, and serves nobody meanwhile. One node after another is
     asked, and the leader once for each, unless something seems to differ. Run it when there is little to do.

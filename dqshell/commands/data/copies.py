@@ -11,9 +11,12 @@ from typing import TYPE_CHECKING, TypeVar
 import click
 
 from ...cluster.target import Target
+from ...copies.dump import NeedsMark
 from ...copies.dump import dump as copy_files
+from ...copies.followers import Followers
 from ...draft import Draft
 from ...driver import Connection
+from ...driver.servers import MIXES_DATABASES, SEVERAL_DATABASES
 from ...driver.transport.dial import check_address
 from ...errors import ConfigurationError, ConnectionDropped, ExitCode, InterfaceError, NotLeader, ReadCutOff
 from ...files.importing.tokens import Tokens
@@ -57,7 +60,8 @@ def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> No
     if os.path.lexists(output) and not os.path.isdir(output):
         raise InterfaceError(f"--output: {output!r} is not a directory")
     database = call.database_named(words[0]) if leader else words[1]
-    for line in dump_files(call.console, call.target, database, None if leader else words[0], output, unsafe=unsafe):
+    node = None if leader else words[0]
+    for line in dump_files(call.console, call.target, database, node, output, unsafe=unsafe, readonly=call.readonly):
         call.console.line(line)
 
 
@@ -69,6 +73,8 @@ def dump_files(
     directory: str = "",
     replace: bool = False,
     unsafe: bool = False,
+    *,
+    readonly: bool,
 ) -> list[str]:
     """Copy a database's main file and WAL from `node` (None: the leader) into a directory. Returns paths and sizes.
 
@@ -83,7 +89,7 @@ def dump_files(
     else:
         address = node if is_node_address(node) else find_node(console, target, node).address
         with target.network.connect(address) as connection:
-            files = copy(connection)
+            files = copy(connection, followers=Followers(target, console, readonly))
     return [f"{path} {size}" for path, size in files]
 
 
@@ -156,12 +162,17 @@ def backup(
         return _extract_past(console, directory, database, path, at)
     target = call.target
     copy = partial(backup.back_up, database=database, path=path, progress=console.progress)
-    if node is None:
-        manifest = _from_leader(console, target, partial(copy, role="leader", leader_of=target))
-    else:
+    manifest = None
+    if node is not None:
         found = find_node(console, target, node)
-        with target.network.connect(found.address) as connection:
-            manifest = copy(connection, role="leader" if found.is_leader else found.role_name or "unknown")
+        role = "leader" if found.is_leader else found.role_name or "unknown"
+        try:
+            with target.network.connect(found.address) as connection:
+                manifest = copy(connection, role=role, followers=Followers(target, console, call.readonly))
+        except NeedsMark as error:
+            console.notice(f"{error.message}; the backup is taken from the leader instead")
+    if manifest is None:
+        manifest = _from_leader(console, target, partial(copy, role="leader", leader_of=target))
     console.line(f"{path}: {_described(manifest)}")
     return None
 
@@ -244,8 +255,8 @@ def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool)
     batches, into a database that does not exist yet. A database with content is replaced only with --force.
 
     Examples:
-      dqshell restore library.db library2
-      dqshell restore --dry-run library.db library2
+      dqshell restore library.db library
+      dqshell restore --force --dry-run library.db library
     """
     from ...copies import backup, restore
     from ...copies.sqlite_file import SqliteFile
@@ -265,7 +276,7 @@ def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool)
             exactly_once=call.exactly_once,
             journal=call.journal,
             consent=console.confirm if call.exactly_once else None,
-            create=True,
+            databases=call.known_databases(),
         ) as session,
     ):
         source.check_values(console.progress)
@@ -276,7 +287,10 @@ def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool)
             console.tell("hint", RESTORES.advice, shown=True)
         plan = restore.plan(session, source, force)
         if dry_run:
-            plan.try_out()
+            if not plan.try_out():
+                console.notice("whether the server can make the tables was not tried: that would create the database")
+            if session.is_missing() and session.kind.may(MIXES_DATABASES):
+                console.notice(SEVERAL_DATABASES)
             console.line(str(plan))
             return
         if plan.replaces:

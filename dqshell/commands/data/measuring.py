@@ -18,7 +18,7 @@ from ...driver import Session
 from ...errors import Error, ProgrammingError
 from ...output.console import Console
 from ...sql.reading import one_moment
-from ...sql.sizes import Sizes, can_measure, measure
+from ...sql.sizes import Sizes, can_measure, measure, plan, sizes_from
 from ..datadir.inspection import readable_size
 
 
@@ -29,13 +29,18 @@ def show_size(session: Session, console: Console) -> None:
         return session.run(sql).fetchall()
 
     console.progress("reading all pages")
-    with one_moment(session):
-        [(version, pages, free)] = ask("SELECT * FROM pragma_schema_version, pragma_page_count, pragma_freelist_count")
-        if not version:
-            name = session.database
-            raise ProgrammingError(f"there is no database {name!r}", advice=console.no_such_database(name))
-        sizes = measure(ask) if can_measure(ask) else None
-    sizes = sizes or _of_copy(session, console, pages, free)
+    [(version, pages, free)] = ask("SELECT * FROM pragma_schema_version, pragma_page_count, pragma_freelist_count")
+    if not version:
+        name = session.database
+        raise ProgrammingError(f"there is no database {name!r}", advice=console.no_such_database(name))
+    if not can_measure(ask):
+        sizes = _of_copy(session, console, pages, free)
+    elif frozen := session.freeze(lambda: plan(ask)):
+        with frozen:
+            sizes = sizes_from([frozen.run(sql).fetchall() for sql in frozen.queries])
+    else:
+        with one_moment(session):
+            sizes = measure(ask)
     console.progress("")
 
     lines: list[tuple[str, str, str | None, int | None, int]] = [

@@ -228,7 +228,10 @@ def export(
     with call.session(database) as session:
         text = str(query) if table is None else exporting.all_rows(session, table)
         is_table = table is not None  # do not run a query twice, because it may take long
-        export = partial(exporting.export, session, text, settings, tell=console.notice, is_table=is_table)
+        may_freeze = table is not None and not exporting.is_view(session, table)
+        export = partial(
+            exporting.export, session, text, settings, tell=console.notice, is_table=is_table, may_freeze=may_freeze
+        )
         check = partial(check_reads, session, console)
         if path is None:
             export(console.write)

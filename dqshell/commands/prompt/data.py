@@ -165,7 +165,8 @@ def _dump(shell: Shell, *words: str, **options: object) -> None:
 
     if len(words) in (1, 2) and is_node_address(words[0]):
         console, database = shell.console, _chosen(shell, *words[1:])
-        files = dump_files(console, Target.of(shell.session), database, words[0], replace="force" in options)
+        target, readonly = Target.of(shell.session), shell.session.readonly
+        files = dump_files(console, target, database, words[0], replace="force" in options, readonly=readonly)
         for line in files if console.is_for_a_person else ["OK"]:
             console.line(line)
         return
@@ -200,7 +201,7 @@ def _restore(
     shows what would be done.
 
     Examples:
-      .restore library.db library2
+      .restore library.db library
     """
     from ..data.copies import restore
 

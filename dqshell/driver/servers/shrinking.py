@@ -7,7 +7,8 @@ danger out in two cases, unless auto_vacuum is on, with which any transaction ca
     never vacuumed  Each CREATE and each VACUUM counts in the schema's version, and that equals the number of objects.
                     After our own ALTER or DROP, it is higher by a multiple of _LEAP (see driver.schema_changes).
     1,000 pages     VACUUM writes every page that remains, and a database grows by writing pages. So there was a
-                    checkpoint, unless a reader held it up. Only a leader has readers.
+                    checkpoint, unless a reader held it up. Only a leader has readers. But a follower may not have
+                    come that far yet (see copies/followers.py).
 """
 
 from __future__ import annotations
@@ -67,6 +68,7 @@ class Shape(NamedTuple):
     auto_vacuum: bool
     is_blank: bool
     was_never_vacuumed: bool
+    schema_version: int
 
     @classmethod
     def of(cls, leader: Connection) -> Shape:
@@ -78,7 +80,7 @@ class Shape(NamedTuple):
         """Read the answer to SHAPE."""
         pages, page_size, auto_vacuum, version, is_marked, objects = (int(str(value)) for value in row)
         is_blank = not (version or is_marked)
-        return cls(pages, page_size, bool(auto_vacuum), is_blank, version % _LEAP == objects)
+        return cls(pages, page_size, bool(auto_vacuum), is_blank, version % _LEAP == objects, version)
 
     @property
     def is_large(self) -> bool:
