@@ -1,0 +1,126 @@
+"""Hold today's program against the released ones: `./dev released [COMMIT...] [OPTION OF PYTEST...]`.
+
+For each release, this runs its own tests (see rewriting.py, selection.py and wording.py), and side_by_side.py with the
+installed release. What fails twice is a difference, and only those in differences.py are allowed.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import socket
+import subprocess
+import sys
+import tempfile
+from itertools import takewhile
+from pathlib import Path
+
+from .differences import DIFFERENCES, RELEASES
+from .rewriting import rewrite
+from .selection import select
+from .wording import Wording
+
+HERE = Path(__file__).parent
+ROOT = HERE.parent.parent
+IN_PARALLEL = ["-n", os.environ.get("PYTEST_XDIST_AUTO_NUM_WORKERS", "5"), "--dist", "loadfile"]
+
+
+def main(arguments: list[str]) -> int:
+    named = list(takewhile(lambda word: not word.startswith("-"), arguments))
+    options = arguments[len(named) :]
+    releases = [find_release(name) for name in named or RELEASES]
+    if releases != [RELEASES[0]] and [name for _, name in socket.if_nameindex()] != ["lo"]:
+        sys.exit(
+            "The tests of older releases connect to addresses of others, so they need a network namespace with only "
+            "loopback, which could not be made. Run this as root, or check only the newest: ./dev released newest"
+        )
+    problems = []
+    for release in releases:
+        with tempfile.TemporaryDirectory(prefix="dqshell-") as directory:
+            problems += judge(release, find_differences(release, Path(directory), options), is_complete=not options)
+    print("\n".join(problems) or f"Today's program keeps the promises of {', '.join(releases)}.")
+    return 1 if problems else 0
+
+
+def find_release(name: str) -> str:
+    """The release that an argument names. Exits if there is none, or if this copy of the repository lacks it."""
+    found = [release for release in RELEASES if name.startswith(release)]
+    if not found and name != "newest":
+        sys.exit(f"{name} is not a release. These are: {', '.join(RELEASES)}; the first is also called newest.")
+    release = (found or RELEASES)[0]
+    if subprocess.run(f"git cat-file -e {release}", shell=True, cwd=ROOT, capture_output=True, check=False).returncode:
+        sys.exit(
+            f"The release {release} is not in this copy of the repository, so nothing was checked. In a shallow clone, "
+            "run: git fetch --unshallow. A tarball has no history: install git, and clone the repository."
+        )
+    return release
+
+
+def find_differences(release: str, directory: Path, options: list[str]) -> set[str]:
+    """The names of the tests that fail."""
+    tree, installed, home = directory / "tree", directory / "installed", directory / "home"
+    tree.mkdir()
+    home.mkdir()
+    archive = subprocess.run(["git", "archive", release], cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout
+    subprocess.run(["tar", "-x"], input=archive, cwd=tree, check=True)
+    pip = [
+        sys.executable,
+        "-m",
+        "pip",
+        "--disable-pip-version-check",
+        "install",
+        "--quiet",
+        "--root-user-action=ignore",
+    ]
+    subprocess.run([*pip, "--no-index", "--no-deps", "--no-build-isolation", "--target", installed, tree], check=True)
+    rewrite(tree, Wording.of_package(tree / "dqshell"))
+    tests = select(tree)
+    (tree / "tests" / HERE.name).symlink_to(HERE)
+
+    variables = {name: value for name, value in os.environ.items() if not name.startswith("XDG_")}
+    variables |= {"HOME": str(home), "DQSHELL_TEST_RELEASED": str(installed)}
+    print(f"{release}: what it stored and printed", flush=True)
+    failed = run_twice(release, ROOT, [f"tests/{HERE.name}/side_by_side.py"], options, variables)
+    print(f"{release}: its own tests, and the examples of its manual", flush=True)
+    return failed | run_twice(release, tree, tests, ["-p", f"tests.{HERE.name}.today", *options], variables)
+
+
+def run_twice(release: str, root: Path, tests: list[str], options: list[str], variables: dict[str, str]) -> set[str]:
+    """Run tests. A failure that is not on the list may come from a busy machine, so it is tried again, alone."""
+    failed = run(root, tests, [*IN_PARALLEL, "--tb=no", *options], variables)
+    known = {test for test in failed if any(one.covers(release, test) for one in DIFFERENCES)}
+    if failed == known:
+        return known
+    print("Once more, what has failed and is not on the list:", flush=True)
+    return known | run(root, sorted(failed - known), ["--tb=short", *options], variables)
+
+
+def run(root: Path, tests: list[str], options: list[str], variables: dict[str, str]) -> set[str]:
+    with tempfile.TemporaryDirectory() as cache:
+        words = [sys.executable, "-m", "pytest", "-q", "-rN", "-o", f"cache_dir={cache}", *options, *tests]
+        code = subprocess.run(words, cwd=root, env=variables, check=False).returncode
+        if code == 1:
+            return set(json.loads(Path(cache, "v/cache/lastfailed").read_text("utf-8")))
+    if code not in (0, 5):  # 5: the options select none of these tests
+        sys.exit(f"pytest could not run the tests (exit code {code}).")
+    return set()
+
+
+def judge(release: str, failed: set[str], *, is_complete: bool) -> list[str]:
+    """One line for each difference that is not on the list, and, after a complete run, for each needless entry."""
+    problems = [
+        f"{release}: {test} fails. Mend the program; if the release was wrong, say so in {HERE.name}/differences.py."
+        for test in sorted(failed)
+        if not any(one.covers(release, test) for one in DIFFERENCES)
+    ]
+    if is_complete:
+        problems += [
+            f"{release}: {test} does not fail any more. Take it out of {HERE.name}/differences.py."
+            for one in DIFFERENCES
+            for test in one.needless(release, failed)
+        ]
+    return problems
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

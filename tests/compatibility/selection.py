@@ -1,0 +1,95 @@
+"""Find the tests of a release that use only what it has promised: the command line, or the public library."""
+
+from __future__ import annotations
+
+import ast
+import re
+import sys
+from importlib.util import resolve_name
+from pathlib import Path
+
+from .rewriting import LIBRARY_TESTS
+
+# These need other programs or much time, look at the prompt's screen, or test how the release was built.
+_LEFT_OUT = re.compile(
+    r"tests/(bench|deb|partitions|peers|repl|soak)/.*|.*/test_(campaign|completions|counter|man|package|pyz|units)\.py"
+)
+_PROGRAM = {"tests.cli.program.command", "tests.cli.program.within"}
+_REPLACES = "replaces a part of the program"
+
+
+def select(tree: Path) -> list[str]:
+    """The tests in a rewritten release, as pytest names them."""
+    uses: dict[str, set[str]] = {}
+    tests: dict[str, str] = {}
+    for file in sorted((tree / "tests").rglob("*.py")):
+        path = file.relative_to(tree).as_posix()
+        module = path.removesuffix(".py").replace("/", ".")
+        for name, used in _definitions(ast.parse(file.read_bytes()), module):
+            uses.setdefault(f"{module}.{name}", set()).update(used)
+            if file.name.startswith("test_") and name.startswith(("test_", "Test")) and not _LEFT_OUT.fullmatch(path):
+                tests[f"{path}::{name}"] = f"{module}.{name}"
+    return [test for test, name in tests.items() if _is_promised(test, _reached(name, uses))]
+
+
+def _is_promised(test: str, reached: set[str]) -> bool:
+    if _REPLACES in reached or any(name.startswith("tests.repl.") for name in reached):
+        return False
+    if LIBRARY_TESTS.fullmatch(test.partition("::")[0]):
+        return _uses_only_the_library(reached)
+    return bool(reached & _PROGRAM)
+
+
+def _uses_only_the_library(reached: set[str]) -> bool:
+    """The release's private code cannot work on today's objects. Its constants and its sandbox do no harm."""
+    private = {name for name in reached if name.startswith("released.") and not name.rpartition(".")[2].isupper()}
+    sandbox = {name for name in private if name.startswith("released.sandbox.")}
+    is_of_today = bool(sandbox or reached & _PROGRAM) or any(name.startswith("dqshell.") for name in reached)
+    return private == sandbox and is_of_today
+
+
+def _reached(start: str, uses: dict[str, set[str]]) -> set[str]:
+    reached, waiting = set(), [start]
+    while waiting:
+        name = waiting.pop()
+        if name not in reached:
+            reached.add(name)
+            waiting += uses.get(name, ())
+    return reached
+
+
+def _definitions(tree: ast.Module, module: str) -> list[tuple[str, set[str]]]:
+    """The names that a module defines or imports, each with the full names of what it uses."""
+    found = []
+    for node in tree.body:
+        if isinstance(node, ast.ImportFrom):
+            source = resolve_name("." * node.level + (node.module or ""), module.rpartition(".")[0])
+            found += [(name.asname or name.name, {f"{source}.{name.name}"}) for name in node.names]
+        elif isinstance(node, ast.FunctionDef | ast.ClassDef):
+            found.append((node.name, _uses(node, module)))
+        elif isinstance(node, ast.Assign):
+            found += [(target.id, _uses(node, module)) for target in node.targets if isinstance(target, ast.Name)]
+    return found
+
+
+def _uses(definition: ast.stmt, module: str) -> set[str]:
+    folders = module.split(".")[:-1]
+    with_fixtures = [module, *(".".join([*folders[:end], "conftest"]) for end in range(1, len(folders) + 1))]
+    used = set()
+    for node in ast.walk(definition):
+        match node:
+            case ast.Name(name):
+                used.add(f"{module}.{name}")
+            case ast.arg(name) | ast.Call(ast.Attribute(_, "usefixtures"), [ast.Constant(name), *_]):
+                used.update(f"{place}.{name}" for place in with_fixtures)
+            case ast.ImportFrom(source, [imported]):
+                used.add(f"{source}.{imported.name}")
+            case ast.Call(ast.Attribute(_, "setattr"), [owner, *_]) if not _is_of_python(owner):
+                used.add(_REPLACES)
+            case ast.Attribute(owner, name) if re.match("_[a-z]", name) and ast.unparse(owner) != "self":
+                used.add(f"released.{name}")
+    return used
+
+
+def _is_of_python(owner: ast.expr) -> bool:
+    return ast.unparse(owner).partition(".")[0] in sys.stdlib_module_names

@@ -1,0 +1,84 @@
+"""What the rewritten tests of a release call, and the plugin with which pytest runs them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Generator
+from pathlib import Path
+from typing import Any
+
+import pytest
+import released  # type: ignore[import-not-found]
+
+from dqshell.cli.main import run
+from dqshell.environment import Environment
+
+from .wording import Wording
+
+__all__ = ["Environment", "run"]  # for runs inside the process of the tests
+
+_wording = Wording.of_package(Path(released.__file__).parent)
+equal = _wording.equal
+contains = _wording.contains
+
+
+def startswith(found: Any, expected: Any) -> bool:
+    return found.startswith(expected) or _is_reworded(found, expected)
+
+
+def endswith(found: Any, expected: Any) -> bool:
+    return found.endswith(expected) or _is_reworded(found, expected)
+
+
+def _is_reworded(found: Any, expected: Any) -> bool:
+    choices = expected if isinstance(expected, tuple) else [expected]
+    return any(equal(found, choice) for choice in choices)
+
+
+def matches(function: Callable[..., Any], pattern: Any, found: Any, *flags: int) -> bool:
+    return bool(function(pattern, found, *flags)) or _wording.is_message(found, pattern)
+
+
+@pytest.fixture(autouse=True)
+def _without_wording(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    from tests.cli.program import Finished
+
+    finish = Finished.__init__
+
+    def note_stderr(run: Finished, *arguments: Any) -> None:
+        finish(run, *arguments)
+        _wording.stderr.append(run.stderr)
+
+    _wording.stderr.clear()
+    monkeypatch.setattr(Finished, "__init__", note_stderr)
+    if request.path.name == "test_readme.py":
+        monkeypatch.setattr(request.module.Ports, "fits", _lenient(request.module))
+
+
+def _lenient(examples: Any) -> Callable[[Any, str, str], bool]:
+    """Replace the comparison of a screen with an example. The exact one goes first: it tells which node is which."""
+    fits_exactly = examples.Ports.fits
+
+    def shows(example: str, screen: str) -> bool:
+        return _wording.shows(examples._levelled(screen), examples._levelled(example))
+
+    def fits(ports: Any, example: str, screen: str) -> bool:
+        if fits_exactly(ports, example, screen):
+            return True
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(examples, "_matches", shows)
+            return bool(fits_exactly(ports, example, screen))
+
+    return fits
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call() -> Generator[None, None, None]:
+    """End a test where it takes a message apart that now has another form. Up to there, it has passed."""
+    try:
+        return (yield)
+    except (ValueError, IndexError, TypeError, AttributeError, StopIteration):
+        failure = pytest.ExceptionInfo.from_current()
+        if re.search(r"\.(stderr|first)\b", str(failure.traceback[-1].statement)):
+            pytest.skip("the rest depends on the wording of a message")
+        raise

@@ -1,0 +1,106 @@
+"""Compare what a release's test expects with what today's program says, without regard to the words of messages.
+
+A message consists of the program's own words, and of values: addresses, numbers, and the names that the user chose.
+The words may change, but the values must still be there. Everything else is a result, and is compared exactly.
+
+A line counts as a message if it was written to stderr, or if it has a phrase from the source of the release.
+"""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Any
+
+_WORD = re.compile(r"[^\W_]+(?:[._][^\W_]+)*")  # an address or a file's name is one word
+_PHRASE = re.compile(r"\b(?=([A-Z]?[a-z]+[,;:]? [a-z]+)\b)")  # two words of prose; SQL is in capitals
+_MESSAGE = re.compile("(error|warning|notice|hint|detail): ")
+
+
+def texts_in(tree: ast.AST) -> list[str]:
+    return [node.value for node in ast.walk(tree) if isinstance(node, ast.Constant) and isinstance(node.value, str)]
+
+
+class Wording:
+    """The wording of one release. `stderr` has what today's program wrote there during the running test."""
+
+    def __init__(self, texts: Iterable[str]) -> None:
+        source = "\n".join(texts)
+        self._phrases = set(_PHRASE.findall(source))
+        self._words = {word.lower() for word in _WORD.findall(source) if not word[0].isdigit()}
+        self.stderr: list[str] = []
+
+    @classmethod
+    def of_package(cls, package: Path) -> Wording:
+        return cls(text for file in package.rglob("*.py") for text in texts_in(ast.parse(file.read_bytes())))
+
+    def is_prose(self, text: str) -> bool:
+        return not self._phrases.isdisjoint(_PHRASE.findall(text))
+
+    def equal(self, found: Any, expected: Any) -> bool:
+        """`found == expected`, where messages may be reworded, and objects may have new fields at their end."""
+        if found == expected:
+            return True
+        if isinstance(found, bytes) and isinstance(expected, bytes):
+            found, expected = found.decode(errors="replace"), expected.decode(errors="replace")
+        if isinstance(found, str) and hasattr(expected, "facts"):  # see tests/facts.py
+            return self.contains(found, " ".join(expected.facts))
+        if isinstance(found, str) and isinstance(expected, str):
+            return bool(expected) and self._is_reworded(found, expected)
+        if isinstance(found, dict) and isinstance(expected, dict):
+            has_the_keys = set(list(found)[: len(expected)]) == set(expected)
+            return has_the_keys and all(self.equal(found[key], expected[key]) for key in expected)
+        if isinstance(found, list | tuple) and type(found) is type(expected):
+            if found and expected and all(self._stderr_with(line) for line in found):
+                return self._is_reworded("\n".join(found), "\n".join(map(str, expected)))
+            return len(found) == len(expected) and all(map(self.equal, found, expected))
+        return False
+
+    def contains(self, found: Any, expected: Any) -> bool:
+        """`expected in found`, where messages may be reworded."""
+        if isinstance(found, bytes) and isinstance(expected, bytes):
+            found, expected = found.decode(errors="replace"), expected.decode(errors="replace")
+        if isinstance(found, str):
+            return expected in found or self._is_reworded(found, expected)
+        return any(self.equal(item, expected) for item in found)
+
+    def is_message(self, found: Any, pattern: Any) -> bool:
+        """Whether a text that does not match a regular expression is only a message. A pattern has no values."""
+        return isinstance(found, str) and bool(self._stderr_with(found) or (found and self.is_prose(str(pattern))))
+
+    def shows(self, screen: str, example: str) -> bool:
+        """Whether a screen shows what an example of the manual does, in which "..." stands for anything."""
+        if "error:" in screen and "error:" not in example:
+            return False
+        messages = [line for line in example.splitlines() if _MESSAGE.match(line)]
+        others = [line for line in example.splitlines() if line not in messages]
+        has_the_results = self._has_lines(screen, "\n".join(others))
+        return has_the_results and self._has_values(screen, "\n".join(messages))
+
+    def _is_reworded(self, found: str, expected: str) -> bool:
+        if stderr := self._stderr_with(found):
+            return self._has_values(stderr, expected)
+        return bool(found) and self.is_prose(expected) and self._has_lines(found, expected)
+
+    def _has_lines(self, found: str, expected: str) -> bool:
+        """Whether the results among the expected lines are there in their order, and the values of the messages."""
+        rest = iter(found.splitlines())
+        for line in expected.splitlines():
+            if self.is_prose(line):
+                if not self._has_values(found, line):
+                    return False
+            elif line.strip(". ") and not any(all(part in other for part in line.split("...")) for other in rest):
+                return False
+        return True
+
+    def _has_values(self, found: str, message: str) -> bool:
+        return all(word in found for word in _WORD.findall(message) if word.lower() not in self._words)
+
+    def _stderr_with(self, found: Any) -> str:
+        """All that went to stderr, if this is a part of it. A value may have moved to another line."""
+        if not isinstance(found, str) or not found.strip():
+            return ""
+        everything = "".join(self.stderr)
+        return everything if set(found.splitlines()) <= set(everything.splitlines()) else ""
