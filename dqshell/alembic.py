@@ -2,11 +2,13 @@
 
 A batch operation copies a table and drops the old one. With foreign keys, that deletes the rows that refer to it. So
 they are turned off on a connection that migrates. Where that is too late, the driver refuses the DROP TABLE.
+Without them, a DELETE does not cascade, so each commit of such a connection looks for rows without a parent.
 """
 
 from __future__ import annotations
 
 import logging
+from collections import Counter
 from typing import Any
 from weakref import WeakSet
 
@@ -15,10 +17,14 @@ from sqlalchemy import Connection, event
 from sqlalchemy.dialects.sqlite.base import SQLiteDialect
 
 from .driver.foreign_keys import turns_on
-from .driver.statement import Statement
-from .errors import Refused
+from .driver.statement import Statement, quoted
+from .errors import ProgrammingError, counted
 
 _MIGRATED = "dqshell_migrated"
+_ORPHANS = (
+    "after this migration, %s has %s without a parent in %s. Migrations run without foreign keys, so a DELETE does not "
+    "cascade. PRAGMA foreign_key_check lists these rows; delete or update them."
+)
 # The connections and pools that have our listeners. `event.contains` goes by id(), and takes a new one for a freed one.
 _heard: WeakSet[object] = WeakSet()
 _log = logging.getLogger("alembic.ddl.dqlite")
@@ -42,16 +48,52 @@ class Migrations(_ForSQLite):  # type: ignore[misc]
 def _stop_enforcing(connection: object) -> None:
     if not isinstance(connection, Connection) or connection.dialect.driver != "dqlite":
         return  # a script is being written, or it is another database
-    try:
-        connection.connection.cursor().execute("PRAGMA foreign_keys=OFF")
-    except Refused:
-        return  # the transaction has written
+    cursor: Any = connection.connection.cursor()
+    if _is_too_late(cursor):
+        return
+    cursor.execute("PRAGMA foreign_keys=OFF")
     connection.info[_MIGRATED] = True
     if connection not in _heard:
         event.listen(connection, "before_cursor_execute", _keep_off, retval=True)
+        orphans = _Orphans()
+        event.listen(connection, "before_cursor_execute", orphans.note)
+        event.listen(connection, "commit", orphans.warn)
     if connection.engine.pool not in _heard:
         event.listen(connection.engine.pool, "checkin", _discard)
     _heard.update((connection, connection.engine.pool))
+
+
+class _Orphans:
+    """Warns of rows that refer to a missing row, when a connection commits what it has migrated."""
+
+    def __init__(self) -> None:
+        self._has_written = False
+        self._told: set[tuple[str, str, int]] = set()
+
+    def note(self, _: Connection, _cursor: Any, sql: str, *_rest: Any) -> None:
+        self._has_written = self._has_written or Statement(sql).lasts
+
+    def warn(self, connection: Connection) -> None:
+        if not self._has_written or connection.invalidated:
+            return
+        self._has_written = False
+        cursor: Any = connection.connection.cursor()
+        if cursor.connection.session.transaction.is_lost:
+            return  # the commit reports that
+        for (table,) in cursor.execute("SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage").fetchall():
+            try:
+                parents = Counter(row[2] for row in cursor.execute(f"PRAGMA foreign_key_check({quoted(table)})"))
+            except ProgrammingError:  # a foreign key does not fit its parent yet
+                continue
+            for parent, count in parents.items():
+                if (table, parent, count) not in self._told:
+                    self._told.add((table, parent, count))
+                    _log.warning(_ORPHANS, table, counted(count, "row"), parent)
+
+
+def _is_too_late(cursor: Any) -> bool:
+    """Whether PRAGMA foreign_keys would have no effect, because the transaction has done more than read."""
+    return bool(cursor.connection.in_transaction and not cursor.connection.has_only_read)
 
 
 def _discard(_: object, record: Any) -> None:
@@ -61,8 +103,8 @@ def _discard(_: object, record: Any) -> None:
 
 
 def _keep_off(_: Connection, cursor: Any, sql: str, parameters: Any, *_rest: Any) -> tuple[str, Any]:
-    """Warn of the PRAGMA foreign_keys=ON with which many migrations end, instead of failing at it."""
-    if "foreign_keys" in sql.lower() and cursor.connection.in_transaction and not cursor.connection.has_only_read:
+    """Many migrations end with PRAGMA foreign_keys=ON. Say in Alembic's log that it has no effect."""
+    if "foreign_keys" in sql.lower() and _is_too_late(cursor):
         name, argument = Statement(sql).pragma or ("", None)
         if name == "foreign_keys" and turns_on(argument or ""):
             _log.warning("%s has no effect inside a transaction; other connections enforce foreign keys", sql)
