@@ -1,4 +1,4 @@
-"""The releases, and the only differences from them that are allowed. Each one is in the changelog, too."""
+"""The releases, and the only differences from them that are allowed. The changelog tells users about them."""
 
 from __future__ import annotations
 
@@ -9,25 +9,109 @@ RELEASES = ["45629e6", "e150fa5", "d110a99", "0ea4518"]  # the newest first
 
 @dataclass(frozen=True)
 class Difference:
-    """`mended` is the wrong result of the releases. `tests` has those that fail since, with the releases they are of.
+    """`mended` is the wrong result of a release. `tests` has the tests that fail since then, under the newest release
+    in which each one fails. The name of a test stands for all its parameters, and that of a file for all its tests.
 
-    A test is named without its file. Without its parameters, the name stands for all of them.
+    `sometimes`: whether they fail depends on the server's version or on timing, so it is no surprise if they pass.
     """
 
     mended: str
     tests: dict[str, str]
+    sometimes: bool = False
 
     def covers(self, release: str, test: str) -> bool:
-        return any(release in self.tests.get(name, "") for name in _names(test))
+        since = RELEASES[: RELEASES.index(release) + 1]
+        return any(_names(test) & set(self.tests.get(one, "").split()) for one in since)
 
     def needless(self, release: str, failed: set[str]) -> list[str]:
+        """What is listed under this release, but has not failed."""
         names = {name for test in failed for name in _names(test)}
-        return [name for name, releases in self.tests.items() if release in releases and name not in names]
+        return [name for name in self.tests.get(release, "").split() if name not in names and not self.sometimes]
 
 
-def _names(test: str) -> tuple[str, str]:
-    name = test.partition("::")[2]
-    return name, name.partition("[")[0]
+def _names(test: str) -> set[str]:
+    file, _, name = test.partition("::")
+    return {file, name.partition("[")[0]}
 
 
-DIFFERENCES: list[Difference] = []
+DIFFERENCES = [
+    Difference(
+        "Fields, settings and error codes were missing. They were added after the others; these tests allow no more.",
+        {
+            "e150fa5": """test_a_cluster_that_is_well_exits_with_0 test_a_program_gets_an_object_for_each_directory
+                test_every_setting_is_shown_with_its_origin test_every_class_of_a_failure_has_a_row""",
+            "d110a99": "test_the_tree_in_the_docstring_is_the_tree",
+            "0ea4518": "test_the_list_has_every_code",
+        },
+    ),
+    Difference(
+        "Valid input was refused, and now works.",
+        {
+            "e150fa5": """test_a_key_that_comes_late_is_refused_with_its_line test_a_setting_of_sqlite3_is_not_ignored
+                test_a_write_and_a_database_belong_together""",
+            "d110a99": """test_sql_where_the_database_belongs_is_no_database
+                test_sql_behind_a_named_cluster_is_not_taken_for_a_database""",
+            "0ea4518": """test_a_file_in_another_format_is_not_taken_for_csv
+                test_an_object_without_keys_names_no_columns""",
+        },
+    ),
+    Difference(
+        "Damage to the first line of an archive's file went unnoticed. The release cannot read files with the checksum.",
+        {"e150fa5": "tests/archive/test_archive.py test_a_damaged_snapshot_is_named_with_the_way_around_it"},
+    ),
+    Difference(
+        "A message named a node in decimal, which could not be found among the hexadecimal ids on the screen.",
+        {"e150fa5": "test_a_cluster_yaml_that_disagrees_with_the_cluster_is_noticed"},
+    ),
+    Difference(
+        "A mistyped database looked like an empty one, and came into being.",
+        {
+            "e150fa5": "test_nothing_at_all_is_fine",
+            "d110a99": "test_whatever_writes_into_an_empty_database_is_announced",
+            "0ea4518": "test_insecure_is_refused_where_nobody_sees_it",
+        },
+    ),
+    Difference(
+        "A parameter without a value was taken for NULL.",
+        {"d110a99": "test_a_mistyped_command_is_not_told_that_an_address_is_bad_sql"},
+    ),
+    Difference(
+        "Imported numbers were text, so that 9 was more than 10, and an exported NULL came back as an empty text.",
+        {
+            "d110a99": """test_all_of_these_are_the_same_table test_what_was_found_out_is_said
+                test_a_table_that_is_missing_gets_its_columns_from_the_first_record
+                test_values_go_into_typed_columns_as_they_are_meant
+                test_texts_become_what_they_mean_in_a_boolean_or_a_date""",
+        },
+    ),
+    Difference(
+        "REALs lost digits, and blobs were cut at their first zero byte, as in sqlite3.",
+        {
+            "d110a99": """test_every_value_looks_as_in_sqlite3_in_every_mode test_long_results_look_as_in_sqlite3_too
+                test_the_options_of_a_mode_go_with_f test_what_comes_back_is_what_sqlite3_holds
+                test_neither_the_locale_nor_a_missing_buffer_makes_a_difference""",
+        },
+    ),
+    Difference(
+        "A REAL could be stored in a DATETIME column, and crashed the node that read it. Now the schema is read before "
+        "a write, so a frozen node gets only that question, and the outcome is 'not applied' instead of 'unknown'.",
+        {
+            "0ea4518": """tests/cli/test_export.py tests/cli/test_interrupt.py
+                test_124_a_frozen_leader_with_a_limit_for_statements""",
+        },
+    ),
+    Difference(
+        "After a refused BEGIN, the statements of the transaction could run without one.",
+        {"0ea4518": "test_where_it_is_not_allowed_nothing_runs_at_all"},
+    ),
+    Difference(
+        "VACUUM kept old servers from ever making a snapshot again.",
+        {"0ea4518": "test_what_cannot_be_wrapped_is_sent_by_itself"},
+        sometimes=True,
+    ),
+    Difference(
+        "Exit code 7 said that nothing was changed, although some steps were done.",
+        {"0ea4518": "test_two_operators_drain_two_nodes_at_the_same_time"},
+        sometimes=True,
+    ),
+]

@@ -17,7 +17,8 @@ LIBRARY_TESTS = re.compile(r"tests/(driver/.*|test_(alembic|applications|errors|
 
 _TODAY = "tests.compatibility.today"
 _PRIVATE_IMPORT = re.compile(r"\bfrom dqshell\.(?!(driver|driver\.transport|errors) import)")
-_MESSAGES = {"stderr", "first", "message", "advice"}  # attributes of runs and of errors
+_OF_THE_LIBRARY = {"message", "advice", "heard"}  # attributes with messages: of errors, and of the tests' listener
+_MESSAGES = {"stderr", "first", *_OF_THE_LIBRARY}
 
 
 def rewrite(tree: Path, wording: Wording) -> None:
@@ -85,7 +86,12 @@ class _Assertions(ast.NodeTransformer):
             node.keywords = [keyword for keyword in node.keywords if keyword.arg != "match"]
         return node
 
+    def visit_Attribute(self, node: ast.Attribute) -> ast.expr:
+        self.generic_visit(node)
+        return _call("message", node) if node.attr in _OF_THE_LIBRARY and isinstance(node.ctx, ast.Load) else node
+
     def visit_Assert(self, node: ast.Assert) -> ast.Assert:
+        self.generic_visit(node)
         node.test = self._condition(node.test)
         return node
 
@@ -99,7 +105,7 @@ class _Assertions(ast.NodeTransformer):
             case ast.Compare(ast.Tuple(found), [ast.Eq()], [ast.Tuple(expected)]) if _are_pairs(found, expected):
                 pairs = [ast.Compare(one, [ast.Eq()], [other]) for one, other in zip(found, expected, strict=True)]
                 return self._condition(ast.BoolOp(ast.And(), pairs)) if len(pairs) > 1 else self._condition(pairs[0])
-            case ast.Compare(ast.Compare() as found, [ast.Eq()], [ast.Constant(True)]):
+            case ast.Compare(ast.Compare() | ast.Call() as found, [ast.Eq()], [ast.Constant(True)]):
                 return self._condition(found)
             case ast.Compare(found, [_], [_]) if self._counts_words(found):
                 return ast.BoolOp(ast.Or(), [node, ast.Constant(True)])  # it may run a command

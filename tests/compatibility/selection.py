@@ -10,9 +10,10 @@ from pathlib import Path
 
 from .rewriting import LIBRARY_TESTS
 
-# These need other programs or much time, look at the prompt's screen, or test how the release was built.
 _LEFT_OUT = re.compile(
-    r"tests/(bench|deb|partitions|peers|repl|soak)/.*|.*/test_(campaign|completions|counter|man|package|pyz|units)\.py"
+    r"tests/(bench|deb|partitions|peers|soak)/.*|.*/test_(campaign|counter)\.py"  # need other programs, or much time
+    r"|tests/repl/.*|.*/test_(completions|guesses|help|man)\.py"  # only for people
+    r"|.*/test_(imports|package|pyz|units)\.py"  # how the release was built
 )
 _PROGRAM = {"tests.cli.program.command", "tests.cli.program.within"}
 _REPLACES = "replaces a part of the program"
@@ -33,7 +34,7 @@ def select(tree: Path) -> list[str]:
 
 
 def _is_promised(test: str, reached: set[str]) -> bool:
-    if _REPLACES in reached or any(name.startswith("tests.repl.") for name in reached):
+    if _REPLACES in reached or ("tests.screen.Screen" in reached and "test_readme.py" not in test):
         return False
     if LIBRARY_TESTS.fullmatch(test.partition("::")[0]):
         return _uses_only_the_library(reached)
@@ -92,4 +93,5 @@ def _uses(definition: ast.stmt, module: str) -> set[str]:
 
 
 def _is_of_python(owner: ast.expr) -> bool:
-    return ast.unparse(owner).partition(".")[0] in sys.stdlib_module_names
+    module = ast.unparse(owner).partition(".")[0]
+    return module in sys.stdlib_module_names and not module.startswith("_")

@@ -22,6 +22,12 @@ equal = _wording.equal
 contains = _wording.contains
 
 
+def message(value: Any) -> Any:
+    """Note that a text, or each text in a list, is a message of the library."""
+    _wording.messages += [text for text in (value if isinstance(value, list) else [value]) if isinstance(text, str)]
+    return value
+
+
 def startswith(found: Any, expected: Any) -> bool:
     return found.startswith(expected) or _is_reworded(found, expected)
 
@@ -47,9 +53,9 @@ def _without_wording(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyP
 
     def note_stderr(run: Finished, *arguments: Any) -> None:
         finish(run, *arguments)
-        _wording.stderr.append(run.stderr)
+        _wording.messages.append(run.stderr)
 
-    _wording.stderr.clear()
+    _wording.messages.clear()
     monkeypatch.setattr(Finished, "__init__", note_stderr)
     if request.path.name == "test_readme.py":
         monkeypatch.setattr(request.module.Ports, "fits", _lenient(request.module))
@@ -79,6 +85,6 @@ def pytest_runtest_call() -> Generator[None, None, None]:
         return (yield)
     except (ValueError, IndexError, TypeError, AttributeError, StopIteration):
         failure = pytest.ExceptionInfo.from_current()
-        if re.search(r"\.(stderr|first)\b", str(failure.traceback[-1].statement)):
+        if re.search(r"\.(stderr|first|heard)\b", str(failure.traceback[-1].statement)):
             pytest.skip("the rest depends on the wording of a message")
         raise
