@@ -22,7 +22,7 @@ from .wording import Wording
 
 HERE = Path(__file__).parent
 ROOT = HERE.parent.parent
-IN_PARALLEL = ["-n", os.environ.get("PYTEST_XDIST_AUTO_NUM_WORKERS", "5"), "--dist", "loadfile"]
+IN_PARALLEL = ["-n", "5", "--dist", "loadfile"]  # for two cores: most of the time they wait
 
 
 def main(arguments: list[str]) -> int:

@@ -56,7 +56,7 @@ DIFFERENCES = [
         },
     ),
     Difference(
-        "Damage to the first line of an archive's file went unnoticed. The release cannot read files with the checksum.",
+        "Damage to the first line of an archive's file went unnoticed. The release cannot read the new checksum.",
         {"e150fa5": "tests/archive/test_archive.py test_a_damaged_snapshot_is_named_with_the_way_around_it"},
     ),
     Difference(
