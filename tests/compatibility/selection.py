@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ast
 import re
-import sys
 from importlib.util import resolve_name
 from pathlib import Path
 
@@ -85,13 +84,8 @@ def _uses(definition: ast.stmt, module: str) -> set[str]:
                 used.update(f"{place}.{name}" for place in with_fixtures)
             case ast.ImportFrom(source, [imported]):
                 used.add(f"{source}.{imported.name}")
-            case ast.Call(ast.Attribute(_, "setattr"), [owner, *_]) if not _is_of_python(owner):
+            case ast.Call(ast.Attribute(_, "setattr"), [owner, *_]) if not ast.unparse(owner).startswith("logging"):
                 used.add(_REPLACES)
             case ast.Attribute(owner, name) if re.match("_[a-z]", name) and ast.unparse(owner) != "self":
                 used.add(f"released.{name}")
     return used
-
-
-def _is_of_python(owner: ast.expr) -> bool:
-    module = ast.unparse(owner).partition(".")[0]
-    return module in sys.stdlib_module_names and not module.startswith("_")

@@ -1,0 +1,89 @@
+"""The check against released versions overlooks new words, and nothing else."""
+
+from __future__ import annotations
+
+import ast
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from tests.compatibility import check
+from tests.compatibility.differences import RELEASES, Difference
+from tests.compatibility.rewriting import rewrite
+from tests.compatibility.selection import select
+from tests.compatibility.wording import Wording
+
+SOURCE = ["error: ", "there is no table ", " leads already", "line "]
+
+
+@pytest.mark.parametrize(
+    ("assertion", "stdout", "stderr", "holds"),
+    [
+        ("done.stderr == 'error: there is no table books'", "", "error: books was not found", True),
+        ("done.stderr == 'error: there is no table books'", "", "error: a table was not found", False),
+        ("'line 3' in done.stderr", "", "error: in the statement at 4", False),
+        ("'there is no table' in done.stderr", "", "", False),
+        ("done.stderr == ''", "", "notice: something", False),
+        ("'no table' not in done.stderr", "", "error: no table", False),
+        ("done.stderr.count('error') == 2", "", "error: both", True),
+        ("(done.code, done.stderr) == (1, 'error: line 3')", "", "failed at 3", True),
+        ("(done.code, done.stderr) == (7, 'error: line 3')", "", "failed at 3", False),
+        ("done.stdout == 'node1 leads already'", "node1 is the leader", "", True),
+        ("done.stdout == 'node1 leads already'", "node2 is the leader", "", False),
+        ("done.stdout == '1|two words'", "1|two words|", "", False),
+        ("done.stdout.split() == ['1', '2']", "2 1", "", False),
+        ("dict.fromkeys(done.stdout.split()) == {'id': None}", "id new", "", True),
+        ("dict.fromkeys(done.stdout.split()) == {'id': None}", "new id", "", False),
+    ],
+)
+def test_only_the_words_of_messages_may_differ(
+    assertion: str, stdout: str, stderr: str, holds: bool, tmp_path: Path
+) -> None:
+    wording = Wording(SOURCE)
+    wording.messages.append(stderr)
+    statement = ast.parse(rewritten(f"assert {assertion}", tmp_path).read_text()).body[-1]
+    assert isinstance(statement, ast.Assert)
+    names = {"_today": wording, "done": SimpleNamespace(code=1, stdout=stdout, stderr=stderr)}
+    assert bool(eval(ast.unparse(statement.test), names)) == holds
+
+
+def rewritten(text: str, tree: Path) -> Path:
+    """A file with tests of the library, in a release that has the private module driver.state."""
+    file = tree / "tests" / "driver" / "test_it.py"
+    for path, content in {file: text, tree / "dqshell" / "driver" / "state.py": ""}.items():
+        path.parent.mkdir(parents=True)
+        path.write_text(content)
+    rewrite(tree, Wording(SOURCE))
+    return file
+
+
+def test_tests_of_private_parts_are_left_out(tmp_path: Path) -> None:
+    text = """
+from dqshell.driver import Session, state
+def peek(): return state.read()
+def test_public(): Session().run()
+def test_private_module(): Session().run(peek())
+def test_private_attribute(): Session()._link.close()
+def test_replaced(monkeypatch): monkeypatch.setattr(Session, "run", None)
+"""
+    imports = rewritten(text, tmp_path).read_text().splitlines()[:2]
+    assert imports == ["from dqshell.driver import Session", "from released.driver import state"]
+    assert select(tmp_path) == ["tests/driver/test_it.py::test_public"]
+
+
+def test_the_list_must_have_each_difference_and_no_other(monkeypatch: pytest.MonkeyPatch) -> None:
+    newest, listed, older, *_ = RELEASES
+    monkeypatch.setattr(check, "DIFFERENCES", [Difference("It was wrong.", {listed: "test_it"})])
+    failed = {"tests/test_file.py::test_it[1]"}
+    assert check.judge(listed, failed, is_complete=True) == check.judge(older, failed, is_complete=True) == []
+    (unlisted,) = check.judge(newest, failed, is_complete=True)
+    assert "test_it[1] fails" in unlisted
+    (needless,) = check.judge(listed, set(), is_complete=True)
+    assert "test_it does not fail" in needless
+
+
+def test_without_the_history_nothing_is_checked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(check, "ROOT", tmp_path)
+    with pytest.raises(SystemExit, match="git fetch --unshallow"):
+        check.main(["newest"])
