@@ -59,6 +59,7 @@ def find_release(name: str) -> str:
 def find_differences(release: str, directory: Path, options: list[str]) -> set[str]:
     """The names of the tests that fail."""
     tree, installed, home = directory / "tree", directory / "installed", directory / "home"
+    directory.chmod(0o755)  # some tests run the program as another user
     tree.mkdir()
     home.mkdir()
     archive = subprocess.run(["git", "archive", release], cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout

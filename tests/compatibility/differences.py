@@ -36,17 +36,17 @@ def _names(test: str) -> set[str]:
 
 DIFFERENCES = [
     Difference(
-        "Fields, settings and error codes were missing. They were added after the others; these tests allow no more.",
+        "Fields, settings and errors were missing. They were added after the others; these tests allow no more.",
         {
             "e150fa5": """test_a_cluster_that_is_well_exits_with_0 test_a_program_gets_an_object_for_each_directory
                 test_every_setting_is_shown_with_its_origin test_every_class_of_a_failure_has_a_row""",
             "d110a99": "test_the_tree_in_the_docstring_is_the_tree",
-            "0ea4518": "test_the_list_has_every_code",
         },
     ),
     Difference(
-        "Valid input was refused, and now works.",
+        "Harmless input was refused, and now works.",
         {
+            "45629e6": "test_a_mistyped_table_is_an_error",
             "e150fa5": """test_a_key_that_comes_late_is_refused_with_its_line test_a_setting_of_sqlite3_is_not_ignored
                 test_a_write_and_a_database_belong_together""",
             "d110a99": """test_sql_where_the_database_belongs_is_no_database

@@ -122,7 +122,7 @@ class _Assertions(ast.NodeTransformer):
     def _counts_words(self, node: ast.expr) -> bool:
         """Whether this is how often a message has some words, where it has them, or how many lines it has."""
         match node:
-            case ast.Compare() | ast.Call(ast.Name("len") | ast.Attribute(_, "count" | "index")):
+            case ast.Compare() | ast.Call(ast.Name("len") | ast.Attribute(_, "count" | "index" | "endswith")):
                 attributes = {part.attr for part in ast.walk(node) if isinstance(part, ast.Attribute)}
                 return bool(attributes & _MESSAGES) or any(map(self._wording.is_prose, texts_in(node)))
         return False

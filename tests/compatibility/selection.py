@@ -10,12 +10,12 @@ from pathlib import Path
 from .rewriting import LIBRARY_TESTS
 
 _LEFT_OUT = re.compile(
-    r"tests/(bench|deb|partitions|peers|soak)/.*|.*/test_(campaign|counter)\.py"  # need other programs, or much time
-    r"|tests/repl/.*|.*/test_(completions|guesses|help|man)\.py"  # only for people
+    r"tests/(bench|deb|partitions|peers|soak)/.*|.*/test_(campaign|counter|workload)\.py"  # slow, or need more
+    r"|tests/repl/.*|.*/test_(completions|failures|guesses|help|man)\.py"  # only for people
     r"|.*/test_(imports|package|pyz|units)\.py"  # how the release was built
 )
 _PROGRAM = {"tests.cli.program.command", "tests.cli.program.within"}
-_REPLACES = "replaces a part of the program"
+_UNFIT = "replaces a part of the program, or waits for the words of a message"
 
 
 def select(tree: Path) -> list[str]:
@@ -33,7 +33,7 @@ def select(tree: Path) -> list[str]:
 
 
 def _is_promised(test: str, reached: set[str]) -> bool:
-    if _REPLACES in reached or ("tests.screen.Screen" in reached and "test_readme.py" not in test):
+    if _UNFIT in reached or ("tests.screen.Screen" in reached and "test_readme.py" not in test):
         return False
     if LIBRARY_TESTS.fullmatch(test.partition("::")[0]):
         return _uses_only_the_library(reached)
@@ -85,7 +85,9 @@ def _uses(definition: ast.stmt, module: str) -> set[str]:
             case ast.ImportFrom(source, [imported]):
                 used.add(f"{source}.{imported.name}")
             case ast.Call(ast.Attribute(_, "setattr"), [owner, *_]) if not ast.unparse(owner).startswith("logging"):
-                used.add(_REPLACES)
+                used.add(_UNFIT)
+            case ast.Attribute(ast.Attribute(_, "stderr"), "readline"):
+                used.add(_UNFIT)
             case ast.Attribute(owner, name) if re.match("_[a-z]", name) and ast.unparse(owner) != "self":
                 used.add(f"released.{name}")
     return used

@@ -72,7 +72,8 @@ class Wording:
             found, expected = _text(found), _text(expected)
         if isinstance(found, str):
             return expected in found or self._is_reworded(found, expected)
-        return any(self.equal(item, expected) for item in found)
+        # Which side the test expects differs: `"a message" in lines`, but `line in (Facts(...), Facts(...))`.
+        return any(self.equal(expected, one) if hasattr(one, "facts") else self.equal(one, expected) for one in found)
 
     def is_message(self, found: Any, pattern: Any) -> bool:
         """Whether a text that does not match a regular expression is only a message. A pattern has no values."""
