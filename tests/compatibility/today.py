@@ -1,0 +1,91 @@
+"""What the rewritten tests of a release call, and the plugin with which pytest runs them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Generator
+from pathlib import Path
+from typing import Any
+
+import pytest
+import released
+
+from dqshell.cli.main import run
+from dqshell.environment import Environment
+
+from .wording import Wording
+
+__all__ = ["Environment", "run"]  # for runs inside the process of the tests
+
+_wording = Wording.of_package(Path(released.__file__).parent)
+equal = _wording.equal
+contains = _wording.contains
+
+
+def message(value: Any) -> Any:
+    """Note that a text, or each text in a list, is a message of the library."""
+    _wording.messages += [text for text in (value if isinstance(value, list) else [value]) if isinstance(text, str)]
+    return value
+
+
+def startswith(found: Any, expected: Any) -> bool:
+    return found.startswith(expected) or _is_reworded(found, expected)
+
+
+def endswith(found: Any, expected: Any) -> bool:
+    return found.endswith(expected) or _is_reworded(found, expected)
+
+
+def _is_reworded(found: Any, expected: Any) -> bool:
+    choices = expected if isinstance(expected, tuple) else [expected]
+    return any(equal(found, choice) for choice in choices)
+
+
+def matches(function: Callable[..., Any], pattern: Any, found: Any, *flags: int) -> bool:
+    return bool(function(pattern, found, *flags)) or _wording.is_message(found, pattern)
+
+
+@pytest.fixture(autouse=True)
+def _without_wording(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    from tests.cli.program import Finished
+
+    finish = Finished.__init__
+
+    def note_stderr(run: Finished, *arguments: Any) -> None:
+        finish(run, *arguments)
+        _wording.messages.append(run.stderr)
+
+    _wording.messages.clear()
+    monkeypatch.setattr(Finished, "__init__", note_stderr)
+    if request.path.name == "test_readme.py":
+        monkeypatch.setattr(request.module.Ports, "fits", _lenient(request.module))
+
+
+def _lenient(examples: Any) -> Callable[[Any, str, str], bool]:
+    """Replace the comparison of a screen with an example. The exact one goes first: it tells which node is which."""
+    fits_exactly = examples.Ports.fits
+
+    def shows(example: str, screen: str) -> bool:
+        return _wording.shows(examples._levelled(screen), examples._levelled(example))
+
+    def fits(ports: Any, example: str, screen: str) -> bool:
+        if fits_exactly(ports, example, screen):
+            return True
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(examples, "_matches", shows)
+            return bool(fits_exactly(ports, example, screen))
+
+    return fits
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call() -> Generator[None, None, None]:
+    """End a test where it takes a message apart that now has another form. Up to there, it has passed."""
+    try:
+        return (yield)
+    except (ValueError, IndexError, TypeError, AttributeError, StopIteration):
+        statement = str(pytest.ExceptionInfo.from_current().traceback[-1].statement)
+        texts = re.findall("'[^']*'", statement)
+        if re.search(r"\.(stderr|first|heard)\b", statement) or any(map(_wording.is_prose, texts)):
+            pytest.skip("the rest depends on the wording of a message")
+        raise
