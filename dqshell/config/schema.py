@@ -170,12 +170,6 @@ CLUSTER = _table(
     Key("wait", SECONDS, "seconds to wait: for a leader, if any node answers, and for a change to take effect", 15.0),
     Key("busy_timeout", SECONDS, "seconds to retry while another writer holds the database", 5.0),
     Key(
-        "idle_timeout",
-        SECONDS,
-        "seconds after which a transaction without a statement is rolled back; 0 for never. By default 30, and only "
-        "if it has just read, on dqlite 1.18.2 and later",
-    ),
-    Key(
         "create",
         FLAG,
         "whether to create missing databases; by default, ask on a terminal, and otherwise report it",
@@ -205,6 +199,12 @@ CLUSTER = _table(
         choice("none", "red", "green", "yellow", "blue", "magenta", "cyan"),
         "the colour of the prompt, such as red for production",
         "none",
+    ),
+    Key(
+        "idle_timeout",
+        SECONDS,
+        "seconds after which a transaction without a statement is rolled back; 0 for never. By default 30, and only "
+        "if it has just read, on dqlite 1.18.2 and later",
     ),
 )
 

@@ -26,6 +26,7 @@ from ..driver.crashes import may_ask_another, suspected
 from ..driver.current import Voters
 from ..driver.databases import apply_log, found_by
 from ..driver.frozen import freeze
+from ..driver.restarts import RestartMark, split_weight
 from ..driver.servers import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, check_database, identify
 from ..driver.servers.shrinking import Shape, when_unlocked
 from ..errors import (
@@ -168,7 +169,7 @@ def _not_leading(connection: Connection, doubt: str) -> NotLeader:
 
 
 class NotSafe(EndangersServer):
-    """DUMP may crash the node. `is_passing`: that is so only because no leader vouches for the node."""
+    """DUMP may crash the node. `is_passing`: that is so only for this node, and only for now."""
 
     is_passing = False
 
@@ -256,6 +257,11 @@ class _Copy:
     def _check_follower(self) -> None:
         """Only a leader runs SQL. Its answer holds for the nodes that follow it, and have caught up."""
         follower, why = self._connection, ""
+        _, mark = split_weight(follower.describe().weight)
+        if mark in (RestartMark.COMMITTING, RestartMark.LOST_COMMIT):  # the lost commit may have been a VACUUM
+            refusal = self._refusal("this node may have kept a commit that the others do not have", "Restart it first.")
+            refusal.is_passing = True
+            raise refusal
         try:
             if address := follower.leader().address:
                 with self._network.connect(address) as leader:

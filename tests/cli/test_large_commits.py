@@ -22,6 +22,7 @@ from tests.facts import Facts
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+    from pathlib import Path
 
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
@@ -189,6 +190,17 @@ def test_in_a_large_database_a_batch_is_protected_only_if_it_is_appended(
             bulk.add((first + number, "x"))
         bulk.flush()
     assert readers == [is_protected and first > 0]
+
+
+def test_a_node_that_may_have_kept_a_vacuum_is_not_asked_for_a_copy(accident: Accident, tmp_path: Path) -> None:
+    accident.lose(["DELETE FROM t WHERE rowid > 1100", "VACUUM"])
+    accident.go_on_without_it()
+    dumped = within("-s", accident.servers, "dump", accident.node, "d", "-o", str(tmp_path))
+    assert (dumped.code, dumped.stderr) == (7, Facts(accident.node, "Restart"))
+    assert within("-s", accident.servers, "--wait", "2", "compare", "d").code != 0
+    assert accident.health() == (6, Facts(accident.node, "must be restarted"))  # so it lives
+    accident.restart()
+    assert within("-s", accident.servers, "compare", "d").code == 0
 
 
 def test_after_a_snapshot_compare_shows_that_a_restart_was_not_enough(

@@ -49,7 +49,7 @@ Execute = Callable[..., Result]  # takes the arguments of Connection.exec
 # A commit is large if it changes this many rows, changes the pages in use by this many, or sends as much data.
 ROWS, PAGES = 500, 100
 _PAGE = 4096  # bytes
-LARGEST_PROTECTED = 7000  # pages; with the 1,000 that may be in the WAL, that stays below 8,159
+LARGEST_PROTECTED = 6000  # pages; the node ends at 8,159, of which 1,000 may be in the WAL, and others write, too
 
 _IN_USE = "page_count - freelist_count"
 _COUNTS = "FROM pragma_page_count, pragma_freelist_count"
