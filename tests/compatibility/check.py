@@ -90,6 +90,8 @@ def run_twice(release: str, root: Path, tests: list[str], options: list[str], va
     """Run tests. A failure that is not on the list may come from a busy machine, so it is tried again, alone."""
     failed = run(root, tests, [*IN_PARALLEL, "--tb=no", *options], variables)
     known = {test for test in failed if any(one.covers(release, test) for one in DIFFERENCES)}
+    if known:
+        print(f"{len(known)} of the failures are on the list of differences.", flush=True)
     if failed == known:
         return known
     print("Once more, what has failed and is not on the list:", flush=True)
