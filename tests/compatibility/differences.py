@@ -38,8 +38,9 @@ DIFFERENCES = [
     Difference(
         "Fields, settings and errors were missing. They were added after the others; these tests allow no more.",
         {
+            "45629e6": "test_every_setting_is_shown_with_its_origin",
             "e150fa5": """test_a_cluster_that_is_well_exits_with_0 test_a_program_gets_an_object_for_each_directory
-                test_every_setting_is_shown_with_its_origin test_every_class_of_a_failure_has_a_row""",
+                test_every_class_of_a_failure_has_a_row""",
             "d110a99": "test_the_tree_in_the_docstring_is_the_tree",
         },
     ),
