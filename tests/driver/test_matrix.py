@@ -142,7 +142,8 @@ class Cell:
         self.expect(
             state in (TransactionState.IDLE, TransactionState.DISCONNECTED), f"in the end the session is {state}"
         )
-        if any(notice == Facts("locked", "restart") for notice in self.notices.heard):
+        advice_to_restart = Facts("locked", "restart"), Facts("large commit", "Restart")
+        if any(notice in advice_to_restart for notice in self.notices.heard):
             with suppress(SandboxError):  # otherwise a later cell finds no usable leader
                 self.cluster.kill(self.leader)
         self.expect(self._works(100), "the session does not work again")
