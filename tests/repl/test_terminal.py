@@ -327,7 +327,7 @@ def test_ctrl_c_stops_waiting_for_an_answer(fresh_cluster: ClusterFactory, tmp_p
 
 
 def test_ctrl_c_stops_rows_that_stream(terminal: Terminal) -> None:
-    counting = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c) SELECT n FROM c;"
+    counting = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT 3000000) SELECT n FROM c;"
     terminal.run(".set pager ''")
     terminal.type(counting + ENTER)
     terminal.read_until("\n9\r\n")
