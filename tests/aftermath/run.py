@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 SOUND, ADVISED, LIMITED, FAILED = "sound", "sound after advice", "sound after a listed limit", "FAILED"
 _ELECTION = (3, 4, 5)  # the exit codes after an election, which a busy machine may cause at any time
 _ESCAPES = re.compile(r"\x1b\[[\d;?]*[A-Za-z]")
-_RESTART = re.compile(r"(?<!no )\brestart\b|must be restarted", re.IGNORECASE)
+_RESTART = re.compile(r"(?<!no )(?<!with a single voter, )\brestart\b|must be restarted", re.IGNORECASE)
 _MESSAGE_BEGINS = re.compile(rf"^(?=error:|warning:|notice:)|{shop.DATABASE}@\S+>", re.MULTILINE)  # or a prompt
 
 
