@@ -25,6 +25,7 @@ from .statement import outside_parentheses, tokens
 _QUIET = 0.5  # seconds for which discarding needs no message
 _STEP = 1.0  # seconds for each step of marking the node
 _SMALL = 2.0  # seconds to wait for a query whose result is small: only its end matters
+_SIGNALS = (KeyboardInterrupt, SystemExit)  # what handlers of signals raise
 _MORE_ROWS = frozenset(("GROUP", "UNION", "VALUES"))
 _NUMBER = r"(AVG|COUNT|SUM|TOTAL) \( \)( AS \w{1,100})?"
 _NUMBERS = re.compile(rf"{_NUMBER}( , {_NUMBER}){{,9}}")
@@ -111,27 +112,30 @@ class Cleanup:
         limit = self._limit(connection)
         begun = monotonic()
         is_first_interrupt = not isinstance(sys.exc_info()[1], (KeyboardInterrupt, Interrupted))
-        is_interrupt_postponed = False
+        postponed: BaseException | None = None
         try:
             while monotonic() - begun < limit:
                 try:
                     if self._discard_some(connection, monotonic() - begun, limit):
-                        return
-                except Cancelled:
-                    if not is_first_interrupt or is_interrupt_postponed:
+                        break
+                except _SIGNALS as interrupt:
+                    if not is_first_interrupt or postponed is not None:
                         raise
-                    is_interrupt_postponed = True
-            self._give_up(connection, f"it did not end within {limit:g} s (see --wait)")
+                    postponed = interrupt
+            else:
+                self._give_up(connection, f"it did not end within {limit:g} s (see --wait)")
         except (ConnectionLost, NoAnswer) as failure:
             self._after_failure(connection, failure)
-        except KeyboardInterrupt:
+        except _SIGNALS as interrupt:
             self._give_up(connection, "reading the rest was interrupted")
-            if is_first_interrupt:
+            if is_first_interrupt or isinstance(interrupt, SystemExit):
                 raise
         finally:
             self._show("")
-            if is_interrupt_postponed:
+            if isinstance(postponed, Cancelled):
                 note()
+        if postponed is not None and not isinstance(postponed, Cancelled):
+            raise postponed
 
     def _limit(self, connection: Connection) -> float:
         if not connection.is_awaiting:  # nobody has given up these queries, so they may take as long as any other

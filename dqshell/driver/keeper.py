@@ -15,7 +15,7 @@ from __future__ import annotations
 import atexit
 import os
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from threading import Lock, RLock
 from time import monotonic, sleep
 from weakref import WeakSet
@@ -186,8 +186,9 @@ _watcher = _Watcher()
 
 def finish_all() -> None:
     """Read the rest of all results. Python calls this at exit; a program that ends in another way must do it."""
-    for keeper in list(_all):
-        keeper.finish()
+    with ExitStack() as stack:  # so that an interrupt does not skip the others
+        for keeper in list(_all):
+            stack.callback(keeper.finish)
 
 
 def _leave_all_to_parent() -> None:

@@ -61,6 +61,21 @@ def test_a_query_is_interrupted(writer: Connection, has_rows: bool, monkeypatch:
 
 
 @pytest.mark.servers(since="1.18.2")
+@pytest.mark.parametrize("kind", [KeyboardInterrupt, SystemExit])
+def test_a_programs_first_signal_waits_until_the_rest_is_discarded(
+    writer: Connection, kind: type[BaseException], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def interrupt(*_: object) -> bool:
+        monkeypatch.undo()
+        raise kind
+
+    writer.execute(MANY).fetchone()
+    monkeypatch.setattr(writer.session._state.link.connection, "discard", interrupt)
+    with pytest.raises(kind):
+        writer.close()
+
+
+@pytest.mark.servers(since="1.18.2")
 def test_a_result_without_an_end_is_cut_off_with_a_notice(fresh_cluster: ClusterFactory) -> None:
     notices, waits = Notices(), []
     notices.waiting = waits.append
