@@ -68,6 +68,7 @@ def _time_out(scene: Scene) -> None:
 def _stall(scene: Scene) -> None:
     """Nobody reads the output, while others write and connect."""
     scene.process.is_read = False
+    scene.process.wait(5.0, scene.process.has_unread_output)  # on a busy machine, its query may not have begun yet
     deadline = time.monotonic() + LIMIT
     while time.monotonic() < deadline:  # until it no longer reads on, however slow the machine is
         before = scene.traffic()

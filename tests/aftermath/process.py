@@ -77,6 +77,12 @@ class Process:
             )
         return False
 
+    def has_unread_output(self) -> bool:
+        poll = select.poll()
+        if self._results is not None:
+            poll.register(self._results, select.POLLIN)
+        return bool(poll.poll(0))
+
     def signal(self, number: int) -> None:
         self._child.send_signal(number)
 
