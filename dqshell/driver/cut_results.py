@@ -89,10 +89,34 @@ class Cleanup:
         return _STEP
 
     def before_close(self, connection: Connection, failure: Error | None) -> None:
+        """The program's first signal waits until this is done. The second one gives the rest of the result up."""
+        begun = monotonic()
+        was_interrupted = isinstance(sys.exc_info()[1], (KeyboardInterrupt, Interrupted))
+        postponed: BaseException | None = None
+        try:
+            try:
+                self._clean_up(connection, failure, begun)
+            except _SIGNALS as interrupt:
+                if was_interrupted:
+                    raise
+                postponed = interrupt
+                self._clean_up(connection, failure, begun)
+        except _SIGNALS as interrupt:
+            self._give_up(connection, "reading the rest was interrupted")
+            if not was_interrupted or isinstance(interrupt, SystemExit):
+                raise
+        finally:
+            self._show("")
+        if isinstance(postponed, Cancelled):
+            note()
+        elif postponed is not None:
+            raise postponed
+
+    def _clean_up(self, connection: Connection, failure: Error | None, begun: float) -> None:
         if _is_constant(connection.query_sql) and not connection.has_sent_ahead:
             return
         if failure is None:
-            self._discard(connection)
+            self._discard(connection, begun)
         else:
             self._after_failure(connection, failure)
 
@@ -107,35 +131,16 @@ class Cleanup:
                 f"running, restart it; if it leads, run dqshell transfer first. {_HARM}"
             )
 
-    def _discard(self, connection: Connection) -> None:
-        """Read the rest. This takes the program's first interrupt calmly, and gives up at the second."""
+    def _discard(self, connection: Connection, begun: float) -> None:
         limit = self._limit(connection)
-        begun = monotonic()
-        is_first_interrupt = not isinstance(sys.exc_info()[1], (KeyboardInterrupt, Interrupted))
-        postponed: BaseException | None = None
         try:
             while monotonic() - begun < limit:
-                try:
-                    if self._discard_some(connection, monotonic() - begun, limit):
-                        break
-                except _SIGNALS as interrupt:
-                    if not is_first_interrupt or postponed is not None:
-                        raise
-                    postponed = interrupt
-            else:
-                self._give_up(connection, f"it did not end within {limit:g} s (see --wait)")
+                if self._discard_some(connection, monotonic() - begun, limit):
+                    return
         except (ConnectionLost, NoAnswer) as failure:
             self._after_failure(connection, failure)
-        except _SIGNALS as interrupt:
-            self._give_up(connection, "reading the rest was interrupted")
-            if is_first_interrupt or isinstance(interrupt, SystemExit):
-                raise
-        finally:
-            self._show("")
-            if isinstance(postponed, Cancelled):
-                note()
-        if postponed is not None and not isinstance(postponed, Cancelled):
-            raise postponed
+        else:
+            self._give_up(connection, f"it did not end within {limit:g} s (see --wait)")
 
     def _limit(self, connection: Connection) -> float:
         if not connection.is_awaiting:  # nobody has given up these queries, so they may take as long as any other

@@ -8,6 +8,7 @@ import pytest
 
 from dqshell import driver
 from dqshell.driver import Limits, Session
+from dqshell.driver.cut_results import Cleanup
 from dqshell.errors import Cancelled, Interrupted, TransactionLost
 from tests.facts import Facts
 
@@ -62,15 +63,16 @@ def test_a_query_is_interrupted(writer: Connection, has_rows: bool, monkeypatch:
 
 @pytest.mark.servers(since="1.18.2")
 @pytest.mark.parametrize("kind", [KeyboardInterrupt, SystemExit])
+@pytest.mark.parametrize("step", ["_limit", "_discard_some"])
 def test_a_programs_first_signal_waits_until_the_rest_is_discarded(
-    writer: Connection, kind: type[BaseException], monkeypatch: pytest.MonkeyPatch
+    writer: Connection, kind: type[BaseException], step: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def interrupt(*_: object) -> bool:
         monkeypatch.undo()
         raise kind
 
     writer.execute(MANY).fetchone()
-    monkeypatch.setattr(writer.session._state.link.connection, "discard", interrupt)
+    monkeypatch.setattr(Cleanup, step, interrupt)
     with pytest.raises(kind):
         writer.close()
 
