@@ -16,9 +16,10 @@ from alembic.ddl.impl import DefaultImpl
 from sqlalchemy import Connection, event
 from sqlalchemy.dialects.sqlite.base import SQLiteDialect
 
-from .driver.foreign_keys import turns_on
-from .driver.statement import Statement, quoted
-from .errors import ProgrammingError, counted
+from .driver.sessions.foreign_keys import turns_on
+from .errors import ProgrammingError
+from .sqltext.statement import Statement, quoted
+from .wording import counted
 
 _MIGRATED = "dqshell_migrated"
 _ORPHANS = (

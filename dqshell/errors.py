@@ -26,15 +26,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from enum import Enum, IntEnum
 
+from .wording import counted as counted  # noqa: PLC0414  # programs import it from here
+
 
 def reason_of(error: OSError) -> str:
     """The system's reason for an error, for the middle of a sentence."""
     return (error.strerror or str(error)).lower()
-
-
-def counted(number: int, noun: str) -> str:
-    """A number with its noun, for a message: "1 row", "1,200 rows"."""
-    return f"{number:,} {noun}{'s' * (number != 1)}"
 
 
 class Outcome(Enum):
@@ -95,7 +92,7 @@ class Error(Exception):
         statement  the SQL
         stays      part of the statement was done, and is not undone
 
-    `may_have_crashed`: the node went away during the request, which may be the cause (see driver.crashes).
+    `may_have_crashed`: the node went away during the request, which may be the cause (see driver.node.crashes).
 
     If a class has a `meaning`, its errors show that instead of the server's text, which may be as misleading as "disk
     I/O error".
@@ -181,7 +178,7 @@ class SandboxError(InterfaceError):
 
 
 class Cancelled(KeyboardInterrupt):
-    """Ctrl-C, SIGTERM or SIGHUP arrived during a wait (see dqshell.interrupts).
+    """Ctrl-C, SIGTERM or SIGHUP arrived during a wait (see system/interrupts.py).
 
     It is not an Error, so that code which handles or ignores failures does not catch it. A session turns it into
     Interrupted or Abandoned, which say what became of the statement.

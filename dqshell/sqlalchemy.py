@@ -19,9 +19,10 @@ from sqlalchemy.dialects.sqlite.base import SQLiteDDLCompiler, SQLiteDialect, SQ
 from sqlalchemy.exc import ArgumentError
 
 from . import driver
-from .driver.exactly_once.token import TABLE
-from .driver.many_rows import after_changes
-from .errors import Error, counted
+from .driver.pep249.executemany import after_changes
+from .driver.sessions.exactly_once.token import TABLE
+from .errors import Error
+from .wording import counted
 
 if TYPE_CHECKING:
     from sqlalchemy.engine.interfaces import IsolationLevel

@@ -76,7 +76,7 @@ UNHURRIED_MS = 100
 def _no_state_of_whoever_runs_the_tests(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
-        patch.setattr("dqshell.directories.home", lambda: "/nowhere")
+        patch.setattr("dqshell.system.directories.home", lambda: "/nowhere")
         yield
 
 

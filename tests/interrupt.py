@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from dqshell import interrupts
+from dqshell.system import interrupts
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

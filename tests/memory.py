@@ -5,9 +5,9 @@ from __future__ import annotations
 from io import BytesIO, StringIO
 from typing import TYPE_CHECKING
 
-from dqshell.environment import Environment
 from dqshell.output.console import Console
 from dqshell.render.settings import Settings
+from dqshell.system.environment import Environment
 
 if TYPE_CHECKING:
     from dqshell.commands.sql.interpreter import Interpreter

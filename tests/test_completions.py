@@ -17,8 +17,8 @@ import pytest
 from dqshell.cli import completion
 from dqshell.cli.main import run
 from dqshell.commands.framework.catalog import COMMANDS
-from dqshell.environment import Environment
 from dqshell.render.settings import MODE_NAMES
+from dqshell.system.environment import Environment
 from tests.addresses import NOBODY
 from tests.facts import Facts
 from tests.limits import AT_ONCE, LIMIT

@@ -21,73 +21,47 @@ if TYPE_CHECKING:
 ROOT = Path(__file__).parent.parent
 PACKAGE = "dqshell"
 
-# Every room, from the top down, and the rooms that it may import. All may import the package itself
-# (dqshell/__init__.py), shell_command.py and sql_text.py.
+# Every room, from the top down, and the rooms that it may import beside those in OPEN_TO_ALL.
 MAY_IMPORT = {
     "__main__": {"start"},
-    "sqlalchemy": {"alembic", "driver", "errors"},
-    "alembic": {"driver", "errors"},
+    "sqlalchemy": {"alembic", "driver"},
+    "alembic": {"driver"},
     "start": {"cli"},
-    "cli": {
-        *("repl", "commands", "sql", "output", "render", "sandbox", "products", "driver"),
-        *("interrupts", "errors", "environment", "config", "directories"),
-    },
-    "repl": {
-        *("commands", "kube", "sql", "output", "render", "cluster", "products", "driver"),
-        *("interrupts", "errors", "environment", "config", "directories", "small_files"),
-    },
+    "cli": {"repl", "commands", "sql", "output", "render", "sandbox", "products", "driver", "config", "system"},
+    "repl": {"commands", "kube", "sql", "output", "render", "cluster", "products", "driver", "config", "system"},
     "commands": {
-        *("kube", "files", "sql", "output", "render", "archive", "past", "sandbox"),
-        *("copies", "datadir", "cluster", "products", "driver"),
-        *("draft", "interrupts", "errors", "environment", "config", "directories", "small_files"),
+        *("kube", "files", "sql", "output", "render", "archive", "compare", "past", "sandbox"),
+        *("copies", "datadir", "cluster", "products", "driver", "config", "system"),
     },
-    "kube": {"past", "copies", "datadir", "cluster", "products", "driver", "draft", "interrupts", "errors"},
-    "files": {
-        *("sql", "output", "render", "cluster", "driver"),
-        *("draft", "interrupts", "errors", "environment", "config", "directories", "small_files"),
-    },
-    "sql": {"output", "render", "driver", "interrupts", "errors", "environment", "config"},
-    "archive": {"past", "datadir", "cluster", "draft", "storage", "interrupts", "errors"},
-    "past": {
-        "render",
-        "copies",
-        "datadir",
-        "cluster",
-        "products",
-        "draft",
-        "driver",
-        "wire",
-        "storage",
-        "interrupts",
-        "errors",
-    },
-    "output": {"render", "cluster", "driver", "config", "interrupts", "errors", "environment"},
-    "render": {"errors"},
-    "sandbox": {"cluster", "driver", "config", "interrupts", "errors", "directories", "small_files"},
-    "copies": {"datadir", "cluster", "driver", "wire", "storage", "draft", "interrupts", "errors", "small_files"},
-    "datadir": {"cluster", "products", "driver", "wire", "storage", "draft", "interrupts", "errors", "small_files"},
-    "cluster": {
-        *("products", "driver", "wire", "storage"),
-        *("draft", "interrupts", "errors", "directories", "small_files"),
-    },
-    "driver": {"products", "wire", "config", "backlog", "interrupts", "errors", "small_files"},
-    "products": {"storage", "config", "errors", "small_files"},
-    "wire": {"errors"},
-    "storage": {"interrupts", "errors"},
-    "config": {"interrupts", "errors", "directories", "small_files"},
-    "draft": {"interrupts", "errors"},
-    "environment": {"backlog", "interrupts", "errors"},
-    "backlog": set[str](),
-    "small_files": {"interrupts"},
-    "interrupts": {"errors"},
+    "kube": {"past", "copies", "datadir", "cluster", "products", "driver", "system"},
+    "files": {"sql", "output", "render", "cluster", "driver", "config", "system"},
+    "sql": {"output", "render", "driver", "config", "system"},
+    "archive": {"past", "datadir", "cluster", "storage", "system"},
+    "compare": {"past", "copies", "datadir", "cluster", "driver", "storage", "system"},
+    "past": {"render", "copies", "datadir", "cluster", "products", "driver", "wire", "storage", "system"},
+    "output": {"render", "cluster", "driver", "config", "system"},
+    "render": set[str](),
+    "sandbox": {"cluster", "driver", "config", "system"},
+    "copies": {"datadir", "cluster", "driver", "wire", "storage", "system"},
+    "datadir": {"cluster", "products", "driver", "wire", "storage", "system"},
+    "cluster": {"products", "driver", "wire", "storage", "system"},
+    "driver": {"products", "wire", "config", "system"},
+    "products": {"storage", "config", "system"},
+    "wire": set[str](),
+    "storage": {"system"},
+    "config": {"system"},
+    "system": set[str](),
+    "sqltext": set[str](),
     "errors": set[str](),
-    "directories": set[str](),
-    "shell_command": set[str](),
-    "sql_text": set[str](),
+    "wording": set[str](),
     "__init__": set[str](),
 }
 
-OPEN_TO_ALL = {"__init__", "shell_command", "sql_text"}
+# The rooms at the bottom. Each may import those after it.
+OPEN_TO_ALL = ("sqltext", "errors", "wording", "__init__")
+
+# The folders of the driver, from the top down. Each may import those after it.
+DRIVER = ("pep249", "bulk", "sessions", "routing", "quirks", "node", "transport")
 
 # Third-party and standard modules that some rooms must do without.
 EVERY_ROOM = MAY_IMPORT.keys()
@@ -187,9 +161,16 @@ def wrong_arrows(root: Path) -> list[Import]:
     wrong = []
     for found in imports(root):
         here, there = room_of(found.importer), room_of(found.module)
-        if is_ours(found.module) and there not in {here, *OPEN_TO_ALL} | MAY_IMPORT.get(here, set()):
+        open_to_it = OPEN_TO_ALL[OPEN_TO_ALL.index(here) :] if here in OPEN_TO_ALL else OPEN_TO_ALL
+        if is_ours(found.module) and there not in {here, *open_to_it} | MAY_IMPORT.get(here, set()):
             wrong.append(found)
     return wrong
+
+
+def level_in_driver(module: str) -> int | None:
+    """The position in DRIVER of the folder that has this module."""
+    parts = module.split(".")
+    return DRIVER.index(parts[2]) if len(parts) > 2 and parts[1] == "driver" else None
 
 
 def private_imports(root: Path) -> list[Import]:
@@ -241,6 +222,11 @@ def test_every_module_is_in_a_room() -> None:
 
 def test_arrows_between_rooms_only_point_down() -> None:
     demand_none(wrong_arrows(ROOT))
+
+
+def test_arrows_between_the_folders_of_the_driver_only_point_down() -> None:
+    levels = [(found, level_in_driver(found.importer), level_in_driver(found.module)) for found in imports(ROOT)]
+    demand_none(found for found, here, there in levels if here is not None and there is not None and there < here)
 
 
 def test_the_table_of_rooms_has_no_arrow_up() -> None:
@@ -318,7 +304,7 @@ NOT_DIALLED = {
     "driver/transport/test_certificate.py": "10.0.0.1",
     "driver/transport/test_dial.py": "10.0.0.1 10.0.0.1:9001 [::1]:65535 [fe80::1%eth0]:9001",
     "driver/transport/test_tls.py": "10.0.0.1",
-    "kube/test_changing.py": "192.0.2.1",
+    "kube/test_write.py": "192.0.2.1",
     "kube/test_values.py": "web:1",
     "peers/kubernetes.py": "192.0.2.128",
     "products/test_knowledge.py": "[2001:db8::3]:19001 [::1]:17666",

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.driver.servers import SEVERAL_DATABASES
+from dqshell.driver.quirks.refusals import SEVERAL_DATABASES
 from dqshell.errors import EXIT_CODE_MEANINGS
 from dqshell.render.settings import MODE_NAMES
 from tests.on_path import with_dqshell

@@ -24,9 +24,9 @@ from dqshell.config import sandbox
 from dqshell.config.settings import Preferences
 from dqshell.copies import backup
 from dqshell.driver import SPARE, VOTER, ServerInfo
-from dqshell.driver.exactly_once import token
-from dqshell.driver.exactly_once.journal import Journal
-from dqshell.driver.remembered import Databases
+from dqshell.driver.routing.cluster_cache import Databases
+from dqshell.driver.sessions.exactly_once import token
+from dqshell.driver.sessions.exactly_once.journal import Journal
 from dqshell.repl.history import InputHistory
 
 RELEASED = Path(__file__).parent / "released"

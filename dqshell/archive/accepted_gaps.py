@@ -7,8 +7,8 @@ import re
 from collections.abc import Iterable
 from contextlib import suppress
 
-from ..draft import Draft, explained
 from ..storage.damage import entries
+from ..system.atomic_file import Draft, explained
 
 Gap = tuple[int, int]  # its first and its last entry
 

@@ -7,12 +7,12 @@ from collections.abc import Iterator, Sequence
 from contextlib import closing
 from itertools import pairwise
 
-from ..cluster.progress import Progress
 from ..datadir.inspect import read_and_check
 from ..datadir.packed import SUFFIX, PackedFolder
 from ..datadir.page_file import Copies
 from ..storage.damage import entries
 from ..storage.names import Closed
+from ..system.progress import Progress
 from .accepted_gaps import accepted_among
 from .survey import part_of
 

@@ -11,7 +11,6 @@ from ..datadir.data_places import DataPlace
 from ..datadir.file_times import SLACK
 from ..datadir.packed import LAST
 from ..datadir.packed_file import Mark
-from ..draft import explained
 from ..errors import Error
 from ..past.log import elections, open_log
 from ..storage.chain import chain
@@ -26,6 +25,7 @@ from ..storage.pages import Collector, read_snapshot
 from ..storage.segments import Entry
 from ..storage.source import ByteSource
 from ..storage.start import FIRST_IDS
+from ..system.atomic_file import explained
 from .store import Store
 
 _Entries = dict[int, Fingerprint]  # by index

@@ -13,13 +13,13 @@ from zlib import crc32
 from ..datadir.file_times import SLACK
 from ..datadir.packed import LAST, SUFFIX, PackedFolder, is_packed
 from ..datadir.packed_file import Mark, pack
-from ..draft import Draft, explained, lock
 from ..errors import Error
 from ..past.outline import Outline
 from ..storage.metadata import RaftMetadata, encode_metadata
 from ..storage.names import META, Closed, SnapshotName, closed_segments, snapshot_names
 from ..storage.segments import COMMAND, FIRST_BATCH, Entry, encode_head, read_batches, read_command
 from ..storage.source import ByteSource, checksum
+from ..system.atomic_file import Draft, explained, lock
 
 _MERGED = 64  # small segments that become one
 _LARGE = 1 << 20  # bytes, uncompressed; a segment of this size stays as it is

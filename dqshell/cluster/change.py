@@ -9,7 +9,7 @@ from __future__ import annotations
 from time import monotonic
 
 from ..driver import SPARE, VOTER, Connection, Listener, ServerInfo
-from ..driver.servers import REFUSES_LARGE_MESSAGES, identify
+from ..driver.quirks.releases import REFUSES_LARGE_MESSAGES, identify
 from ..errors import (
     Abandoned,
     AdministrationFailed,
@@ -24,14 +24,14 @@ from ..errors import (
     Refused,
     TimedOut,
 )
-from ..shell_command import shell_command
+from ..system.shell_command import shell_command
 from . import transfer
 from .health import answering, for_a_majority, leaders, several_clusters
 from .node import Node, View
 from .plan import AddStep, AssignStep, Plan, TransferStep, after_steps, best_leader
 from .probe import Poller, look
-from .proving import ProofStep, prove_without
 from .quorum import Standing
+from .quorum_check import ProofStep, prove_without
 from .target import Target
 
 _TRANSFER = (

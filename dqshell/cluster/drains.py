@@ -14,11 +14,11 @@ from math import isfinite
 from time import time
 from typing import TYPE_CHECKING
 
-from .. import directories, small_files
-from ..draft import Draft, explained, lock
 from ..driver import ROLE_NAMES, VOTER
 from ..errors import ConfigurationError, Error
-from ..interrupts import sleep
+from ..system import directories, small_files
+from ..system.atomic_file import Draft, explained, lock
+from ..system.interrupts import sleep
 from .quorum import Member
 
 if TYPE_CHECKING:

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 
 from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER, ServerInfo
-from ..driver.leader import ELECTION, if_lost, nobody_elected, shared
-from ..driver.restarts import RestartMark, how_to_mend
-from ..shell_command import shell_command
+from ..driver.node.restart_marker import RestartMark, how_to_mend
+from ..driver.routing.leader import ELECTION, if_lost, nobody_elected, shared
+from ..system.shell_command import shell_command
 from .node import Node, View, leads_its_own
-from .proving import Proof
 from .quorum import Standing
+from .quorum_check import Proof
 
 GREEN, DEGRADED, NO_QUORUM = "green", "degraded", "no quorum"
 SOON = 30.0  # days before its expiry when a certificate causes a warning

@@ -10,12 +10,12 @@ from functools import cache, partial
 from time import monotonic
 
 from ..driver import VOTER, Connection, Listener, Network
-from ..driver.event import Inbox, start_thread
-from ..driver.leader import believed, is_same
-from ..driver.restarts import split_weight
+from ..driver.node.restart_marker import split_weight
+from ..driver.routing.leader import believed, is_same
 from ..driver.transport.dial import Dial, split_address
 from ..errors import Error, InterfaceError, NodeUnreachable, NoLeader
-from ..interrupts import sleep
+from ..system.interrupts import sleep
+from ..system.threads import Inbox, start_thread
 from .node import Node, View, find_member, leads_its_own, mistaken, moved_leader
 from .target import Target
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from time import monotonic
 
 from ..driver import Listener, Network, ServerInfo
-from ..driver.servers import KEEPS_TRANSACTIONS, identify
+from ..driver.quirks.releases import KEEPS_TRANSACTIONS, identify
 from ..errors import (
     Abandoned,
     AdministrationFailed,
@@ -22,7 +22,7 @@ from ..errors import (
     TimedOut,
     Unavailable,
 )
-from ..interrupts import sleep
+from ..system.interrupts import sleep
 from .node import Node, View
 from .plan import after_steps, best_leader
 from .probe import Poller, Watcher, once_led
@@ -138,7 +138,7 @@ def consequence(leader: str, network: Network) -> str:
             keeps_transactions = identify(connection).may(KEEPS_TRANSACTIONS)
     except Error:
         keeps_transactions = False  # the transfer itself will show the problem
-    if keeps_transactions:  # the same release also damages data (see servers.MIXES_PAGES)
+    if keeps_transactions:  # the same release also damages data (see releases.MIXES_PAGES)
         return (
             f"transactions that are open on {leader} stay open: restart it before it leads again, or dqlite 1.18.2 may "
             "hide or damage data"

@@ -10,9 +10,9 @@ from difflib import get_close_matches
 from functools import cached_property
 from typing import Any
 
-from .. import small_files
 from ..errors import ConfigurationError, reason_of
-from ..interrupts import look
+from ..system import small_files
+from ..system.interrupts import look
 from .schema import CLUSTER, SHELL, Key, Setting, from_directory
 
 if sys.version_info >= (3, 11):

@@ -11,9 +11,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from .. import directories, small_files
 from ..errors import SandboxError
-from ..shell_command import shell_command
+from ..system import directories, small_files
+from ..system.shell_command import shell_command
 
 if TYPE_CHECKING:
     from pathlib import Path

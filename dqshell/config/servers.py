@@ -6,8 +6,8 @@ from collections.abc import Iterable
 from difflib import get_close_matches
 from typing import Any
 
-from .. import small_files
 from ..errors import ConfigurationError, reason_of
+from ..system import small_files
 from .schema import CLUSTER, Setting
 
 SCHEME = "dqlite://"

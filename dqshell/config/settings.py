@@ -14,8 +14,8 @@ from difflib import get_close_matches
 from functools import partial
 from typing import TYPE_CHECKING
 
-from .. import directories
 from ..errors import ConfigurationError, InterfaceError
+from ..system import directories
 from . import servers
 from .schema import CLUSTER, SHELL, Key, Setting, from_directory
 from .servers import GivenServers

@@ -14,19 +14,20 @@ from hashlib import sha256
 from time import gmtime, strftime, time
 from typing import TYPE_CHECKING, BinaryIO
 
-from .. import __version__, small_files
-from ..cluster.progress import Progress
+from .. import __version__
 from ..cluster.target import Target
 from ..datadir.packed import PackedFolder
 from ..datadir.page_file import PageFile, check, check_integrity
-from ..draft import Draft, close, explained
 from ..driver import Connection
 from ..errors import Error, Interrupted, ProgrammingError, Refused
-from ..interrupts import look
-from ..shell_command import shell_command
 from ..storage.header import SCHEMA_VERSION
 from ..storage.pages import Sizes
 from ..storage.source import PIECE
+from ..system import small_files
+from ..system.atomic_file import Draft, close, explained
+from ..system.interrupts import look
+from ..system.progress import Progress
+from ..system.shell_command import shell_command
 from .dump import fetch, no_database
 from .followers import Followers
 

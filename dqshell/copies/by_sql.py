@@ -1,7 +1,7 @@
 """Copy a database from the leader with queries instead of DUMP: page by page, or row by row.
 
 Pages give the same file as DUMP, but only servers whose SQLite has the table sqlite_dbpage can send them. Rows give the
-same content in a new file, as VACUUM does. Both are frozen first (see driver/frozen.py), so they show one moment.
+same content in a new file, as VACUUM does. Both are frozen first (see snapshot_reads.py), so they show one moment.
 """
 
 from __future__ import annotations
@@ -12,11 +12,11 @@ from contextlib import closing, contextmanager
 from typing import Any, BinaryIO
 
 from ..driver import Connection
-from ..driver.frozen import Frozen, Query
-from ..driver.servers.shrinking import when_unlocked
-from ..driver.statement import fold, quoted
+from ..driver.quirks.shrinking import when_unlocked
+from ..driver.sessions.snapshot_reads import Frozen, Query
 from ..errors import Error, ProgrammingError
-from ..interrupts import look
+from ..sqltext.statement import fold, quoted
+from ..system.interrupts import look
 from ..wire.rows import Rows
 from ..wire.values import Params
 

@@ -18,17 +18,16 @@ from functools import partial
 from time import monotonic
 from typing import BinaryIO
 
-from ..cluster.progress import PREPARING, Progress
 from ..cluster.target import Target
-from ..draft import Draft, cannot, explained
 from ..driver import SPARE, Connection, Network
-from ..driver.crashes import may_ask_another, suspected
-from ..driver.current import Voters
-from ..driver.databases import apply_log, found_by
-from ..driver.frozen import freeze
-from ..driver.restarts import RestartMark, split_weight
-from ..driver.servers import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, check_database, identify
-from ..driver.servers.shrinking import Shape, when_unlocked
+from ..driver.node.crashes import may_ask_another, suspected
+from ..driver.node.restart_marker import RestartMark, split_weight
+from ..driver.quirks.refusals import check_database
+from ..driver.quirks.releases import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, identify
+from ..driver.quirks.shrinking import Shape, when_unlocked
+from ..driver.routing.databases import apply_log, found_by
+from ..driver.routing.stale_reads import Voters
+from ..driver.sessions.snapshot_reads import freeze
 from ..errors import (
     Abandoned,
     Busy,
@@ -44,8 +43,10 @@ from ..errors import (
     ReadCutOff,
     TimedOut,
 )
-from ..interrupts import sleep
 from ..storage.header import MAGIC
+from ..system.atomic_file import Draft, cannot, explained
+from ..system.interrupts import sleep
+from ..system.progress import PREPARING, Progress
 from ..wire.messages import Failure, QuerySql
 from .by_sql import copy_pages, copy_rows, sends_pages
 from .followers import Followers

@@ -6,8 +6,8 @@ was not. Only a write shows how far a follower is: a mark, in a database of its 
 
 from __future__ import annotations
 
-from ..cluster.proofs import wait_until_caught_up
 from ..cluster.target import Target
+from ..cluster.write_probe import wait_until_caught_up
 from ..driver import Listener
 
 _HEARTBEATS = 1.0  # seconds; a follower that does not lag learns of a commit with the next heartbeat

@@ -16,15 +16,13 @@ from functools import partial
 from time import monotonic
 from typing import Any
 
-from ..cluster.progress import Progress
 from ..driver import Result, Session, Value
-from ..driver.bulk import Bulk, most_rows
-from ..driver.databases import exists, find
-from ..driver.exactly_once.token import TABLE
-from ..driver.schema_changes import change_schema, keeping_copies_safe
-from ..driver.servers import COMPARES_BEGINNINGS, MIXES_DATABASES
-from ..driver.state import Transaction
-from ..driver.statement import Statement, quoted
+from ..driver.bulk.insert import Bulk, most_rows
+from ..driver.quirks.releases import COMPARES_BEGINNINGS, MIXES_DATABASES
+from ..driver.routing.databases import exists, find
+from ..driver.sessions.exactly_once.token import TABLE
+from ..driver.sessions.schema_changes import change_schema, keeping_copies_safe
+from ..driver.sessions.state import Transaction
 from ..errors import (
     Abandoned,
     Cancelled,
@@ -39,6 +37,8 @@ from ..errors import (
     Refused,
     TransactionLost,
 )
+from ..sqltext.statement import Statement, quoted
+from ..system.progress import Progress
 from .sqlite_file import SqliteFile, StoredTable
 from .trial import not_made, try_schema
 

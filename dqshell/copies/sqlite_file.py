@@ -7,16 +7,16 @@ import sqlite3
 from collections.abc import Callable, Iterator, Sequence
 from typing import TypeVar
 
-from ..cluster.progress import Progress
 from ..datadir.page_file import check, check_integrity, open_database
-from ..draft import explained
 from ..driver import Value
-from ..driver.bulk import MAX_PARAMS
-from ..driver.exactly_once.token import TABLE
-from ..driver.servers.fitting import Fitted, needs_fitting
-from ..driver.statement import fold, quoted
+from ..driver.bulk.insert import MAX_PARAMS
+from ..driver.quirks.typed_values import Fitted, needs_fitting
+from ..driver.sessions.exactly_once.token import TABLE
 from ..errors import DataError, Error
+from ..sqltext.statement import fold, quoted
 from ..storage.header import JOURNAL_MODE, MAGIC
+from ..system.atomic_file import explained
+from ..system.progress import Progress
 
 Result = TypeVar("Result")
 
@@ -95,7 +95,7 @@ class SqliteFile:
     def check_values(self, progress: Progress) -> None:
         """Raise DataError, which names the row, for a value that cannot be restored.
 
-        The protocol cannot transfer a text with a NUL, and some columns accept only some values (see fitting.py).
+        The protocol cannot transfer a text with a NUL, and some columns accept only some values (see typed_values.py).
         """
         for table in self.tables:
             if table.is_virtual:

@@ -10,8 +10,8 @@ from collections.abc import Iterable
 
 from ..driver import Connection
 from ..errors import Error, ProgrammingError
-from ..shell_command import shell_command
-from ..sql_text import QUOTED_NAME, STRING
+from ..sqltext.patterns import QUOTED_NAME, STRING
+from ..system.shell_command import shell_command
 
 _BEFORE_NAME = re.compile(r"CREATE (?:VIRTUAL TABLE|TABLE|UNIQUE INDEX|INDEX) ")  # as SQLite stores it
 _NAMED = re.compile(rf"CREATE (?:VIRTUAL |UNIQUE )?(\w+) ({QUOTED_NAME}|{STRING}|[^\s(]+)")

@@ -12,14 +12,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from .. import small_files
 from ..errors import reason_of
-from ..shell_command import shell_command
 from ..storage.configuration import StoredMember
 from ..storage.damage import Finding
 from ..storage.directory import DataDirectory
 from ..storage.files import Folder
 from ..storage.start import BOOTSTRAP_ID
+from ..system import small_files
+from ..system.shell_command import shell_command
 from .data_owner import APP, CLUSTER, INFO, Owner, read
 from .diagnosis import Diagnosis
 

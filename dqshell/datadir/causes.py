@@ -9,10 +9,10 @@ from collections.abc import Callable, Iterator
 from time import gmtime, strftime
 
 from ..cluster.node import View
-from ..cluster.progress import Progress
 from ..products import Product
-from ..shell_command import shell_command
 from ..storage.names import METADATA
+from ..system.progress import Progress
+from ..system.shell_command import shell_command
 from .data_owner import CLUSTER, INFO, owner_of, product_of, why_running
 from .data_places import DataPlace
 from .inspect import Inspection, inspect

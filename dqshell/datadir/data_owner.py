@@ -18,12 +18,13 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field
 
-from .. import products, small_files
-from ..draft import lock
+from .. import products
 from ..products import PLAIN, Product
 from ..storage.directory import DataDirectory
 from ..storage.files import Folder, HeldFolder
 from ..storage.names import LOCK
+from ..system import small_files
+from ..system.atomic_file import lock
 
 APP, BARE = "app", "bare"
 INFO, CLUSTER = "info.yaml", "cluster.yaml"

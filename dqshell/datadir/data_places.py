@@ -13,12 +13,12 @@ from posixpath import dirname, normpath, split
 from typing import TYPE_CHECKING, BinaryIO
 
 from .. import products
-from ..draft import cannot, explained, free_space, scratch_file
 from ..errors import Error, reason_of
-from ..interrupts import look
 from ..storage.files import Folder, open_part
 from ..storage.names import is_read_by_nodes
 from ..storage.source import PIECE
+from ..system.atomic_file import cannot, explained, free_space, scratch_file
+from ..system.interrupts import look
 from .packed import PackedFolder, is_packed
 from .recover_directory import is_put_aside
 

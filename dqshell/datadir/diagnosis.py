@@ -13,12 +13,12 @@ from functools import cached_property
 
 from ..cluster.quorum import majority
 from ..driver import VOTER
-from ..shell_command import shell_command
 from ..storage.configuration import StoredMember
 from ..storage.damage import Finding, entries
 from ..storage.directory import DataDirectory
 from ..storage.names import META, METADATA, closed_name, closed_segments, segment_in, snapshot_in
 from ..storage.start import Start, predict_start
+from ..system.shell_command import shell_command
 
 WRONG_PAGES = "wrong-pages"
 """The kind of finding for a database that SQLite reports as damaged although all checksums are correct."""

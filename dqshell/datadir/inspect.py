@@ -7,9 +7,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass
 
-from ..cluster.progress import Progress
 from ..driver import VOTER
-from ..driver.servers import ABORTS_ON_WAL, READS_ONE_COMPRESSION, Releases
+from ..driver.quirks.releases import ABORTS_ON_WAL, READS_ONE_COMPRESSION, Releases
 from ..storage.configuration import StoredMember
 from ..storage.damage import Finding
 from ..storage.directory import DataDirectory, Position, read_directory
@@ -17,6 +16,7 @@ from ..storage.files import Folder
 from ..storage.names import LOCK
 from ..storage.pages import Sizes
 from ..storage.start import Start
+from ..system.progress import Progress
 from .app_files import check_app_files, check_both_missing, unknown_files
 from .data_owner import Owner, owner_of, product_of, steady, why_running
 from .data_places import DataPlace

@@ -9,11 +9,11 @@ from contextlib import contextmanager, suppress
 from typing import BinaryIO
 
 from ..errors import Error, reason_of
-from ..shell_command import shell_command
 from ..storage.damage import entries
 from ..storage.files import Folder
 from ..storage.names import META, Closed, SnapshotName, closed_segments, complete_snapshots, runs, snapshot_names
 from ..storage.source import ByteSource
+from ..system.shell_command import shell_command
 from .file_times import plausible
 from .packed_file import Head, Mark, read_head, unpack, unpack_as_needed
 

@@ -25,8 +25,8 @@ from io import SEEK_END, BufferedReader, BytesIO, RawIOBase
 from typing import Any, BinaryIO
 from zlib import crc32
 
-from ..draft import scratch_file
-from ..interrupts import look
+from ..system.atomic_file import scratch_file
+from ..system.interrupts import look
 
 VERSION = 2
 

@@ -9,12 +9,12 @@ from tempfile import mkstemp
 from typing import Any, BinaryIO
 from urllib.parse import quote
 
-from ..cluster.progress import Progress
-from ..draft import free_space, scratch_directory
 from ..errors import Error, Interrupted
-from ..interrupts import forget
 from ..storage.header import JOURNAL_MODE, database_size
 from ..storage.pages import Sizes
+from ..system.atomic_file import free_space, scratch_directory
+from ..system.interrupts import forget
+from ..system.progress import Progress
 
 _MOST_PAGES = 0xFFFFFFFE
 _MOST_FILES = 200

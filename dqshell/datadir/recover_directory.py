@@ -23,14 +23,14 @@ from contextlib import ExitStack, contextmanager, suppress
 from time import gmtime, strftime
 from typing import BinaryIO
 
-from ..draft import cannot, explained, lock, sync_directory
 from ..errors import Cancelled, Error, Interrupted, Outcome, Refused, reason_of
-from ..interrupts import look
 from ..storage.directory import read_directory
 from ..storage.files import Folder
 from ..storage.names import INCOMPLETE, LOCK, PUT_ASIDE, segment_in, snapshot_in
 from ..storage.recovery import RecoveredLog, find_flaw
 from ..storage.source import PIECE
+from ..system.atomic_file import cannot, explained, lock, sync_directory
+from ..system.interrupts import look
 from .packed import SUFFIX
 
 UNFINISHED = "dqshell-unfinished"

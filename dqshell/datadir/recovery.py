@@ -10,16 +10,16 @@ from dataclasses import dataclass, field
 from .. import products
 from ..cluster.node import find_member
 from ..cluster.product_members import tables_of, tables_sql
-from ..cluster.progress import Progress
-from ..draft import explained
 from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER
 from ..errors import Error, InterfaceError
 from ..products import PLAIN, Product
 from ..products.facts import Recovered, Tables
-from ..shell_command import shell_command
 from ..storage.configuration import StoredMember
 from ..storage.directory import DataDirectory
 from ..storage.recovery import recover_log
+from ..system.atomic_file import explained
+from ..system.progress import Progress
+from ..system.shell_command import shell_command
 from . import recover_directory
 from .app_files import JOIN, address_line, belongs_to_app, new_app_files
 from .data_owner import APP, BARE, CLUSTER, INFO, Owner, owner_of, product_of, why_running

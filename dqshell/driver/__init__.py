@@ -34,16 +34,16 @@ from ..errors import (
 from ..wire.messages import ROLE_NAMES, SPARE, STANDBY, VOTER, Metadata, Server, ServerInfo
 from ..wire.rows import Rows
 from ..wire.values import Value
-from .connection import Connection
-from .leader import Search, Verdict
-from .network import Limits, Listener, Network
-from .reply import Result
-from .session import Session
+from .node.connection import Connection
+from .routing.leader import Search, Verdict
+from .routing.network import Limits, Listener, Network
+from .routing.reply import Result
+from .sessions.session import Session
 
 if TYPE_CHECKING:
     from sqlite3 import Row
 
-    from .dbapi import (
+    from .pep249.connection import (
         BINARY,
         DATETIME,
         NUMBER,
@@ -61,15 +61,15 @@ if TYPE_CHECKING:
         Warning,
         connect,
     )
-    from .dbapi import Connection as DatabaseConnection
-    from .transactions import run_transaction
+    from .pep249.connection import Connection as DatabaseConnection
+    from .pep249.transactions import run_transaction
 else:
 
     def __getattr__(name: str) -> object:
         """Import the interface of PEP 249 when it is used. The program itself does without it."""
         if name not in __all__:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        module = {"Row": "sqlite3", "run_transaction": ".transactions"}.get(name, ".dbapi")
+        module = {"Row": "sqlite3", "run_transaction": ".pep249.transactions"}.get(name, ".pep249.connection")
         return getattr(import_module(module, __name__), "Connection" if name == "DatabaseConnection" else name)
 
     def __dir__() -> list[str]:

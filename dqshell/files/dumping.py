@@ -10,9 +10,8 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from ..driver import Session
-from ..driver.exactly_once.token import TABLE
-from ..driver.frozen import FrozenReader, Query
-from ..driver.statement import quoted
+from ..driver.sessions.exactly_once.token import TABLE
+from ..driver.sessions.snapshot_reads import FrozenReader, Query
 from ..errors import InterfaceError, ProgrammingError
 from ..output.console import Console, safe
 from ..render.literals import Insert
@@ -20,6 +19,7 @@ from ..render.settings import Settings
 from ..render.values import text_literal
 from ..sql.reading import one_moment
 from ..sql.schema import closed
+from ..sqltext.statement import quoted
 from .nul_texts import WholeTexts
 
 

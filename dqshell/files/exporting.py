@@ -9,16 +9,16 @@ from contextlib import nullcontext, suppress
 from io import BufferedWriter, TextIOWrapper
 from typing import IO
 
-from ..draft import Draft, explained
 from ..driver import Session
-from ..driver.frozen import Query
-from ..driver.statement import Statement, quoted
-from ..environment import Writer
+from ..driver.sessions.snapshot_reads import Query
 from ..errors import Cancelled, InterfaceError, Interrupted
-from ..interrupts import look
 from ..output.output_file import packer
 from ..render.renderer import Page, Write, open_renderer
 from ..render.settings import Settings
+from ..sqltext.statement import Statement, quoted
+from ..system.atomic_file import Draft, explained
+from ..system.environment import Writer
+from ..system.interrupts import look
 from .importing.table import TargetTable
 from .nul_texts import WholeTexts
 

@@ -6,10 +6,10 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ..driver import Result, Session, Value
-from ..driver.statement import quoted
+from ..sqltext.statement import quoted
 
 if TYPE_CHECKING:
-    from ..driver.frozen import FrozenReader
+    from ..driver.sessions.snapshot_reads import FrozenReader
 
 _HAS_ONE = "(typeof({0}) = 'text' AND instr({0}, char(0)) > 0)"
 # A third faster, because numbers sort before texts, and blobs after them.

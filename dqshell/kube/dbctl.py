@@ -12,7 +12,7 @@ from contextlib import suppress
 from lzma import LZMAError
 
 from ..errors import Error, reason_of
-from ..interrupts import look
+from ..system.interrupts import look
 from .values import LARGEST, in_bytes
 
 _FILE = re.compile(r"(0|[1-9]\d{0,8})\.(key|data)")

@@ -22,7 +22,7 @@ from ..errors import (
     Refused,
     reason_of,
 )
-from ..interrupts import look
+from ..system.interrupts import look
 from .kine import Head, Kine
 from .values import LARGEST, dig, too_large
 

@@ -6,9 +6,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from ..driver.statement import Statement, fold, unquoted
-from ..driver.tokens import read_tokens
 from ..errors import Refused
+from ..sqltext.statement import Statement, fold, unquoted
+from ..sqltext.tokens import read_tokens
 from .kine import is_kine
 
 if TYPE_CHECKING:

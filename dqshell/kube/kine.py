@@ -10,7 +10,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from ..driver import Session, Value
 from ..errors import ProgrammingError
-from ..interrupts import look
+from ..system.interrupts import look
 from .values import LARGEST
 
 COLUMNS = ("id", "name", "created", "deleted", "create_revision", "prev_revision", "lease", "value", "old_value")

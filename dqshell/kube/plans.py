@@ -9,8 +9,9 @@ from heapq import merge
 from itertools import groupby
 from operator import itemgetter
 
-from ..errors import Error, Refused, counted
-from ..shell_command import shell_command
+from ..errors import Error, Refused
+from ..system.shell_command import shell_command
+from ..wording import counted
 from .catalog import Catalog
 from .kine import Head, Kine, Row
 from .protobuf import Object, Undecodable

@@ -10,7 +10,7 @@ from itertools import islice
 from operator import attrgetter
 from time import monotonic, time
 
-from ..interrupts import sleep
+from ..system.interrupts import sleep
 from .changes import writer
 from .clock import nearest_tick
 from .compaction import Compaction, compaction_of

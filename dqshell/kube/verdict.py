@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import islice
 
-from ..errors import counted
-from ..shell_command import shell_command
+from ..system.shell_command import shell_command
+from ..wording import counted
 from .resources import split
 from .usage import DELETIONS, UNNAMED, Usage
 from .values import in_bytes

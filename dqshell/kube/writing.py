@@ -12,7 +12,7 @@ from time import monotonic
 
 from ..driver import Value
 from ..errors import Cancelled, Error, Interrupted, Outcome, PartlyDone, interrupted
-from ..interrupts import sleep
+from ..system.interrupts import sleep
 from .kine import Kine
 
 CREATE, CHANGE, DELETE = "create", "change", "delete"

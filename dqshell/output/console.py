@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING
 
 from ..config.settings import Preferences
 from ..driver import Listener, ServerInfo, Session
-from ..environment import Environment
 from ..errors import Cancelled, ConfigurationError, Error, Refused, reason_of
-from ..interrupts import look, note
 from ..render.renderer import Renderer, open_renderer
 from ..render.settings import Settings
 from ..render.values import sanitize
+from ..system.environment import Environment
+from ..system.interrupts import look, note
 from .recent import RecentStatement
 from .report import Place, between_words, explain, explain_as_json, fitted, without_keys
 

@@ -7,10 +7,10 @@ from collections.abc import Callable, Mapping
 from io import BufferedWriter, TextIOWrapper
 from typing import IO, TYPE_CHECKING
 
-from ..environment import Writer
 from ..errors import Error, InterfaceError, reason_of
-from ..interrupts import wait_for_end
 from ..render.settings import Settings
+from ..system.environment import Writer
+from ..system.interrupts import wait_for_end
 
 if TYPE_CHECKING:
     from subprocess import Popen

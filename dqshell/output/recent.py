@@ -7,9 +7,9 @@ from collections import deque
 from collections.abc import Callable
 from time import monotonic, time
 
-from ..driver.state import Transaction
-from ..driver.statement import COMMIT, RELEASE, ROLLBACK_TO, SAVEPOINT, Statement
+from ..driver.sessions.state import Transaction
 from ..errors import Error, Outcome
+from ..sqltext.statement import COMMIT, RELEASE, ROLLBACK_TO, SAVEPOINT, Statement
 
 KEPT = 50
 _LATER = 0.1  # seconds

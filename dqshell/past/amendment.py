@@ -15,13 +15,13 @@ from typing import BinaryIO
 from ..datadir.data_owner import why_running
 from ..datadir.data_places import DataPlace
 from ..datadir.recover_directory import replace
-from ..draft import scratch_file
 from ..driver import VOTER
 from ..errors import Refused
 from ..storage.directory import read_directory
 from ..storage.header import JOURNAL_MODE, page_size
 from ..storage.recovery import recover_log
 from ..storage.segments import encode_frames
+from ..system.atomic_file import scratch_file
 from .changes import Change, rows_at
 from .log import Log
 from .moment import Moment

@@ -11,8 +11,8 @@ from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from ..driver import Value
-from ..interrupts import look
 from ..storage.header import ENCODING, page_count
+from ..system.interrupts import look
 from .btree import LEAVES, Cell, Read, cells, chain, free_pages, type_of
 from .moment import Moment, Pages, earlier_places
 from .schema import OBJECTS, ROOT, Definition, Schema, TableDecoder, Unreadable, read_table, version

@@ -11,10 +11,10 @@ from struct import error as struct_error
 
 from ..datadir.packed import PackedFolder
 from ..driver import ROLE_NAMES, Value
-from ..driver.statement import fold
-from ..interrupts import look
+from ..sqltext.statement import fold
 from ..storage.configuration import StoredMember
 from ..storage.damage import entries
+from ..system.interrupts import look
 from .changes import UNKNOWN, UNREADABLE, Change, RowChanges, rows_at
 from .clock import Clock
 from .following import Follower

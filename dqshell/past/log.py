@@ -12,10 +12,8 @@ from ..datadir.data_owner import steady
 from ..datadir.data_places import DataPlace
 from ..datadir.file_times import plausible
 from ..datadir.packed import PackedFolder
-from ..draft import explained
 from ..driver import VOTER
 from ..errors import InterfaceError
-from ..interrupts import look
 from ..storage.chain import Chain, chain
 from ..storage.configuration import MOST, StoredMember, decode_snapshot_meta
 from ..storage.damage import Damaged, Finding
@@ -27,6 +25,8 @@ from ..storage.pages import Sizes, read_snapshot
 from ..storage.segments import Entry, Frames
 from ..storage.source import ByteSource
 from ..storage.stale import StaleWatch
+from ..system.atomic_file import explained
+from ..system.interrupts import look
 from .outline import Effect, read_effect, read_outline
 
 _COPYING = 5.0  # seconds

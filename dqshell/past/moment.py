@@ -10,13 +10,13 @@ from typing import BinaryIO
 
 from ..datadir.packed import PackedFolder
 from ..datadir.page_file import PageFile
-from ..draft import scratch_file
 from ..errors import Error, reason_of
-from ..interrupts import look
 from ..storage.damage import Damaged, finding
 from ..storage.names import SnapshotName
 from ..storage.pages import Collector, read_snapshot
 from ..storage.source import ByteSource
+from ..system.atomic_file import scratch_file
+from ..system.interrupts import look
 from .btree import cells, children, is_inner
 from .log import Log, LogEvent
 from .schema import ROOT

@@ -15,9 +15,9 @@ from ..datadir.page_file import open_database, scratch_database
 from ..driver import Limits, Listener, Network, Session, Value
 from ..driver.transport.stream import Stream
 from ..errors import Error, InterfaceError, ProgrammingError, RemoteProtocolError, reason_of
-from ..interrupts import forget, look, note
 from ..storage.header import COUNTER, MAGIC, database_size
 from ..storage.source import PIECE
+from ..system.interrupts import forget, look, note
 from ..wire import messages
 from ..wire.framing import HANDSHAKE, Frame, encode_frame
 from ..wire.rows import DONE, PART

@@ -16,10 +16,10 @@ from dataclasses import dataclass
 
 from ..datadir.page_file import scratch_database
 from ..driver import Value
-from ..driver.statement import quoted
 from ..errors import Error
-from ..interrupts import look
+from ..sqltext.statement import quoted
 from ..storage.header import COUNTER, SCHEMA_VERSION, page_count
+from ..system.interrupts import look
 from .btree import Cell, Read, cells, chain, leaf, next_page
 from .trees import Trees
 

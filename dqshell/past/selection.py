@@ -15,10 +15,10 @@ from time import time as now
 from .. import products
 from ..datadir.data_places import DataPlace
 from ..datadir.packed import LAST, PackedFolder
-from ..driver.statement import fold
 from ..errors import Error, InterfaceError
 from ..render.values import text_literal
-from ..sql_text import CLOSED_STRING
+from ..sqltext.patterns import CLOSED_STRING
+from ..sqltext.statement import fold
 from ..storage.segments import Frames
 from .changes import DELETE, INSERT, UNKNOWN, UNREADABLE, UPDATE, Change, Key, RowChanges, changed_columns
 from .history import Step, history

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ..shell_command import shell_command
 from ..storage.configuration import StoredMember
+from ..system.shell_command import shell_command
 
 Tables = Mapping[str, Collection[str]]
 """The columns of a database's tables, by table."""

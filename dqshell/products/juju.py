@@ -11,12 +11,12 @@ import os
 from collections.abc import Sequence
 from typing import Any
 
-from .. import small_files
 from ..config import servers
 from ..config.profiles import Absent, Denied, demand, exists
 from ..config.schema import Setting
 from ..errors import ConfigurationError, reason_of
-from ..shell_command import shell_command
+from ..system import small_files
+from ..system.shell_command import shell_command
 from .facts import Listed, Tables
 from .product import Product, has_columns
 

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 
 from ..config.profiles import demand
 from ..config.schema import Setting
-from ..shell_command import shell_command
+from ..system.shell_command import shell_command
 from .facts import Recovered, Service
 from .product import Product
 

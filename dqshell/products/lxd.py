@@ -18,8 +18,8 @@ from urllib.parse import quote
 
 from ..config.profiles import Absent, demand, exists, member_pair
 from ..config.schema import Setting
-from ..shell_command import shell_command
 from ..storage.files import Folder
+from ..system.shell_command import shell_command
 from .facts import Listed, Recovered, Service, Tables, Upgrade
 from .product import Product, has_columns
 

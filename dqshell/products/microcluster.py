@@ -16,11 +16,11 @@ import shutil
 from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 
-from .. import small_files
 from ..config.profiles import Absent, demand, exists, member_pair
 from ..config.schema import Setting
-from ..shell_command import shell_command
 from ..storage.files import Folder
+from ..system import small_files
+from ..system.shell_command import shell_command
 from .facts import Listed, Recovered, Service, Tables, Upgrade
 from .kubernetes import K8S_DQLITE
 from .product import Product, has_columns, sql_text

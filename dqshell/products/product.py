@@ -10,8 +10,8 @@ from typing import Any, ClassVar
 
 from ..config.profiles import Absent, Denied, exists, root
 from ..config.schema import Setting
-from ..shell_command import shell_command
 from ..storage.files import Folder
+from ..system.shell_command import shell_command
 from .facts import Listed, Recovered, Service, Tables, Upgrade
 
 # Names of columns and of settings whose values are secret, in every product.

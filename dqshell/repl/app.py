@@ -14,8 +14,8 @@ from ..commands.framework.dot_command import named
 from ..commands.framework.unknown_words import unknown_at_prompt
 from ..commands.prompt.other_shells import from_mysql
 from ..errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted
-from ..interrupts import note
 from ..output.recent import RecentStatement
+from ..system.interrupts import note
 from .appearance import prompt
 from .catalog import matching
 from .editor import Editor, PlainEditor

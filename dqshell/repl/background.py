@@ -15,12 +15,12 @@ from ..cluster import probe
 from ..cluster.node import View
 from ..commands.sql.interpreter import Interpreter
 from ..driver import Network, Session
-from ..driver.current import VOTER_TIMEOUT
-from ..driver.event import Inbox, start_thread
+from ..driver.routing.stale_reads import VOTER_TIMEOUT
 from ..errors import DatabaseError, Error, NoLeader
-from ..interrupts import look
 from ..output.report import explain
 from ..sql.executor import outdated
+from ..system.interrupts import look
+from ..system.threads import Inbox, start_thread
 from .catalog import Catalog, fetch
 from .console import PromptConsole
 

@@ -7,8 +7,8 @@ from heapq import nsmallest
 from itertools import pairwise
 from typing import NamedTuple
 
-from ..driver.statement import quoted
 from ..render.literals import identifier
+from ..sqltext.statement import quoted
 from .catalog import Catalog, Names, matching
 from .context import Context, Source, expects_relation
 from .keywords import COLLATIONS, FUNCTIONS, KEYWORDS, PRAGMAS, TABLE_FUNCTIONS, VERBS, followers

@@ -8,14 +8,15 @@ from contextlib import suppress
 from time import monotonic
 from typing import TYPE_CHECKING, Any
 
-from ..driver.statement import BEGIN, COMMIT, RELEASE, ROLLBACK
-from ..environment import Environment, Writer
-from ..errors import Cancelled, Error, counted
-from ..interrupts import wait_for_end
+from ..errors import Cancelled, Error
 from ..output.console import Console, SeenEnough, safe
 from ..output.output_file import start_command
 from ..output.recent import RecentStatement
 from ..output.report import Place
+from ..sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK
+from ..system.environment import Environment, Writer
+from ..system.interrupts import wait_for_end
+from ..wording import counted
 
 if TYPE_CHECKING:
     from subprocess import Popen

@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import TypeAlias
 
-from ..driver.statement import spans, unquoted
+from ..sqltext.statement import spans, unquoted
 
 ColumnsOf = Callable[[str], list[str]]
 Level: TypeAlias = "list[InputToken | Level]"  # the tokens of a query; a list is what stands in parentheses

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from prompt_toolkit.layout.processors import Processor, Transformation, TransformationInput
 
-from ..sql.splitter import Splitter
+from ..sqltext.splitter import Splitter
 
 _OPEN = {"string": "string", "identifier": "name", "comment": "comment", "parenthesis": "(", "trigger": "trigger"}
 

@@ -21,7 +21,7 @@ from prompt_toolkit.output.defaults import create_output
 
 from ..commands.prompt import queries
 from ..errors import Cancelled, ConfigurationError
-from ..interrupts import forget, listen
+from ..system.interrupts import forget, listen
 from .appearance import forgotten, text_of, toolbar
 from .colours import WITHOUT_COLOUR, InputLexer, style
 from .continuation import Continuation

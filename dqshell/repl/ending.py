@@ -10,8 +10,8 @@ from contextlib import contextmanager
 from time import sleep
 from types import FrameType
 
-from ..driver.keeper import finish_all
-from ..interrupts import ONCE
+from ..driver.sessions.background import finish_all
+from ..system.interrupts import ONCE
 
 # Disable marks around pasted text, wrap lines, and show the cursor.
 _AS_BEFORE = b"\x1b[?2004l\x1b[?7h\x1b[?25h\x1b[0m\r\n"

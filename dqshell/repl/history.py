@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING
 from prompt_toolkit.auto_suggest import AutoSuggest, Suggestion
 from prompt_toolkit.history import History
 
-from .. import directories, small_files
 from ..errors import reason_of
 from ..output.report import without_keys
+from ..system import directories, small_files
 
 if TYPE_CHECKING:
     from prompt_toolkit.buffer import Buffer

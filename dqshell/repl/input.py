@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 
-from ..driver.statement import tokens
 from ..sql.script import is_complete as is_complete_sql
-from ..sql.splitter import Splitter
+from ..sqltext.splitter import Splitter
+from ..sqltext.statement import tokens
 from .keywords import VERBS
 
 _LEAVE = frozenset(("exit", "quit", "\\q", ":q"))

@@ -6,7 +6,7 @@ from pygments.lexer import words
 from pygments.lexers.sql import SqlLexer
 from pygments.token import Comment, Keyword, Name, Number, String, Text
 
-from ..sql_text import COMMENT, QUOTED_NAME, STRING
+from ..sqltext.patterns import COMMENT, QUOTED_NAME, STRING
 from .keywords import FUNCTIONS, KEYWORDS
 
 _END_OF_WORD = r"(?![\w$])"

@@ -11,7 +11,7 @@ from ..cluster.probe import look
 from ..config.sandbox import SandboxRecord
 from ..driver import SPARE, VOTER, Network
 from ..errors import Error, SandboxError
-from ..interrupts import sleep
+from ..system.interrupts import sleep
 
 HOST = "127.0.0.1"
 

@@ -27,7 +27,7 @@ from ..config.sandbox import STATE_FILE, SandboxNode, SandboxRecord, read, sandb
 from ..driver import Network
 from ..driver.transport import Tls, dialer
 from ..errors import SandboxError, reason_of
-from ..interrupts import sleep, wait
+from ..system.interrupts import sleep, wait
 from . import node as node_script
 from . import processes
 from .forming import HOST, PortTaken, check_ports, form, make_certificate

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ..driver import Session
-from ..driver.state import RUN_AGAIN
+from ..driver.sessions.state import RUN_AGAIN
 from ..errors import (
     Cancelled,
     Error,
@@ -15,9 +15,9 @@ from ..errors import (
     ProgrammingError,
     TransactionLost,
 )
-from ..interrupts import note
 from ..output.console import Console
 from ..output.report import Place
+from ..system.interrupts import note
 from .near_names import meant
 from .reading import ask_aside
 

@@ -12,13 +12,13 @@ from collections.abc import Callable, Sequence
 from time import monotonic
 
 from ..driver import Session
-from ..driver.pack import OneRequest
-from ..driver.state import Transaction
-from ..driver.statement import Statement
+from ..driver.bulk.pack import OneRequest
+from ..driver.sessions.state import Transaction
 from ..errors import Error, Interrupted, TransactionLost
-from ..sql_text import STRING_RUN
+from ..sqltext.patterns import STRING_RUN
+from ..sqltext.splitter import SplitStatement
+from ..sqltext.statement import Statement
 from .script import Item
-from .splitter import SplitStatement
 
 Run = Callable[[Statement, OneRequest], object]
 

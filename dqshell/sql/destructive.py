@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from ..driver import Session
-from ..driver.statement import Statement, quoted, unquoted
-from ..driver.tokens import read_tokens
-from ..errors import counted
 from ..output.console import Console
+from ..sqltext.statement import Statement, quoted, unquoted
+from ..sqltext.tokens import read_tokens
+from ..wording import counted
 from .schema import ask
 
 _COUNTED = 100_000  # rows are counted only up to here, to keep it cheap

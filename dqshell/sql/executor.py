@@ -11,14 +11,14 @@ from time import sleep
 from typing import TYPE_CHECKING
 
 from ..driver import Result, Session, Value
-from ..driver.pragmas import without_effect
-from ..driver.statement import Statement, names
+from ..driver.sessions.ignored_pragmas import without_effect
 from ..errors import Cancelled, Error, InterfaceError, Interrupted, Outcome, Outdated, interrupted
-from ..interrupts import note
 from ..output.console import Console, SeenEnough
 from ..output.recent import KEPT, Recent, RecentStatement
 from ..output.report import Place
 from ..render.renderer import Page, Renderer
+from ..sqltext.statement import Statement, names
+from ..system.interrupts import note
 from .script import DotCommand, Item
 
 if TYPE_CHECKING:

@@ -6,8 +6,8 @@ import re
 from difflib import get_close_matches
 
 from ..driver import Session
-from ..driver.statement import fold, tokens, unquoted
 from ..render.literals import identifier
+from ..sqltext.statement import fold, tokens, unquoted
 from .schema import ask
 
 _MISSING = re.compile(

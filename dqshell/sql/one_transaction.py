@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from ..driver import Result, Session, Value
-from ..driver.foreign_keys import turns_on
-from ..driver.pack import OneRequest
-from ..driver.statement import BEGIN, COMMIT, ROLLBACK, WRITING_PRAGMAS, Statement
+from ..driver.bulk.pack import OneRequest
+from ..driver.sessions.foreign_keys import turns_on
 from ..errors import Error, InterfaceError, TransactionLost
 from ..output.console import Console
 from ..output.report import Place
+from ..sqltext.statement import BEGIN, COMMIT, ROLLBACK, WRITING_PRAGMAS, Statement
 
 Run = tuple[Statement, Sequence[Value] | OneRequest, Place | None]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from .splitter import SplitStatement, UnreadableScript
+from ..sqltext.splitter import SplitStatement, UnreadableScript
 
 _IMPORT = "Create the tables manually, export their rows ({}), and run dqshell import {}."
 _ADVICE = {

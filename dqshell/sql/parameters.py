@@ -10,12 +10,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from math import isinf
 
 from ..driver import Session, Value
-from ..driver.statement import names
 from ..errors import InterfaceError, NoValue, ProgrammingError
 from ..render.values import real_text, text_literal
-from ..sql_text import CLOSED_STRING
+from ..sqltext.patterns import CLOSED_STRING
+from ..sqltext.splitter import IncompleteStatement
+from ..sqltext.statement import names
 from .script import DotCommand, Script
-from .splitter import IncompleteStatement
 
 _NUMBER = re.compile(r"[+-]?(?:(?:0|[1-9][0-9]*)(\.[0-9]*)?|(\.[0-9]+))([eE][+-]?[0-9]+)?")
 _BLOB = re.compile(r"[xX]'((?:[0-9a-fA-F]{2})*)'")

@@ -8,7 +8,7 @@ from typing import Any
 
 from ..driver import Session, Value
 from ..errors import Error, Interrupted
-from ..interrupts import note
+from ..system.interrupts import note
 
 _SAVEPOINT = "dqshell_reading"
 

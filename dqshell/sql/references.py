@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..driver import Session
-from ..driver.statement import fold, quoted
 from ..errors import InterfaceError, ProgrammingError
 from ..render.values import text_literal
+from ..sqltext.statement import fold, quoted
 from .reading import one_moment
 
 _AT_ONCE = 400  # rows whose references are looked for in one query

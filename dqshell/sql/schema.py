@@ -9,10 +9,10 @@ from fnmatch import fnmatchcase
 from itertools import groupby
 
 from ..driver import Session, Value
-from ..driver.statement import fold, spans, unquoted
-from ..driver.tokens import Token, read_tokens
 from ..errors import DatabaseError, ProgrammingError
 from ..render.literals import identifier
+from ..sqltext.statement import fold, spans, unquoted
+from ..sqltext.tokens import Token, read_tokens
 from .script import is_complete
 
 _WIDTH = 80  # characters, regardless of the terminal

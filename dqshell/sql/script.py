@@ -7,12 +7,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, TypeAlias
 
-from ..driver.statement import Statement
-from ..interrupts import look
 from ..render.values import text_literal
-from ..sql_text import CLOSED_STRING, NO_CODE
+from ..sqltext.patterns import CLOSED_STRING, NO_CODE
+from ..sqltext.splitter import IncompleteStatement, SplitStatement, Splitter, UnreadableScript
+from ..sqltext.statement import Statement
+from ..system.interrupts import look
 from . import script_file
-from .splitter import IncompleteStatement, SplitStatement, Splitter, UnreadableScript
 
 if TYPE_CHECKING:
     from .other_dialects import Origin

@@ -13,9 +13,9 @@ from itertools import chain
 from select import select
 from typing import BinaryIO
 
-from ..environment import Reader
 from ..errors import InterfaceError, reason_of
-from ..sql_text import BLOCK_COMMENT, OPEN_RUN
+from ..sqltext.patterns import BLOCK_COMMENT, OPEN_RUN
+from ..system.environment import Reader
 
 PIECE = 1 << 20  # bytes of a line that are processed together
 _READ = 1 << 16  # bytes that are read at once

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from ..driver import Session
-from ..driver.servers import CRASHES_ON_DUMP
-from ..driver.servers.shrinking import SHAPE, Shape
-from ..driver.statement import Statement
+from ..driver.quirks.releases import CRASHES_ON_DUMP
+from ..driver.quirks.shrinking import SHAPE, Shape
 from ..output.console import Console
+from ..sqltext.statement import Statement
 from .reading import ask_aside
 
 

@@ -8,7 +8,7 @@ from itertools import chain
 from math import ceil
 from typing import Any
 
-from ..driver.frozen import Query
+from ..driver.sessions.snapshot_reads import Query
 from ..render.values import text_literal
 
 Ask = Callable[[str], list[Any]]  # returns the rows of a query

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, BinaryIO
 
-from ..interrupts import look
+from ..system.interrupts import look
 from .names import is_read_by_nodes, open_segments
 from .segments import end_of_batches
 from .source import ByteSource

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import BinaryIO
 from zlib import crc32
 
-from ..interrupts import look
+from ..system.interrupts import look
 from .damage import CutOff
 
 PIECE = 1 << 20

@@ -13,7 +13,7 @@ from random import Random
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
-from dqshell.driver.restarts import split_weight
+from dqshell.driver.node.restart_marker import split_weight
 from dqshell.errors import SandboxError
 from dqshell.sandbox import processes
 from tests.cli.program import command, surroundings

@@ -11,7 +11,7 @@ from time import time
 
 import pytest
 
-from dqshell.archive.keeping import why_too_seldom
+from dqshell.archive.retention import why_too_seldom
 from dqshell.datadir.file_times import plausible
 from dqshell.storage.files import Folder
 from tests.archive.recorded_node import RecordedNode, rows_at

@@ -18,7 +18,7 @@ import pandas as pd
 import sqlalchemy as sa
 
 from dqshell import driver
-from dqshell.driver.bulk import Bulk
+from dqshell.driver.bulk.insert import Bulk
 from tests.conftest import running_sandbox
 
 if TYPE_CHECKING:

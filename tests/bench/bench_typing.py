@@ -16,11 +16,11 @@ from prompt_toolkit.output.vt100 import Vt100_Output
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
-from dqshell.environment import Environment
 from dqshell.render.settings import Settings
 from dqshell.repl.app import Prompt
 from dqshell.repl.background import Background
 from dqshell.repl.console import PromptConsole
+from dqshell.system.environment import Environment
 from tests.addresses import NOBODY
 
 if TYPE_CHECKING:

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.cli.main import run
-from dqshell.environment import Environment
+from dqshell.system.environment import Environment
 from tests.limits import LIMIT
 
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Session
-from dqshell.driver.servers import SEVERAL_DATABASES
+from dqshell.driver.quirks.refusals import SEVERAL_DATABASES
 from tests.addresses import NOBODY
 from tests.cli.program import Finished, Running, command, surroundings, within
 from tests.conftest import UNHURRIED_MS

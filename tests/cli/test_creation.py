@@ -10,10 +10,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.cluster.proofs import has_database
+from dqshell.cluster.write_probe import has_database
 from dqshell.driver import Connection, Session
-from dqshell.driver.remembered import Databases
-from dqshell.driver.servers import MIXES_DATABASES, SEVERAL_DATABASES, identify
+from dqshell.driver.quirks.refusals import SEVERAL_DATABASES
+from dqshell.driver.quirks.releases import MIXES_DATABASES, identify
+from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.errors import ExitCode, NotApplied, ProgrammingError, TransactionLost
 from tests.cli import program
 from tests.driver.nodes import leader_of, transfer

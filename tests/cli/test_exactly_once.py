@@ -14,11 +14,11 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.commands.framework.call import Call
-from dqshell.commands.framework.doubts import way as way_to
+from dqshell.commands.framework.journal_location import way as way_to
 from dqshell.driver import Session
-from dqshell.driver.exactly_once.journal import Doubt, Journal
-from dqshell.driver.exactly_once.token import TABLE, CommitToken
-from dqshell.environment import Environment
+from dqshell.driver.sessions.exactly_once.journal import Doubt, Journal
+from dqshell.driver.sessions.exactly_once.token import TABLE, CommitToken
+from dqshell.system.environment import Environment
 from tests.addresses import NOBODY, NOBODY_ELSE
 from tests.conftest import UNHURRIED_MS, running_sandbox
 from tests.driver.nodes import leader_of, leads, mend, wait_until

@@ -12,9 +12,9 @@ from time import time
 import pytest
 
 from dqshell.cli.main import run
-from dqshell.environment import Environment
 from dqshell.products import by_name
 from dqshell.render.values import cell_width
+from dqshell.system.environment import Environment
 from tests.archive.recorded_node import RecordedNode
 from tests.cli.program import SETTLED, Finished, within
 from tests.conftest import ClusterFactory

@@ -11,7 +11,6 @@ from unittest.mock import Mock
 
 import pytest
 
-from dqshell import interrupts
 from dqshell.driver import Connection, Limits, Session
 from dqshell.errors import Cancelled, Error, Interrupted, NoLeader
 from dqshell.files.importing.loading import Loading
@@ -19,6 +18,7 @@ from dqshell.files.importing.run import Import, ImportPlan
 from dqshell.files.importing.source import ImportSource
 from dqshell.files.importing.table import TargetTable
 from dqshell.files.importing.tokens import Tokens
+from dqshell.system import interrupts
 from tests.cli.program import Finished, Running, within
 from tests.driver.nodes import leader_of, leads, mend, wait_until
 from tests.facts import Facts

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Connection, Limits, Session
-from dqshell.driver.bulk import Bulk
-from dqshell.driver.servers import large_commits
+from dqshell.driver.bulk.insert import Bulk
+from dqshell.driver.sessions import large_commits
 from dqshell.errors import Error, IntegrityError, ProgrammingError
 from tests.aftermath.check import check, newest_snapshot, on_leader
 from tests.aftermath.client import TRANSFER, Client

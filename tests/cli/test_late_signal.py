@@ -10,10 +10,10 @@ from itertools import count
 
 import pytest
 
-from dqshell import interrupts
 from dqshell.cli import main
-from dqshell.environment import Environment
 from dqshell.errors import Cancelled, ExitCode, OutcomeUnknown
+from dqshell.system import interrupts
+from dqshell.system.environment import Environment
 from tests.addresses import NOBODY
 from tests.cli.program import Finished, surroundings, within
 from tests.driver.nodes import leader_of

@@ -12,7 +12,8 @@ from threading import Event, Thread
 import pytest
 
 from dqshell.copies import dump
-from dqshell.driver import Connection, Session, frozen
+from dqshell.driver import Connection, Session
+from dqshell.driver.sessions import snapshot_reads
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import Finished, Running, within
 from tests.conftest import STEADY_LATENCY_MS, running_sandbox
@@ -139,7 +140,7 @@ def test_a_copy_that_is_killed_ends_no_node(command, node, filled, tmp_path) -> 
 
 @pytest.mark.parametrize("command", COMMANDS)
 def test_a_writer_that_keeps_the_lock_prevents_no_copy(command, node, filled, tmp_path, monkeypatch) -> None:
-    monkeypatch.setattr(frozen, "_IDLE_WRITER", 0.05)
+    monkeypatch.setattr(snapshot_reads, "_IDLE_WRITER", 0.05)
     with Session(node.addresses, filled) as writer:
         writer.run("BEGIN IMMEDIATE")
         writer.run("UPDATE t SET n = 1 WHERE rowid = 1")
@@ -169,13 +170,13 @@ def test_writers_that_commit_are_waited_for(node, filled) -> None:
 
 
 def test_a_table_that_is_created_meanwhile_is_not_left_out(node, filled, monkeypatch) -> None:
-    freeze = frozen.freeze
+    freeze = snapshot_reads.freeze
 
     def late(*arguments):
         assert run(node, filled, "BEGIN; CREATE TABLE v AS SELECT 5; DELETE FROM t; COMMIT").code == 0
         return freeze(*arguments)
 
-    monkeypatch.setattr(frozen, "freeze", late)
+    monkeypatch.setattr(snapshot_reads, "freeze", late)
     done = run(node, filled, ".dump")
     assert ("INSERT INTO v VALUES(5)" in done.stdout, "INSERT INTO t" in done.stdout) == (True, False), done
 
@@ -191,8 +192,8 @@ def test_a_node_that_cannot_write_a_file_freezes_in_memory(launcher, database) -
     limited = ["sh", "-c", 'trap "" XFSZ; ulimit -f 16384; exec "$@"', "sh", *launcher]
     with running_sandbox(1, STEADY_LATENCY_MS, limited) as node:
         assert run(node, database, "CREATE TABLE t (a)").code == 0
-        large = frozen.Query("SELECT zeroblob(12000000)", 1)
-        made = frozen.freeze(lambda: Connection.connect(node.addresses[0]), database, [large])
+        large = snapshot_reads.Query("SELECT zeroblob(12000000)", 1)
+        made = snapshot_reads.freeze(lambda: Connection.connect(node.addresses[0]), database, [large])
         assert made is not None
         with made.connection as connection:
             assert connection.query(f"SELECT length(c0) FROM {made.tables[0]}").fetchall() == [(12_000_000,)]

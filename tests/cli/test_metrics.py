@@ -13,7 +13,7 @@ import pytest
 
 from dqshell.config import settings
 from dqshell.driver import Connection
-from dqshell.driver.remembered import Databases
+from dqshell.driver.routing.cluster_cache import Databases
 from tests.cli.program import within
 from tests.driver.nodes import leader_of
 

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell import backlog
 from dqshell.driver import Session
+from dqshell.system import backlog
 from tests.aftermath.check import write_pages
 from tests.cli.program import Running, dqshell, surroundings, within
 from tests.driver.nodes import Notices, wait_until

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 
 from dqshell.cli.main import run
 from dqshell.commands.cluster.report import Report
-from dqshell.environment import Environment
 from dqshell.errors import ExitCode, Interrupted
+from dqshell.system.environment import Environment
 from tests.addresses import NOBODY
 from tests.cli.program import within
 from tests.driver.nodes import leader_of

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.cli.main import run
-from dqshell.environment import Environment
+from dqshell.system.environment import Environment
 from tests.addresses import NOBODY
 from tests.cli.program import COUNTING, Running, command, dqshell, surroundings, within
 from tests.conftest import UNHURRIED_MS

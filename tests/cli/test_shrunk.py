@@ -12,12 +12,12 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.cluster.proofs import wait_until_caught_up
 from dqshell.cluster.target import Target
+from dqshell.cluster.write_probe import wait_until_caught_up
 from dqshell.copies import dump, restore
 from dqshell.driver import VOTER, Connection, Listener, Session
-from dqshell.driver.exchange import Exchange
-from dqshell.driver.servers.shrinking import GROW
+from dqshell.driver.node.exchange import Exchange
+from dqshell.driver.quirks.shrinking import GROW
 from dqshell.errors import Cancelled
 from dqshell.sandbox.local import Sandbox
 from dqshell.wire import messages

@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Limits, Listener
-from dqshell.driver.link import Link
-from dqshell.driver.network import Network
-from dqshell.driver.reply import ReplyTimeout
-from dqshell.driver.session import Session
+from dqshell.driver.routing.link import Link
+from dqshell.driver.routing.network import Network
+from dqshell.driver.routing.reply import ReplyTimeout
+from dqshell.driver.sessions.session import Session
 from tests.addresses import NOBODY
 from tests.cli.program import COUNTING, MANY, Running, command, surroundings
 from tests.driver.nodes import wait_until

@@ -17,7 +17,7 @@ from dqshell.cluster.probe import Poller
 from dqshell.cluster.quorum import DRAINED_WEIGHT
 from dqshell.cluster.target import Target
 from dqshell.driver import ROLE_NAMES, SPARE, STANDBY, VOTER, Connection, Network
-from dqshell.driver.servers import KINDS, REFUSES_LARGE_MESSAGES, Releases
+from dqshell.driver.quirks.releases import KINDS, REFUSES_LARGE_MESSAGES, Releases
 from dqshell.errors import (
     Abandoned,
     AdministrationFailed,

@@ -14,7 +14,7 @@ from dqshell.cluster.probe import look
 from dqshell.cluster.target import Target
 from dqshell.cluster.transfer import TransferPlan, consequence, move, plan
 from dqshell.driver import Connection, Network, Session
-from dqshell.driver.servers import KEEPS_TRANSACTIONS, KINDS, MIXES_PAGES, Releases
+from dqshell.driver.quirks.releases import KEEPS_TRANSACTIONS, KINDS, MIXES_PAGES, Releases
 from dqshell.errors import (
     Abandoned,
     AdministrationFailed,

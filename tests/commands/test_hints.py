@@ -9,8 +9,8 @@ import pytest
 
 from dqshell.commands.framework.call import open_console
 from dqshell.commands.framework.catalog import COMMANDS
-from dqshell.environment import Environment
 from dqshell.errors import Refused
+from dqshell.system.environment import Environment
 from tests.commands.hints import Definition, Mention, read, shown_by
 
 OPTIONS = {
@@ -22,7 +22,7 @@ OPTIONS = {
 NOT_OPTIONS_OF_COMMANDS = (
     "commands.framework.catalog._ENTRIES",  # the list of commands
     "commands.framework.options.sqlite3_options",  # belongs to the parser of SQL commands
-    "commands.kube.exporting._to_etcd",  # of etcd and the API server
+    "commands.kube.export._to_etcd",  # of etcd and the API server
     "commands.prompt.",  # of dot-commands
     "config.sandbox.sandbox_command",  # of the sandbox's command that it writes
     "kube.verdict._compaction",  # of k8s-dqlite

@@ -15,8 +15,8 @@ from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.driver.transport.stream import Stream
 from dqshell.errors import Cancelled, ExitCode
-from dqshell.interrupts import note
 from dqshell.sql.executor import RunOptions
+from dqshell.system.interrupts import note
 from tests.cli.program import within
 from tests.facts import Facts
 from tests.memory import Shell, console, said
@@ -27,8 +27,8 @@ if TYPE_CHECKING:
     from typing import Any
 
     from dqshell.driver import Result
-    from dqshell.driver.statement import Statement
     from dqshell.sandbox.local import Sandbox
+    from dqshell.sqltext.statement import Statement
 
 
 def test_a_script_runs_to_its_end(shell: Shell) -> None:

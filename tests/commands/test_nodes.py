@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 from dqshell.cluster.target import Target
 from dqshell.commands.cluster.nodes import show_nodes
 from dqshell.driver import Network
-from dqshell.environment import Environment
 from dqshell.errors import NoLeader
+from dqshell.system.environment import Environment
 from tests.memory import console, said
 
 if TYPE_CHECKING:

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell import interrupts
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Limits, Session
+from dqshell.system import interrupts
 from tests.addresses import NOBODY
 from tests.driver.nodes import wait_until
 from tests.facts import Facts

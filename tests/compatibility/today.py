@@ -11,7 +11,7 @@ import pytest
 import released
 
 from dqshell.cli.main import run
-from dqshell.environment import Environment
+from dqshell.system.environment import Environment
 
 from .wording import Wording
 

@@ -9,7 +9,7 @@ import pytest
 
 from dqshell.config import settings
 from dqshell.config.file import ConfigFile
-from dqshell.driver.configured import select
+from dqshell.driver.routing.from_settings import select
 from dqshell.errors import ConfigurationError
 from tests.facts import Facts
 

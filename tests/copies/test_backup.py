@@ -17,12 +17,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell import interrupts
 from dqshell.cluster.target import Target
 from dqshell.copies.backup import back_up, verify
 from dqshell.copies.dump import dump
 from dqshell.datadir import page_file
-from dqshell.draft import Draft
 from dqshell.driver import Connection, Network, Search, Session
 from dqshell.errors import (
     Cancelled,
@@ -35,6 +33,8 @@ from dqshell.errors import (
     ReadCutOff,
     Refused,
 )
+from dqshell.system import interrupts
+from dqshell.system.atomic_file import Draft
 from tests.driver.nodes import leader_of, transfer
 from tests.driver.proxy import Cut, Wire, through
 from tests.facts import Facts

@@ -15,7 +15,7 @@ from dqshell.copies.dump import dump
 from dqshell.copies.restore import UNFINISHED, plan
 from dqshell.copies.sqlite_file import SqliteFile
 from dqshell.driver import Limits, Search, Session
-from dqshell.driver.exactly_once.token import TABLE
+from dqshell.driver.sessions.exactly_once.token import TABLE
 from dqshell.errors import (
     Busy,
     Cancelled,

@@ -6,8 +6,9 @@ from typing import TYPE_CHECKING, Protocol
 
 import pytest
 
-from dqshell.driver import Connection, Search, state
-from dqshell.driver.servers.declared import DeclaredTypes
+from dqshell.driver import Connection, Search
+from dqshell.driver.quirks.declared_types import DeclaredTypes
+from dqshell.driver.sessions import state
 from tests.certificates import Pair, make
 from tests.limits import LIMIT
 

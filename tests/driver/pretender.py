@@ -8,7 +8,7 @@ import threading
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from dqshell.driver.servers import KINDS, Releases
+from dqshell.driver.quirks.releases import KINDS, Releases
 from dqshell.wire import messages
 from dqshell.wire.messages import Failure, Server, ServerInfo
 from tests.wire.naive import encode_pages

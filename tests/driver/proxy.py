@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Literal, NamedTuple
 
 import pytest
 
-from dqshell.driver import network as network_module
+from dqshell.driver.routing import network as network_module
 from dqshell.driver.transport import tls as tls_module
 from dqshell.driver.transport.dial import connect, dial, split_address
 

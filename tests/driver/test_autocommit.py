@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Connection, Limits, Session
-from dqshell.driver.servers import KEEPS_LOCK_AFTER_FAIL, KEEPS_TRANSACTIONS, identify
+from dqshell.driver.quirks.releases import KEEPS_LOCK_AFTER_FAIL, KEEPS_TRANSACTIONS, identify
 from dqshell.errors import (
     Busy,
     EndangersServer,

@@ -7,10 +7,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from dqshell import interrupts
 from dqshell.driver import Connection, Session
-from dqshell.driver.bulk import CAREFUL_ROWS, Bulk, Rejected, most_rows
-from dqshell.driver.pack import Pack
+from dqshell.driver.bulk.insert import CAREFUL_ROWS, Bulk, Rejected, most_rows
+from dqshell.driver.bulk.pack import Pack
 from dqshell.errors import (
     Abandoned,
     Busy,
@@ -23,6 +22,7 @@ from dqshell.errors import (
     ProgrammingError,
     TransactionLost,
 )
+from dqshell.system import interrupts
 from tests.driver.proxy import Cut, through
 from tests.facts import Facts
 

@@ -6,9 +6,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.driver import Listener, Session, link
-from dqshell.driver.creation import is_new
-from dqshell.driver.servers import KINDS, MIXES_DATABASES, SEVERAL_DATABASES, Releases
+from dqshell.driver import Listener, Session
+from dqshell.driver.quirks.refusals import SEVERAL_DATABASES
+from dqshell.driver.quirks.releases import KINDS, MIXES_DATABASES, Releases
+from dqshell.driver.routing import link
+from dqshell.driver.sessions.creation import is_new
 from dqshell.errors import Outcome, ProgrammingError, Refused
 from tests.driver.nodes import Notices, leader_of, transfer
 

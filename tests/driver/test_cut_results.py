@@ -1,4 +1,4 @@
-"""A result that is given up inside a write transaction leaves the database unlocked (servers.HANGS_ON_CUT_RESULTS)."""
+"""A result that is given up inside a write transaction leaves the database unlocked (releases.HANGS_ON_CUT_RESULTS)."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import pytest
 
 from dqshell import driver
 from dqshell.driver import Limits, Session
-from dqshell.driver.cut_results import Cleanup
+from dqshell.driver.node.cut_results import Cleanup
 from dqshell.errors import Cancelled, Interrupted, TransactionLost
 from tests.facts import Facts
 
@@ -17,7 +17,7 @@ from .nodes import Notices
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from dqshell.driver.dbapi import Connection
+    from dqshell.driver.pep249.connection import Connection
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
 

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import SPARE, VOTER, ServerInfo, Session
-from dqshell.driver.databases import exists, find
-from dqshell.driver.remembered import Databases
+from dqshell.driver.routing.cluster_cache import Databases
+from dqshell.driver.routing.databases import exists, find
 from tests.driver.nodes import leader_of
 
 if TYPE_CHECKING:

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from dqshell.driver.dbapi import Connection
+    from dqshell.driver.pep249.connection import Connection
     from dqshell.sandbox.local import Sandbox
 
 

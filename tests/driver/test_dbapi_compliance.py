@@ -10,7 +10,7 @@ import pytest
 from dqshell import driver
 
 if TYPE_CHECKING:
-    from dqshell.driver.dbapi import Connection
+    from dqshell.driver.pep249.connection import Connection
     from dqshell.sandbox.local import Sandbox
 
 NOT_APPLICABLE = {

@@ -14,9 +14,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from dqshell.driver import Connection, Search, Session
-from dqshell.driver.servers import LOSES_RETURNING, identify
-from dqshell.driver.statement import Statement
+from dqshell.driver.quirks.releases import LOSES_RETURNING, identify
 from dqshell.errors import DatabaseError, IntegrityError
+from dqshell.sqltext.statement import Statement
 from tests.limits import LIMIT
 
 if TYPE_CHECKING:

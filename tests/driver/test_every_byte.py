@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import pytest
 
 from dqshell.driver import Connection, Limits, Search, Session
-from dqshell.driver.servers.declared import DeclaredTypes
+from dqshell.driver.quirks.declared_types import DeclaredTypes
 from dqshell.errors import Error, Outcome, OutcomeUnknown, ReadCutOff, TimedOut, TransactionLost
 from tests.conftest import LATENCY_MS, running_sandbox
 from tests.limits import LIMIT

@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from dqshell.cluster.proofs import has_database
+from dqshell.cluster.write_probe import has_database
 from dqshell.driver import Limits, Network, Session
-from dqshell.driver.connection import Connection
-from dqshell.driver.exactly_once.doubts import Doubts, settle_later
-from dqshell.driver.exactly_once.journal import Doubt, Journal
-from dqshell.driver.exactly_once.token import CREATE, TABLE, CommitToken, Fate, begin_session
-from dqshell.driver.link import Link
+from dqshell.driver.node.connection import Connection
+from dqshell.driver.routing.link import Link
+from dqshell.driver.sessions.exactly_once.in_doubt import Doubts, settle_later
+from dqshell.driver.sessions.exactly_once.journal import Doubt, Journal
+from dqshell.driver.sessions.exactly_once.token import CREATE, TABLE, CommitToken, Fate, begin_session
 from dqshell.errors import (
     EndangersServer,
     Error,

@@ -8,7 +8,7 @@ from contextlib import closing
 import pytest
 
 from dqshell import driver
-from dqshell.driver.foreign_keys import turns_on
+from dqshell.driver.sessions.foreign_keys import turns_on
 from dqshell.errors import BusySnapshot, Error, Refused
 from tests.cli.program import within
 from tests.facts import Facts

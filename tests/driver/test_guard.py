@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Connection, Limits, Session
-from dqshell.driver.servers import KINDS, Releases, check_database, identify
+from dqshell.driver.quirks.refusals import check_database
+from dqshell.driver.quirks.releases import KINDS, Releases, identify
 from dqshell.errors import EndangersServer, Error, ExitCode, NodeUnreachable, Outcome, SandboxError
 from tests.conftest import running_sandbox
 

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell import driver
-from dqshell.driver import Limits, Session, idle
+from dqshell.driver import Limits, Session
+from dqshell.driver.sessions import idle_timeout
 from dqshell.errors import BusySnapshot, TransactionLost
 from tests.aftermath.check import write_pages
 from tests.facts import Facts
@@ -125,7 +126,7 @@ def test_the_limit_is_a_setting_of_connect(other: Session) -> None:
 def test_a_forgotten_connection_with_unread_rows_ends_no_node(
     fresh_cluster: ClusterFactory, monkeypatch: pytest.MonkeyPatch, has_failed_to_write: bool
 ) -> None:
-    monkeypatch.setattr(idle, "USUAL_LIMIT", SOON)
+    monkeypatch.setattr(idle_timeout, "USUAL_LIMIT", SOON)
     cluster, notices = fresh_cluster(1), Notices()
     with Session(cluster.addresses, "d", create=True) as other:
         other.run("CREATE TABLE t (n, b)")

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Limits, Network, Session
-from dqshell.driver.exactly_once.doubts import settle_later
-from dqshell.driver.exactly_once.journal import Doubt
-from dqshell.driver.exactly_once.token import CommitToken
+from dqshell.driver.sessions.exactly_once.in_doubt import settle_later
+from dqshell.driver.sessions.exactly_once.journal import Doubt
+from dqshell.driver.sessions.exactly_once.token import CommitToken
 from dqshell.errors import Refused
 from tests.cli.program import within
 from tests.conftest import UNHURRIED_MS

@@ -6,9 +6,8 @@ from itertools import product
 
 import pytest
 
-from dqshell.driver import outcome
-from dqshell.driver.state import Transaction
-from dqshell.driver.statement import Statement
+from dqshell.driver.sessions import outcome
+from dqshell.driver.sessions.state import Transaction
 from dqshell.errors import (
     ConnectionLost,
     DatabaseError,
@@ -28,6 +27,7 @@ from dqshell.errors import (
     TimedOut,
     TransactionLost,
 )
+from dqshell.sqltext.statement import Statement
 from tests.test_errors import CLASSES, FAILURES
 
 # What a connection raises for a statement: the failures of servers, and what it finds out itself.

@@ -14,8 +14,8 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from dqshell.driver import Session
-from dqshell.driver.statement import bound, names
 from dqshell.errors import Outcome, ProgrammingError
+from dqshell.sqltext.statement import bound, names
 from tests.facts import Facts
 
 if TYPE_CHECKING:

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.driver import Limits, Session, reply
+from dqshell.driver import Limits, Session
+from dqshell.driver.routing import reply
 from dqshell.errors import Error, ExitCode, NoAnswer, Outcome, TimedOut
 from tests.driver.nodes import Notices, leader_of, transfer
 

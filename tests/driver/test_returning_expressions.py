@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.driver.servers.expressions import returning_expressions, target_of
+from dqshell.driver.quirks.expressions import returning_expressions, target_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

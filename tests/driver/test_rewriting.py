@@ -10,7 +10,7 @@ from contextlib import closing
 import pytest
 
 from dqshell import driver
-from dqshell.driver.servers.many_parameters import with_values
+from dqshell.driver.quirks.many_parameters import with_values
 
 ROUNDS = 150
 

@@ -15,7 +15,7 @@ from dqshell.errors import Error, Outcome
 from .workload import BUSY, STEP, WAIT, Chaos
 
 if TYPE_CHECKING:
-    from dqshell.driver.dbapi import Connection
+    from dqshell.driver.pep249.connection import Connection
     from tests.conftest import ClusterFactory
 
 pytestmark = pytest.mark.slow

@@ -6,8 +6,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.driver import Connection, servers
-from dqshell.driver.servers import KEEPS_TRANSACTIONS, KINDS, MIXES_DATABASES, RUNS_ALONE, Releases, identify
+from dqshell.driver import Connection
+from dqshell.driver.quirks import releases
+from dqshell.driver.quirks.releases import KEEPS_TRANSACTIONS, KINDS, MIXES_DATABASES, RUNS_ALONE, Releases, identify
 from tests.conftest import ROOT, server_version
 
 if TYPE_CHECKING:
@@ -28,7 +29,7 @@ PRODUCTS = {
     "Incus 6 and 7": "1.15.0",  # cowsql 1.15.9, a fork of this release
 }
 OLD, MIDDLE, OF_1_18_2, NEW = KINDS
-DIFFERENCES = {name: value for name, value in vars(servers).items() if isinstance(value, Releases)}
+DIFFERENCES = {name: value for name, value in vars(releases).items() if isinstance(value, Releases)}
 
 
 def test_every_node_of_a_cluster_tells_what_kind_it_is(cluster: Sandbox) -> None:

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import VOTER, Limits, ServerInfo, Session
-from dqshell.driver.connection import Connection
-from dqshell.driver.state import TransactionState
+from dqshell.driver.node.connection import Connection
+from dqshell.driver.sessions.state import TransactionState
 from dqshell.errors import (
     Abandoned,
     Busy,

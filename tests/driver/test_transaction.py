@@ -11,8 +11,8 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from dqshell.driver.state import Transaction, TransactionState
-from dqshell.driver.statement import Statement
+from dqshell.driver.sessions.state import Transaction, TransactionState
+from dqshell.sqltext.statement import Statement
 
 if TYPE_CHECKING:
     from pathlib import Path

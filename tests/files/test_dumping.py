@@ -10,7 +10,7 @@ import pytest
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
-from dqshell.driver.servers.shrinking import GROW
+from dqshell.driver.quirks.shrinking import GROW
 from tests.facts import Facts
 from tests.memory import Shell, console
 from tests.render.oracle import needs_sqlite3, with_all_digits

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from dqshell.driver import Session
-from dqshell.driver.statement import Statement
 from dqshell.kube import guards
 from dqshell.sandbox.local import Sandbox
+from dqshell.sqltext.statement import Statement
 from tests.cli.program import Finished, within
 from tests.conftest import STEADY_LATENCY_MS, ClusterFactory
 from tests.kube.conftest import File, Running

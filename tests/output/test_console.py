@@ -8,11 +8,11 @@ from io import BytesIO, StringIO
 
 import pytest
 
-from dqshell.environment import Environment
 from dqshell.errors import ConnectionLost, Error, ExitCode, Refused
 from dqshell.output.console import Console
 from dqshell.output.report import explain
 from dqshell.render.settings import Settings
+from dqshell.system.environment import Environment
 from tests.facts import Facts
 from tests.memory import console, said
 

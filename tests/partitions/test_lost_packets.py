@@ -11,8 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.driver import Limits, Network, Session, connect, state
-from dqshell.driver.servers.declared import DeclaredTypes
+from dqshell.driver import Limits, Network, Session, connect
+from dqshell.driver.quirks.declared_types import DeclaredTypes
+from dqshell.driver.sessions import state
 from dqshell.errors import Busy, ConnectionDropped, ExitCode, NotApplied, Outcome, ReadCutOff, TimedOut, TransactionLost
 from tests.cli.program import COUNTING, Running, dqshell
 from tests.driver.nodes import Notices

@@ -24,9 +24,9 @@ from typing import TYPE_CHECKING
 
 from dqshell.cluster.target import Target
 from dqshell.commands.cluster.nodes import connect_to_leader
+from dqshell.compare.comparison import DIFFERS, SAME, Comparison
 from dqshell.driver import Network, Session
 from dqshell.errors import Error
-from dqshell.past.comparison import DIFFERS, SAME, Comparison
 from tests.conftest import UNHURRIED_MS, running_sandbox
 from tests.memory import console
 from tests.soak.bare import move_leadership

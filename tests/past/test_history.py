@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from dqshell import interrupts
 from dqshell.datadir.data_places import DataPlace
 from dqshell.errors import Cancelled
 from dqshell.past.btree import Cell
@@ -16,6 +15,7 @@ from dqshell.past.changes import SCHEMA, UNKNOWN, UNREADABLE
 from dqshell.past.history import history
 from dqshell.past.log import open_log
 from dqshell.past.schema import TableDecoder
+from dqshell.system import interrupts
 from tests.facts import Facts
 from tests.past.recorded import Recorded, record
 from tests.storage.build import Home, compress, snapshot_data

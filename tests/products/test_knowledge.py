@@ -5,7 +5,7 @@ import re
 import pytest
 
 from dqshell import products
-from dqshell.driver import configured
+from dqshell.driver.routing import from_settings
 from dqshell.products.facts import Listed
 from tests.config.machines import cluster_yaml, lxd, write
 from tests.conftest import ROOT
@@ -97,7 +97,7 @@ def test_the_library_knows_the_names_of_products(tmp_path, monkeypatch):
     lxd(tmp_path)
     monkeypatch.setenv("DQSHELL_ROOT", str(tmp_path))
     monkeypatch.delenv("LXD_DIR", raising=False)
-    assert configured.choose("lxd", {})["servers"] == "n1.invalid:8443"
+    assert from_settings.choose("lxd", {})["servers"] == "n1.invalid:8443"
 
 
 def test_no_code_outside_the_package_names_a_product():

@@ -12,7 +12,7 @@ import pytest
 from dqshell import products
 from dqshell.config.file import ConfigFile
 from dqshell.config.profiles import Absent, Denied
-from dqshell.driver.configured import select
+from dqshell.driver.routing.from_settings import select
 from dqshell.errors import ConfigurationError
 from tests.addresses import NOBODY
 from tests.config.machines import MICROK8S, closed, go_dqlite, juju, lxd, microcluster, public, write

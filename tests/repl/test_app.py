@@ -12,16 +12,16 @@ import pytest
 from prompt_toolkit.input import create_pipe_input
 from prompt_toolkit.output import DummyOutput
 
-from dqshell import interrupts
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Limits, Session
-from dqshell.driver.state import TransactionState
+from dqshell.driver.sessions.state import TransactionState
 from dqshell.errors import ExitCode
 from dqshell.repl.app import Prompt
 from dqshell.repl.appearance import prompt, text_of
 from dqshell.repl.background import Background
 from dqshell.repl.catalog import Catalog
 from dqshell.repl.console import PromptConsole
+from dqshell.system import interrupts
 from tests.addresses import NOBODY
 from tests.facts import Facts
 from tests.limits import LIMIT

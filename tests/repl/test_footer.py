@@ -6,9 +6,9 @@ import time
 
 import pytest
 
-from dqshell.driver.statement import Statement
 from dqshell.output.recent import RecentStatement
 from dqshell.repl.console import footer
+from dqshell.sqltext.statement import Statement
 
 
 def done(sql: str, *, rows: int | None = None, changed: int | None = None, seconds: float = 0.0123) -> RecentStatement:

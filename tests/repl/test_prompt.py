@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 
 from dqshell.driver import Session
-from dqshell.driver.statement import Statement
 from dqshell.repl.appearance import prompt, text_of
 from dqshell.repl.continuation import Continuation
 from dqshell.repl.input import ended, is_complete, is_quit
+from dqshell.sqltext.statement import Statement
 from tests.addresses import NOBODY
 
 

@@ -9,9 +9,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from dqshell import interrupts
 from dqshell.errors import Cancelled
 from dqshell.repl.background import SessionKeeper
+from dqshell.system import interrupts
 from tests.interrupt import Interrupt, listening
 
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.driver.connection import Connection
+from dqshell.driver.node.connection import Connection
 from dqshell.errors import Error, NoAnswer, NodeUnreachable, SandboxError
 from dqshell.sandbox import local
 from dqshell.sandbox.local import Sandbox

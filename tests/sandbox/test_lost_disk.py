@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING
 
-from dqshell.driver.connection import Connection
+from dqshell.driver.node.connection import Connection
 from dqshell.sandbox.local import Sandbox
 from tests.conftest import UNHURRIED_MS
 from tests.sandbox.conftest import eventually, leader_of

@@ -8,8 +8,8 @@ import subprocess
 import threading
 from typing import TYPE_CHECKING, Any
 
-from dqshell.cluster.progress import PREPARING
 from dqshell.errors import Outcome
+from dqshell.system.progress import PREPARING
 from tests.cli.program import command, surroundings
 
 if TYPE_CHECKING:

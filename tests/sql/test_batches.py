@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
-from dqshell.driver.pack import OneRequest
+from dqshell.driver.bulk.pack import OneRequest
 from dqshell.errors import Cancelled, ExitCode, Outcome
 from tests.conftest import UNHURRIED_MS, running_sandbox
 from tests.facts import Facts

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Session
-from dqshell.driver.statement import Statement
 from dqshell.errors import Refused
 from dqshell.sql import destructive
 from dqshell.sql.destructive import affected, ask_about
+from dqshell.sqltext.statement import Statement
 from tests.facts import Facts
 from tests.memory import console, said
 

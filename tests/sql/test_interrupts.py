@@ -11,7 +11,7 @@ import pytest
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
-from dqshell.driver.bulk import ROWS
+from dqshell.driver.bulk.insert import ROWS
 from dqshell.errors import Cancelled, ExitCode, Interrupted
 from dqshell.output.progress import Progress
 from tests.facts import Facts

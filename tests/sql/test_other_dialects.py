@@ -6,7 +6,7 @@ import pytest
 
 from dqshell.sql.other_dialects import Origin
 from dqshell.sql.script import Script
-from dqshell.sql.splitter import UnreadableScript
+from dqshell.sqltext.splitter import UnreadableScript
 
 ROW = rb"INSERT INTO `t` VALUES (1,'a\nb');" + b"\n"
 

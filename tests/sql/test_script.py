@@ -13,13 +13,13 @@ from hypothesis import strategies as st
 from dqshell.sql import script_file
 from dqshell.sql.script import DotCommand, Script, is_complete
 from dqshell.sql.script_file import PIECE, pieces
-from dqshell.sql.splitter import IncompleteStatement, UnreadableScript
+from dqshell.sqltext.splitter import IncompleteStatement, UnreadableScript
 from tests.facts import Facts
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-    from dqshell.sql.splitter import SplitStatement
+    from dqshell.sqltext.splitter import SplitStatement
 
 
 def items(text: str) -> list[tuple[int, str]]:

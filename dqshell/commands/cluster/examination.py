@@ -11,7 +11,7 @@ from ...cluster.node import View
 from ...cluster.product_health import Findings, judge
 from ...cluster.product_members import Membership
 from ...driver import Connection, Network
-from ...driver.databases import exists
+from ...driver.routing.databases import exists
 from ...driver.transport import certificate
 from ...errors import ConfigurationError, DatabaseError, Error, Interrupted
 from ..framework.call import Call
@@ -121,7 +121,7 @@ def explain(error: ConfigurationError, call: Call) -> None:
 def _causes(call: Call, view: View | None, product: products.Product | None, directory: str) -> list[str]:
     from ...datadir.causes import causes  # a healthy cluster needs none of these
     from ...datadir.data_places import find_data
-    from ...draft import explained
+    from ...system.atomic_file import explained
     from ..datadir.inspection import installed_version
 
     progress = call.console.progress

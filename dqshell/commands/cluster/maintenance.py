@@ -7,16 +7,16 @@ from time import time
 
 import click
 
-from ...cluster import drains, proving
+from ...cluster import drains, quorum_check
 from ...cluster import plan as plans
 from ...cluster.change import wait_until_followed
 from ...cluster.drains import DrainRecord
 from ...cluster.plan import NOTHING_CHANGED, AssignStep, Plan
-from ...cluster.proofs import TABLE, has_database, needs_own_database, wait_until_caught_up
 from ...cluster.quorum import DRAINED_WEIGHT, Member, Standing
+from ...cluster.write_probe import TABLE, has_database, needs_own_database, wait_until_caught_up
 from ...driver import ROLE_NAMES, SPARE, VOTER
 from ...errors import Cancelled, Error, NoLeader, Refused
-from ...shell_command import shell_command
+from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.operator import Operator, member, still_present
 from ..framework.options import change_options, format_option
@@ -49,7 +49,7 @@ def drain(call: Call, wanted: str, *, no_proof: bool, format: str | None) -> Non
     view, members = operator.members()
     node = member(view, members, wanted)
     plan = plans.drain(members, node)
-    is_proof_a_step = proving.is_needed(plan, node)
+    is_proof_a_step = quorum_check.is_needed(plan, node)
     can_ask = plan.steps or operator.dry_run or operator.console.can_confirm
     plan = operator.with_proof(plan, node, "--no-proof" if no_proof else "" if can_ask else "the proof needs --yes")
     operator.show(plan)

@@ -12,14 +12,14 @@ from ...cluster import drains
 from ...cluster.health import GREEN, Health, disagreements, for_a_majority, outdated
 from ...cluster.node import Node, View
 from ...cluster.probe import Poller, keeping, look, once_heard, once_led
-from ...cluster.proofs import prove_write
-from ...cluster.proving import Proof, prove_all
 from ...cluster.quorum import DRAINED_WEIGHT
+from ...cluster.quorum_check import Proof, prove_all
 from ...cluster.target import Target
 from ...cluster.transfer import consequence
+from ...cluster.write_probe import prove_write
 from ...config.schema import MILLISECONDS, number
 from ...driver import ROLE_NAMES, VOTER, Connection, Search
-from ...driver.leader import search_with_others
+from ...driver.routing.leader import search_with_others
 from ...errors import Cancelled, ConfigurationError, ExitCode, NoLeader, Refused, Unavailable
 from ...output.console import Cell, Console
 from ..framework.call import Call

@@ -14,11 +14,11 @@ from fcntl import LOCK_EX, LOCK_NB, flock
 from hashlib import sha256
 from time import gmtime, strftime
 
-from ... import directories
 from ...cluster.events import LOST, ClusterEvent, Watch
 from ...cluster.node import View
 from ...errors import Refused, reason_of
 from ...render.values import sanitize
+from ...system import directories
 
 _MOST = 20  # commands that run at the same time; the others wait for their turn
 

@@ -21,13 +21,14 @@ from ...config.schema import TEXT
 from ...datadir.data_places import DataPlace, find_data
 from ...datadir.inspect import inspect
 from ...driver import ROLE_NAMES
-from ...driver.servers import identify
+from ...driver.quirks.releases import identify
 from ...errors import ConfigurationError, Error, Interrupted, Refused, reason_of
 from ...output.report import without_keys
 from ...past.history import cluster_history
 from ...past.log import open_log
 from ...render.values import markdown_cell, sanitize
-from ..datadir.inspection import installed_version, readable_size
+from ...wording import readable_size
+from ..datadir.inspection import installed_version
 from ..framework.call import Call
 from ..framework.options import connection_options
 from ..framework.parsing import Command, Kind

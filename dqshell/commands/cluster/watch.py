@@ -18,8 +18,8 @@ from ...cluster.health import Health
 from ...cluster.node import Node, View
 from ...cluster.probe import Watcher
 from ...cluster.target import Target
-from ...interrupts import wait
 from ...output.console import Console, safe
+from ...system.interrupts import wait
 from .on_event import OnEvent
 
 _HISTORY = 300  # number of stored views

@@ -8,10 +8,11 @@ from functools import partial
 
 import click
 
+from ...compare.comparison import BEHIND, DIFFERS, SAME, UNKNOWN, Compared, Comparison, compare_directories
 from ...datadir.data_places import find_data
-from ...errors import ExitCode, InterfaceError, counted
-from ...past.comparison import BEHIND, DIFFERS, SAME, UNKNOWN, Compared, Comparison, compare_directories
-from ...shell_command import shell_command
+from ...errors import ExitCode, InterfaceError
+from ...system.shell_command import shell_command
+from ...wording import counted
 from ..cluster.nodes import connect_to_leader
 from ..framework.call import Call
 from ..framework.options import show_options

@@ -14,13 +14,14 @@ from ...cluster.target import Target
 from ...copies.dump import NeedsMark
 from ...copies.dump import dump as copy_files
 from ...copies.followers import Followers
-from ...draft import Draft
 from ...driver import Connection
-from ...driver.servers import MIXES_DATABASES, SEVERAL_DATABASES
+from ...driver.quirks.refusals import SEVERAL_DATABASES
+from ...driver.quirks.releases import MIXES_DATABASES
 from ...driver.transport.dial import check_address
 from ...errors import ConfigurationError, ConnectionDropped, ExitCode, InterfaceError, NotLeader, ReadCutOff
 from ...files.importing.tokens import Tokens
 from ...output.console import Console
+from ...system.atomic_file import Draft
 from ..cluster.nodes import connect_to_leader, find_node
 from ..framework.call import Call
 from ..framework.options import connection_options, dry_run_option, exactly_once_option, yes_option

@@ -13,13 +13,13 @@ from ...cluster.target import Target
 from ...copies.backup import back_up
 from ...copies.dump import NotSafe, dump
 from ...datadir.page_file import open_database
-from ...draft import scratch_directory
 from ...driver import Session
 from ...errors import Error, ProgrammingError
 from ...output.console import Console
 from ...sql.reading import one_moment
 from ...sql.sizes import Sizes, can_measure, measure, plan, sizes_from
-from ..datadir.inspection import readable_size
+from ...system.atomic_file import scratch_directory
+from ...wording import readable_size
 
 
 def show_size(session: Session, console: Console) -> None:

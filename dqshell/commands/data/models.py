@@ -8,9 +8,10 @@ import click
 
 from ... import products
 from ...driver import Session
-from ...driver.statement import Statement
-from ...errors import Error, ExitCode, InterfaceError, ProgrammingError, Refused, counted
+from ...errors import Error, ExitCode, InterfaceError, ProgrammingError, Refused
 from ...render.renderer import Renderer
+from ...sqltext.statement import Statement
+from ...wording import counted
 from ..framework.call import Call
 from ..framework.models import Model, keeper, of_cluster
 from ..framework.options import show_options

@@ -8,14 +8,15 @@ import click
 
 from ...cluster.target import Target
 from ...config.schema import number
-from ...driver.exactly_once.doubts import describe, settle_later
-from ...driver.exactly_once.journal import Doubt
-from ...driver.exactly_once.token import TABLE, TABLE_EXISTS, Fate
-from ...errors import ConfigurationError, Error, ExitCode, InterfaceError, Interrupted, counted
+from ...driver.sessions.exactly_once.in_doubt import describe, settle_later
+from ...driver.sessions.exactly_once.journal import Doubt
+from ...driver.sessions.exactly_once.token import TABLE, TABLE_EXISTS, Fate
+from ...errors import ConfigurationError, Error, ExitCode, InterfaceError, Interrupted
 from ...output.console import Cell
-from ...shell_command import shell_command
+from ...system.shell_command import shell_command
+from ...wording import counted
 from ..framework.call import Call
-from ..framework.doubts import journal, words_of
+from ..framework.journal_location import journal, words_of
 from ..framework.options import show_options, yes_option
 from ..framework.parsing import Command, Kind
 

@@ -13,12 +13,13 @@ from ...datadir.data_places import find_data
 from ...datadir.diagnosis import Diagnosis
 from ...datadir.inspect import Inspection, compare, has_several_voters, newest_of
 from ...datadir.inspect import inspect as read
-from ...draft import cannot
 from ...driver import ROLE_NAMES
 from ...errors import ExitCode
 from ...output.console import Cell, Fields
 from ...past.reach import Reach, reach_of
-from ...shell_command import shell_command
+from ...system.atomic_file import cannot
+from ...system.shell_command import shell_command
+from ...wording import readable_size
 from ..framework.call import Call
 from ..framework.options import data_options, output_options
 from ..framework.parsing import Command, Kind
@@ -236,10 +237,3 @@ def _comparison(inspections: Sequence[Inspection], newest: Inspection) -> Iterat
             yield f"{one.place.shown} has {which}, which the newest lacks: never confirmed by a majority"
         elif not one.newest:
             yield f"{one.place.shown} has nothing that the newest lacks"
-
-
-def readable_size(count: int) -> str:
-    if count < 1000:
-        return f"{count} bytes"
-    power = next((power for power in (1, 2) if count < 1000 ** (power + 1)), 3)
-    return f"{count / 1000**power:.1f} {' KMG'[power]}B"

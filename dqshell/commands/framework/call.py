@@ -11,21 +11,21 @@ from ...config import settings
 from ...config.schema import CLUSTER as KEYS
 from ...config.settings import ChosenSettings
 from ...driver import Limits, Session
-from ...driver.configured import credentials, idle_limit, network_of, product_of, select, usable
-from ...driver.lost_locks import LostLocks
-from ...driver.network import SILENCE
-from ...driver.remembered import Databases, Remembered
-from ...environment import Environment
+from ...driver.routing.cluster_cache import Databases, Remembered
+from ...driver.routing.from_settings import credentials, idle_limit, network_of, product_of, select, usable
+from ...driver.routing.lost_locks import LostLocks
+from ...driver.routing.network import SILENCE
 from ...errors import ConfigurationError, InterfaceError, Refused
 from ...output.console import Console, Verbosity
 from ...render.settings import Settings
-from ...shell_command import shell_command
+from ...system.environment import Environment
+from ...system.shell_command import shell_command
 from .options import choose, is_to_be_run
 from .parsing import Command, Values, read
 
 if TYPE_CHECKING:
     from ...config.file import ConfigFile
-    from ...driver.exactly_once.journal import Journal
+    from ...driver.sessions.exactly_once.journal import Journal
     from .dot_command import Shell
     from .operator import Operator
 
@@ -245,7 +245,7 @@ class Call:
 
     def _journal(self) -> Journal:
         """The recorded transactions in doubt of the selected cluster."""
-        from .doubts import journal, way
+        from .journal_location import journal, way
 
         return journal(way(self.chosen))
 

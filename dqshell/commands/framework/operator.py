@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from ...cluster import drains, proving
+from ...cluster import drains, quorum_check
 from ...cluster.change import carry_out, survey
 from ...cluster.node import View
 from ...cluster.plan import Plan, TransferStep, after_steps, remedy
@@ -17,7 +17,7 @@ from ...cluster.quorum import Member, Standing
 from ...cluster.target import Target
 from ...cluster.transfer import consequence
 from ...driver import SPARE
-from ...driver.restarts import set_weight
+from ...driver.node.restart_marker import set_weight
 from ...errors import Cancelled, Error, NoLeader, Outcome, Refused
 from ...output.console import Console
 
@@ -61,8 +61,8 @@ class Operator:
         """
         if plan.dangers:
             self.is_proven = False
-        elif proving.is_needed(plan, node):
-            proven = None if declined else proving.with_proof(plan, node)
+        elif quorum_check.is_needed(plan, node):
+            proven = None if declined else quorum_check.with_proof(plan, node)
             if proven is not None:
                 return proven
             self.is_proven = False

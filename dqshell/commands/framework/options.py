@@ -13,7 +13,7 @@ from ...config.schema import CLUSTER as SETTINGS
 from ...config.schema import SECONDS
 from ...errors import InterfaceError
 from ...render.settings import MODE_NAMES, Settings
-from ...shell_command import shell_command
+from ...system.shell_command import shell_command
 from .parsing import Decorator, Kind, given_options, together
 from .words import split_words
 

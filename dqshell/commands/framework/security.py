@@ -8,8 +8,8 @@ from io import BufferedReader
 
 from ...config.settings import ChosenSettings
 from ...driver.transport import Tls, certificate
-from ...environment import Reader
 from ...errors import ConfigurationError
+from ...system.environment import Reader
 
 
 def warnings(tls: Tls, chosen: ChosenSettings) -> list[str]:

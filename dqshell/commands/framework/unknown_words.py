@@ -9,7 +9,7 @@ from difflib import get_close_matches
 
 from ...errors import ConfigurationError, InterfaceError
 from ...output.report import shortened
-from ...shell_command import shell_command
+from ...system.shell_command import shell_command
 from .catalog import COMMANDS
 from .options import VERBS, is_address, is_to_be_run
 

@@ -20,25 +20,25 @@ from ...output.console import Console
 from ..framework.call import Call
 from ..framework.options import one_of, show_options
 from ..framework.parsing import Command, Kind
-from . import choosing
+from . import options
 
 _LONGEST = 60  # characters of a value on a terminal
 _COLUMNS = ("revision", "entry", "time", "change", "resource", "namespace", "name", "by", "before", "after", "note")
 
 
 @click.command(cls=Command)
-@choosing.resource_argument(required=False)
+@options.resource_argument(required=False)
 @click.argument("name", type=Kind("NAME"), required=False)
-@choosing.namespace_option
-@choosing.all_namespaces_option
+@options.namespace_option
+@options.all_namespaces_option
 @click.option("--all", is_flag=True, help="without RESOURCE: leases and events, too")
 @click.option("--since", type=Kind("TIME"), help="only from this time on, such as 02:13 or '2 hours ago'")
 @click.option("--last", type=Kind("N", number(1, of=int).parse), help="only the last N changes")
 @click.option("-o", "--output", type=one_of("yaml|json"), help="a list of the changes, for programs")
-@choosing.secrets_option
-@choosing.database_option
-@choosing.directory_option
-@choosing.at_option
+@options.secrets_option
+@options.database_option
+@options.directory_option
+@options.at_option
 @show_options
 def history(
     call: Call,
@@ -63,11 +63,11 @@ def history(
         raise InterfaceError("-o and -f exclude each other")
     console = call.console
     begin = None if since is None else moment(since)
-    with choosing.chosen_source(call, Past(since=begin)) as source:
+    with options.chosen_source(call, Past(since=begin)) as source:
         if not source.has_revisions:
             raise InterfaceError("a backup of `microk8s dbctl` has no history", advice="Use dqshell kube get.")
-        resources, names = choosing.resources_and_names(Catalog(source.kine), words)
-        namespace = choosing.chosen_namespace(call, resources)
+        resources, names = options.resources_and_names(Catalog(source.kine), words)
+        namespace = options.chosen_namespace(call, resources)
         rows = Choice(tuple(resources), namespace, next(iter(names), None), all).rows(source.kine, last)
         found = changes(source.kine, rows, show_secrets)
         found = _told(console, found if begin is None else _from(found, begin), namespace)

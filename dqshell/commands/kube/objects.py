@@ -9,7 +9,7 @@ from time import time
 
 import click
 
-from ...errors import DataError, Error, ExitCode, InterfaceError, counted
+from ...errors import DataError, Error, ExitCode, InterfaceError
 from ...kube import printing
 from ...kube.catalog import Catalog, Stored, hide_secrets
 from ...kube.columns import duration, status
@@ -17,25 +17,26 @@ from ...kube.protobuf import Object
 from ...kube.resources import Resource, split
 from ...kube.values import Encrypted, dig, in_bytes, seconds
 from ...output.console import Cell, Console
+from ...wording import counted
 from ..framework.call import Call
 from ..framework.options import one_of, show_options
 from ..framework.parsing import Command, Kind
-from . import choosing
+from . import options
 
 _COLUMNS = ("resource", "namespace", "name", "status", "created", "revision", "bytes")
 
 
 @click.command(cls=Command)
-@choosing.resource_argument(required=False)
+@options.resource_argument(required=False)
 @click.argument("names", type=Kind("NAME"), nargs=-1)
-@choosing.namespace_option
-@choosing.all_namespaces_option
+@options.namespace_option
+@options.all_namespaces_option
 @click.option("-o", "--output", type=one_of("yaml|json|name|wide"), help="as kubectl shows it")
 @click.option("--show-managed-fields", is_flag=True, help="keep managedFields in YAML and JSON")
-@choosing.secrets_option
-@choosing.database_option
-@choosing.directory_option
-@choosing.at_option
+@options.secrets_option
+@options.database_option
+@options.directory_option
+@options.at_option
 @show_options
 def get(
     call: Call, *words: str, output: str | None, format: str | None, show_managed_fields: bool, show_secrets: bool
@@ -53,10 +54,10 @@ def get(
     if format and output not in (None, "wide"):
         raise InterfaceError("-o and -f exclude each other")
     console = call.console
-    with choosing.chosen_source(call) as source:
+    with options.chosen_source(call) as source:
         catalog = Catalog(source.kine)
-        resources, names = choosing.resources_and_names(catalog, words)
-        namespace = choosing.chosen_namespace(call, resources)
+        resources, names = options.resources_and_names(catalog, words)
+        namespace = options.chosen_namespace(call, resources)
         showing = _Showing(console, catalog, show_managed_fields, show_secrets, source.has_revisions)
         is_single = len(resources) == len(names) == 1
         found: Iterable[Stored]
@@ -83,7 +84,7 @@ def _named(
     catalog: Catalog, resources: Sequence[Resource], namespace: str | None, names: Sequence[str]
 ) -> list[Stored]:
     found = []
-    for key in [choosing.key_of(resource, namespace, name) for resource in resources for name in names]:
+    for key in [options.key_of(resource, namespace, name) for resource in resources for name in names]:
         stored = catalog.object(key)
         if stored is None:
             is_deleted = catalog.kine.latest(key) is not None
@@ -122,7 +123,7 @@ class _Showing:
 
     def finish(self, namespace: str | None) -> None:
         for text, count in self._warnings.items():
-            choosing.warn(self._console, text + f" ({counted(count, 'object')})" * (count > 1))
+            options.warn(self._console, text + f" ({counted(count, 'object')})" * (count > 1))
         if self._hidden:
             self._console.notice(f"the data of {counted(self._hidden, 'Secret')} are hidden: use --show-secrets")
         if not self._count:

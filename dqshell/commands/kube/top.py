@@ -11,7 +11,7 @@ from typing import Any
 import click
 
 from ...config.schema import number
-from ...errors import ExitCode, InterfaceError, counted
+from ...errors import ExitCode, InterfaceError
 from ...kube import printing
 from ...kube.kine import Head
 from ...kube.resources import split
@@ -19,11 +19,12 @@ from ...kube.usage import SHOWN, Share, Usage, survey
 from ...kube.values import in_bytes
 from ...kube.verdict import NAMED, verdict
 from ...output.console import Cell, Console
+from ...wording import counted
 from ..framework.call import Call
 from ..framework.options import one_of, show_options
 from ..framework.parsing import Command, Kind
-from . import choosing
-from .watching import aligned, watch_writes
+from . import options
+from .watch import aligned, watch_writes
 
 _LINES = 5  # in each list for people
 
@@ -37,9 +38,9 @@ _LINES = 5  # in each list for people
     help="show the writes live, until q or Ctrl-C, updated every SECONDS (default 2)",
 )
 @click.option("-o", "--output", type=one_of("yaml|json"), help="everything as one object, for programs")
-@choosing.database_option
-@choosing.directory_option
-@choosing.at_option
+@options.database_option
+@options.directory_option
+@options.at_option
 @show_options
 def top(call: Call, *, watch: float | None, output: str | None, format: str | None) -> ExitCode:
     """Show why the database is large or busy, and what to do about it.
@@ -55,10 +56,10 @@ def top(call: Call, *, watch: float | None, output: str | None, format: str | No
     """
     if format and output:
         raise InterfaceError("-o and -f exclude each other")
-    if watch is not None and choosing.chosen_path(call) is not None:
+    if watch is not None and options.chosen_path(call) is not None:
         raise InterfaceError("--watch needs a running cluster, not --directory")
     console = call.console
-    with choosing.chosen_source(call) as source:
+    with options.chosen_source(call) as source:
         if watch is not None:
             watch_writes(console, source.kine, watch, is_for_a_person=console.is_for_a_person and not output)
             return ExitCode.OK

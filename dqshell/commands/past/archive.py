@@ -14,21 +14,21 @@ import click
 from ...archive.accepted_gaps import accept, lacking
 from ...archive.checking import check_archive
 from ...archive.copying import Copied, copy_new
-from ...archive.keeping import remove_old, why_too_seldom
+from ...archive.retention import remove_old, why_too_seldom
 from ...archive.store import MOVE_IT, Store, note_run
 from ...archive.survey import Survey, survey
 from ...config.schema import number
 from ...datadir.data_places import find_data
 from ...datadir.packed import PackedFolder, is_packed
-from ...draft import explained
 from ...errors import ConfigurationError, Error, ExitCode, InterfaceError
-from ...interrupts import sleep
 from ...output.console import Console
 from ...past.reach import shown_time
 from ...render.values import sanitize
-from ...shell_command import shell_command
+from ...system.atomic_file import explained
+from ...system.interrupts import sleep
+from ...system.shell_command import shell_command
+from ...wording import readable_size
 from ..data.copies import only_one
-from ..datadir.inspection import readable_size
 from ..framework.call import Call
 from ..framework.options import data_options, one_of
 from ..framework.parsing import Command, Kind

@@ -13,7 +13,6 @@ import click
 from ...config.schema import number
 from ...datadir.data_places import find_data
 from ...datadir.packed import PackedFolder
-from ...driver.statement import fold
 from ...errors import Error, ExitCode, InterfaceError, ProgrammingError
 from ...output.console import Console
 from ...past.changes import UNKNOWN, UNREADABLE
@@ -24,7 +23,8 @@ from ...past.selection import LeftOut, Selection, product_of, tables_at_end
 from ...past.times import MINUTES_OR_MONTHS
 from ...products import Product, by_name
 from ...render.json_text import json_of
-from ...shell_command import shell_command
+from ...sqltext.statement import fold
+from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import data_options, directory_option, one_of, output_options
 from ..framework.parsing import Command, Kind

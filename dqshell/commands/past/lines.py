@@ -9,12 +9,12 @@ from dataclasses import replace
 from itertools import groupby
 from time import strftime
 
-from ...interrupts import look
 from ...past.changes import SCHEMA, UNKNOWN, UNREADABLE, Change, Fields, Key, changed_columns
 from ...past.history import MEMBERS, Step
 from ...past.reach import shown_time
 from ...products import Product
 from ...render.values import blob_literal, cell_width, real_text, sanitize, text_literal
+from ...system.interrupts import look
 
 _LONGEST = 60  # characters of a value on a terminal
 _MOST_KEYS = 10

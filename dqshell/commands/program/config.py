@@ -9,18 +9,19 @@ from pathlib import Path
 
 import click
 
-from ... import directories, products
+from ... import products
 from ...cluster.health import GREEN, Health
 from ...config import settings
 from ...config.file import ConfigFile, Problem, read
 from ...config.profiles import Absent, Denied
 from ...config.schema import CLUSTER, SHELL, Key, Setting, is_fingerprint
-from ...driver.configured import select
-from ...driver.reply import are_compiled
+from ...driver.routing.from_settings import select
+from ...driver.routing.reply import are_compiled
 from ...driver.transport.certificate import described, is_pem, where_from
 from ...errors import ConfigurationError, Error, ExitCode, InterfaceError
 from ...render.settings import Settings as Format
 from ...sandbox.node import NodeError, library_version
+from ...system import directories
 from ..cluster.nodes import look_at_all
 from ..framework.call import Call
 from ..framework.options import choose, connection_options, format_option, output_options, show_options

@@ -9,7 +9,7 @@ from ...config.schema import number
 from ...driver import ROLE_NAMES, Session
 from ...errors import InterfaceError
 from ...sandbox.local import Sandbox
-from ...shell_command import shell_command
+from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.catalog import COMMANDS as DECLARED
 from ..framework.dot_command import Command as DotCommand

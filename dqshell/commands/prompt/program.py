@@ -5,10 +5,10 @@ from __future__ import annotations
 from functools import partial
 from io import BufferedReader
 
-from ...environment import Reader
 from ...errors import Cancelled, Error, InterfaceError
-from ...interrupts import look, sleep, wait_for_end
 from ...sql.script_file import open_script
+from ...system.environment import Reader
+from ...system.interrupts import look, sleep, wait_for_end
 from ..framework.call import Quit
 from ..framework.dot_command import Shell, dot_command, named, on_off
 from ..framework.help import dot_explanation, dot_overview

@@ -7,9 +7,9 @@ import re
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ... import directories, small_files
 from ...config.settings import Preferences
 from ...errors import InterfaceError, reason_of
+from ...system import directories, small_files
 
 if TYPE_CHECKING:
     from pathlib import Path

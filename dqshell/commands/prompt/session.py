@@ -8,11 +8,12 @@ from time import localtime, strftime
 from ...cluster.target import Target
 from ...config import servers
 from ...config.schema import CLUSTER, SHELL, Setting
-from ...driver.statement import names
-from ...errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted, counted
-from ...interrupts import sleep
+from ...errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted
 from ...output.report import shortened
 from ...sql.parameters import argument
+from ...sqltext.statement import names
+from ...system.interrupts import sleep
+from ...wording import counted
 from ..framework.call import run_at_prompt
 from ..framework.dot_command import Shell, check_free, dot_command
 from ..framework.options import choose

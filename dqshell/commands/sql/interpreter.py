@@ -7,7 +7,6 @@ from copy import copy
 from typing import TYPE_CHECKING, BinaryIO
 
 from ...driver import Session, Value
-from ...driver.statement import COMMIT, Statement, is_setting
 from ...errors import (
     Abandoned,
     Cancelled,
@@ -20,13 +19,14 @@ from ...errors import (
     interrupted_behind,
     unforeseen,
 )
-from ...interrupts import forget
 from ...output.console import Console, SeenEnough
 from ...output.report import Place
 from ...sql.executor import Executor, check_reads
 from ...sql.script import DotCommand, Item, Script
 from ...sql.script_file import has_ended, open_script, readable
-from ...sql.splitter import IncompleteStatement, UnreadableScript
+from ...sqltext.splitter import IncompleteStatement, UnreadableScript
+from ...sqltext.statement import COMMIT, Statement, is_setting
+from ...system.interrupts import forget
 from ..framework.call import Quit
 from .kubernetes import Guard, Page, labels
 

@@ -7,9 +7,9 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from ...driver import Session, Value
-from ...driver.statement import BEGIN, Statement
 from ...errors import Error, ReadCutOff
 from ...output.console import Console
+from ...sqltext.statement import BEGIN, Statement
 
 if TYPE_CHECKING:
     from ...kube.guards import Danger

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING
 import click
 
 from ...driver import Search, Session
-from ...driver.databases import exists
-from ...driver.statement import names
+from ...driver.routing.databases import exists
 from ...errors import Cancelled, ConfigurationError, Error, ExitCode
 from ...output.console import Console
 from ...output.report import shortened
-from ...shell_command import shell_command
 from ...sql.script_file import check_script
+from ...sqltext.statement import names
+from ...system.shell_command import shell_command
 from ..framework import parsing
 from ..framework.call import Call, Quit, open_console
 from ..framework.catalog import COMMANDS

@@ -13,8 +13,8 @@ import socket
 import time
 from collections.abc import Iterator
 
-from ... import small_files
 from ...errors import ConfigurationError, reason_of
+from ...system import small_files
 
 _BEGIN = "-----BEGIN CERTIFICATE-----"
 _END = "-----END CERTIFICATE-----"

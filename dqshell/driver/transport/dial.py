@@ -16,8 +16,8 @@ from time import monotonic
 from typing import Any
 
 from ...errors import ConfigurationError, NodeUnreachable, reason_of
-from ...interrupts import sleep, wait
-from ..event import Inbox
+from ...system.interrupts import sleep, wait
+from ...system.threads import Inbox
 from .stream import Stream
 
 # Takes an address and a deadline (time.monotonic), returns a connected stream.

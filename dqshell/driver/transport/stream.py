@@ -9,7 +9,7 @@ from select import POLLIN, POLLOUT, poll
 from time import monotonic
 from typing import TYPE_CHECKING, TypeVar
 
-from ...interrupts import look, wait
+from ...system.interrupts import look, wait
 from .tcp import Tcp
 
 if TYPE_CHECKING:

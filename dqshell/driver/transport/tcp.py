@@ -15,7 +15,7 @@ from select import POLLOUT
 from time import monotonic
 from typing import NamedTuple
 
-from ...interrupts import wait
+from ...system.interrupts import wait
 
 # The kernel's reasons when it gives a silent peer up.
 GIVEN_UP = frozenset((errno.ETIMEDOUT, errno.EHOSTUNREACH, errno.ENETUNREACH, errno.EHOSTDOWN))

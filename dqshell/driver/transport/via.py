@@ -12,7 +12,7 @@ from contextlib import suppress
 from itertools import count
 
 from ...errors import ConfigurationError, NodeUnreachable
-from ...shell_command import shell_command
+from ...system.shell_command import shell_command
 from .dial import Dial, check_address, connect, split_address
 from .stream import Stream
 

@@ -7,5 +7,5 @@
     Loading       inserts them in batches, reads the next ones meanwhile, and knows how far it came
 
 `reading` opens a file as the right kind of Records, and `dialect` finds its separators. The rows are sent by Bulk, in
-driver/bulk.py.
+driver/bulk/.
 """

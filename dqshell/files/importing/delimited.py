@@ -14,7 +14,7 @@ from itertools import chain, islice, repeat
 from operator import add
 from typing import Any
 
-from ...driver.pack import JoinedPack, Pack
+from ...driver.bulk.pack import JoinedPack, Pack
 from ...errors import DataError, InterfaceError
 from . import records
 from .records import Readable, RecordsInLines, text_of

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from itertools import repeat
 
-from ...driver.pack import JoinedPack, Pack
+from ...driver.bulk.pack import JoinedPack, Pack
 from ...errors import DataError
 from .records import Readable, RecordsInLines, text_of
 

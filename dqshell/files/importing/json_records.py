@@ -13,9 +13,9 @@ from operator import getitem
 from typing import Any
 
 from ...driver import Value
-from ...driver.statement import fold
 from ...errors import DataError, InterfaceError
-from ...shell_command import shell_command
+from ...sqltext.statement import fold
+from ...system.shell_command import shell_command
 from .records import MAX_RECORD, Record, Records, RecordsInLines, Tell, text_of
 from .text import Text
 

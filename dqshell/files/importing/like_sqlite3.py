@@ -11,14 +11,14 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from ...driver import Session, Value
-from ...driver.bulk import Rejected
-from ...driver.pack import JoinedPack, Pack
-from ...driver.servers.fitting import needs_fitting
-from ...driver.statement import quoted
+from ...driver.bulk.insert import Rejected
+from ...driver.bulk.pack import JoinedPack, Pack
+from ...driver.quirks.typed_values import needs_fitting
 from ...errors import Cancelled, Error, InterfaceError, Interrupted, interrupted_behind
 from ...output.console import Console
 from ...render.delimited import c_literal
 from ...render.settings import Settings
+from ...sqltext.statement import quoted
 from .delimited import ASCII, CSV, DelimitedRecords, Field, OpenFields, Separators
 from .loading import Loading
 from .records import Readable, Record, Records

@@ -12,12 +12,12 @@ from functools import partial
 from typing import Any
 
 from ...driver import Value
-from ...driver.bulk import MAX_PARAMS, ROWS, SIZE, Bulk, Rejected, most_rows
-from ...driver.schema_changes import change_schema
-from ...driver.statement import fold, quoted
+from ...driver.bulk.insert import MAX_PARAMS, ROWS, SIZE, Bulk, Rejected, most_rows
+from ...driver.sessions.schema_changes import change_schema
 from ...errors import DataError, Error, LocalProtocolError, Outcome
 from ...output.console import Console
 from ...output.progress import Progress
+from ...sqltext.statement import fold, quoted
 from .json_records import UnknownKeys
 from .records import Record
 from .rows import Chunk, RowMaker

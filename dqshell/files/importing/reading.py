@@ -6,8 +6,8 @@ import re
 from collections.abc import Collection
 from typing import Any
 
-from ...driver.statement import fold
 from ...errors import InterfaceError
+from ...sqltext.statement import fold
 from ..exporting import format_of
 from . import dialect
 from .backslashes import is_like_csv, open_delimited

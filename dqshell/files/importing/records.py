@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Protocol
 
-from ...driver.pack import Pack
+from ...driver.bulk.pack import Pack
 from ...errors import DataError, InterfaceError
 
 Record = tuple[int, Any]  # its line, and its fields, its text, or a JSON value

@@ -10,8 +10,8 @@ from math import inf
 from typing import Any
 
 from ...driver import Value
-from ...driver.pack import JoinedPack, Pack
-from ...driver.servers.fitting import Fitted, needs_fitting
+from ...driver.bulk.pack import JoinedPack, Pack
+from ...driver.quirks.typed_values import Fitted, needs_fitting
 from ...errors import DataError
 from .json_records import Objects
 from .records import Record, Records

@@ -11,8 +11,7 @@ from itertools import islice
 from json import dumps
 
 from ...driver import Session
-from ...driver.bulk import ROWS, Rejected
-from ...driver.statement import ROLLBACK, fold, quoted
+from ...driver.bulk.insert import ROWS, Rejected
 from ...errors import (
     Cancelled,
     DataError,
@@ -22,11 +21,12 @@ from ...errors import (
     Interrupted,
     LocalProtocolError,
     Outcome,
-    counted,
     reason_of,
 )
 from ...output.console import Console
 from ...output.progress import Progress
+from ...sqltext.statement import ROLLBACK, fold, quoted
+from ...wording import counted
 from ..header_mark import is_headerless
 from .delimited import OpenFields
 from .dialect import Form

@@ -13,8 +13,8 @@ from zipfile import BadZipFile, ZipFile
 
 from ...driver import Value
 from ...errors import InterfaceError
-from ...interrupts import look
 from ...output.output_file import OUR_SHEET
+from ...system.interrupts import look
 from .dialect import Form, check_header
 from .records import Record, Records, Tell
 from .source import ImportSource

@@ -7,10 +7,10 @@ from io import BufferedReader, FileIO
 from subprocess import PIPE, Popen
 from typing import BinaryIO
 
-from ...environment import Reader
 from ...errors import Error, InterfaceError, reason_of
-from ...interrupts import look, wait_for_end
 from ...output.progress import size_of
+from ...system.environment import Reader
+from ...system.interrupts import look, wait_for_end
 
 
 class ImportSource:

@@ -6,12 +6,12 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import islice
 
 from ...driver import Session, Value
-from ...driver.bulk import MAX_PARAMS
-from ...driver.schema_changes import change_schema
-from ...driver.statement import COMMIT, ROLLBACK, fold, quoted
+from ...driver.bulk.insert import MAX_PARAMS
+from ...driver.sessions.schema_changes import change_schema
 from ...errors import DataError, InterfaceError, ProgrammingError, ReadCutOff
-from ...interrupts import look
 from ...render.values import real_text, text_literal
+from ...sqltext.statement import COMMIT, ROLLBACK, fold, quoted
+from ...system.interrupts import look
 from .records import Records
 
 _MOST_ZEROS = 10

@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 
 from ...driver import Session
-from ...driver.exactly_once.token import TABLE, TABLE_EXISTS
+from ...driver.sessions.exactly_once.token import TABLE, TABLE_EXISTS
 from ...errors import Cancelled, Error, Interrupted, NodeUnreachable, NoLeader, Outcome
 from .table import ask, drop_if_empty
 

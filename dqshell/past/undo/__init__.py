@@ -17,9 +17,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ..log import Log
+from .current_schema import open_present
 from .parents import Parents
 from .plan import make_plan
-from .present import open_present
 from .rows import Span, Undone, read_undone
 from .script import Script
 

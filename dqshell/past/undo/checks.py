@@ -6,12 +6,12 @@ import re
 from collections.abc import Iterator, Sequence
 
 from ...driver import Value
-from ...driver.statement import fold
 from ...render.literals import expression, identifier
 from ...render.values import sanitize
+from ...sqltext.statement import fold
+from .current_schema import Present, Reference, Table
 from .parents import Parents, name_of
 from .plan import Plan
-from .present import Present, Reference, Table
 from .rows import UndoneRow
 from .terms import exists, has_key, has_values, is_as_left, is_back, key_of, loosely, matches, values_of
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from .present import Reference, Table
+from .current_schema import Reference, Table
 from .rows import UndoneRow
 from .terms import loosely, values_of
 

@@ -16,7 +16,7 @@ from ..changes import SCHEMA, UNKNOWN, UNREADABLE, Change, Fields
 from ..clock import time_of
 from ..history import history
 from ..log import Log, open_rest
-from .present import Present, Reference, Table
+from .current_schema import Present, Reference, Table
 from .rows import Undone
 from .terms import loosely, values_of
 

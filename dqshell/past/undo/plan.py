@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Container, Iterator
 from dataclasses import dataclass, field
 
-from ...driver.statement import fold
 from ...render.literals import expression, identifier
+from ...sqltext.statement import fold
+from .current_schema import Present, Table
 from .order import order_rows, order_tables
-from .present import Present, Table
 from .rows import Undone, UndoneRow
 
 _SHADOWS = "config content data docsize idx node parent rowid segdir segments stat".split()  # of FTS and R*Tree

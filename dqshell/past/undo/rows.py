@@ -6,9 +6,9 @@ from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field
 
-from ...driver.exactly_once.token import TABLE as SESSIONS
+from ...driver.sessions.exactly_once.token import TABLE as SESSIONS
 from ...errors import InterfaceError
-from ...shell_command import shell_command
+from ...system.shell_command import shell_command
 from ..changes import SCHEMA, UNKNOWN, UNREADABLE, Change, Fields, Key, changed_columns, rows_at
 from ..history import Step, history
 from ..log import Log

@@ -14,13 +14,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from ...driver.statement import fold
 from ...render.literals import expression, identifier
 from ...render.values import sanitize
+from ...sqltext.statement import fold
 from .checks import Checks
+from .current_schema import Present, Table
 from .parents import Parents
 from .plan import Plan, TablePlan
-from .present import Present, Table
 from .rows import UndoneRow
 from .terms import exists, has_key, has_values, is_back, joined, key_of, label, label_in_trigger
 

@@ -8,7 +8,7 @@ from ...driver import Value
 from ...render.literals import expression, identifier
 from ...render.values import text_literal
 from ..changes import Fields
-from .present import Table
+from .current_schema import Table
 from .rows import UndoneRow
 
 _TYPES: dict[type, str] = {int: "integer", float: "real", str: "text"}

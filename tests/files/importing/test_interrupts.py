@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from openpyxl import Workbook
 
-from dqshell import interrupts
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.errors import Cancelled, Error, ExitCode
@@ -19,14 +18,15 @@ from dqshell.files.importing.reading import open_records
 from dqshell.files.importing.run import Import, ImportPlan
 from dqshell.files.importing.source import ImportSource
 from dqshell.files.importing.tokens import Tokens
+from dqshell.system import interrupts
 from tests.interrupt import Interrupt
 from tests.memory import Shell, console, said
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from dqshell.driver.statement import Statement
     from dqshell.sandbox.local import Sandbox
+    from dqshell.sqltext.statement import Statement
     from tests.conftest import ClusterFactory
 
 RECORDS = ("1", "2", "no number", "4", "two,fields")

@@ -1,0 +1,65 @@
+"""Tell a database from a command of the same name that earlier releases did not have.
+
+Scripts such as `generate | dqshell archive` must go on working. None of these commands takes SQL, so SQL decides.
+"""
+
+from __future__ import annotations
+
+import os
+import stat
+from collections.abc import Sequence
+from select import POLLIN
+from typing import BinaryIO
+
+from ..commands.framework.options import is_to_be_run, sql_options
+from ..commands.framework.parsing import ORDER, options_of, peek
+from ..config import settings
+from ..driver.routing.cluster_cache import Databases
+from ..system.interrupts import wait
+
+_AS_OLD_AS_DIRECTORY = ("archive", "compare", "history", "report")  # commands of the release that brought --directory
+_PATIENCE = 0.5  # seconds to wait for input: ssh gives each command a pipe, in which nothing may ever arrive
+_BEGINNING = 4096  # bytes
+
+
+def is_database(name: str, arguments: Sequence[str], stdin: BinaryIO) -> bool:
+    """Whether SQL comes with `name`: in the other words of the command line, or on standard input."""
+    found = peek(options_of(sql_options), arguments)
+    options, words = set(found.meta[ORDER]), found.args
+    has_unknown_option = "--" not in arguments and any(word.startswith("-") for word in words)
+    if has_unknown_option or ("directory" in options and name in _AS_OLD_AS_DIRECTORY):  # no such script has them
+        return False
+    if not options.isdisjoint(("execute", "read")):
+        return True
+    if words:
+        return _is_sql(words[0]) and not os.path.exists(words[0])
+    was_used = Databases(settings.databases()).has_anywhere(name)
+    return _is_sql(_peek(stdin, None if was_used else _PATIENCE).decode("utf-8-sig", "replace"))
+
+
+def _is_sql(text: str) -> bool:
+    """Whether this begins like a script, and not like a name or a path."""
+    first = next(iter(text.split()), "")
+    if first.startswith(("--", "/*", "\\")) or first.upper() == "BEGIN;":
+        return True
+    return "/" not in first and is_to_be_run(text.lstrip())
+
+
+def _peek(stdin: BinaryIO, seconds: float | None) -> bytes:
+    """The beginning of a file or a pipe. It stays there, because it may be for the shell that has started us."""
+    try:
+        file = stdin.fileno()
+        mode = os.fstat(file).st_mode
+        if stat.S_ISREG(mode):
+            return os.pread(file, _BEGINNING, os.lseek(file, 0, os.SEEK_CUR))
+    except OSError:
+        return b""
+    if not (stat.S_ISFIFO(mode) and wait(file, POLLIN, seconds)):
+        return b""
+    from ctypes import CDLL, c_size_t
+
+    reader, writer = os.pipe()
+    CDLL(None).tee(file, writer, c_size_t(_BEGINNING), os.SPLICE_F_NONBLOCK)
+    os.close(writer)
+    with open(reader, "rb") as copy:
+        return copy.read()

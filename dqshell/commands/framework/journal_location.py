@@ -1,0 +1,54 @@
+"""Remember how a cluster was reached, to find out another day what became of a transaction in doubt."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping, Sequence
+
+from ...config.settings import ChosenSettings
+from ...driver.sessions.exactly_once.journal import Journal
+from ...driver.transport.certificate import is_text
+from ...system import directories
+
+# Settings that describe the way to a cluster.
+_KEPT = ("transport", "cert", "key", "ca", "pin", "server_name", "http_host", "via")
+_SHORT = {"cluster": "-C", "servers": "-s"}
+
+
+def journal(way: Mapping[str, str] | None = None) -> Journal:
+    """The user's transactions in doubt. `way`: how the present cluster is reached."""
+    return Journal(f"{directories.state()}/doubts", way)
+
+
+def way(chosen: ChosenSettings) -> dict[str, str]:
+    """How to reach the cluster another day, as options: its name, words, and paths of files.
+
+    `left_out` names settings that are not stored: PEM text, which may be a private key, and --insecure.
+    """
+    kept = {} if chosen.name is None else {"cluster": chosen.name}
+    left_out = []
+    for key in (*_KEPT, "insecure"):
+        text = chosen.text(key)
+        is_override = chosen.origin(key).startswith(("--", "DQSHELL_"))
+        if not chosen[key] or text is None or not (chosen.name is None or is_override):
+            continue
+        if key in _KEPT and not is_text(text):
+            kept[key] = os.path.abspath(text) if os.path.exists(text) else text
+        else:
+            left_out.append(key)
+    if left_out:
+        kept["left_out"] = " ".join(left_out)
+    return kept
+
+
+def words_of(given: Mapping[str, str], left_out: Sequence[str]) -> Iterator[str]:
+    """The options that reach a cluster."""
+    for key, text in given.items():
+        if key == "servers" and "http_host" in given:  # not an option
+            text = f"dqlite://{text}?http_host={given['http_host']}"
+        if key != "http_host":
+            yield from (_SHORT.get(key) or f"--{key.replace('_', '-')}", text)
+    for key in left_out:
+        yield f"--{key.replace('_', '-')}"
+        if key in _KEPT:
+            yield "FILE"

@@ -1,0 +1,115 @@
+"""Take Kubernetes' objects to a new cluster, or to etcd."""
+
+from __future__ import annotations
+
+import os
+from contextlib import closing
+from itertools import chain
+
+import click
+
+from ...errors import Error, ExitCode, InterfaceError
+from ...kube import manifests
+from ...kube.catalog import Catalog
+from ...kube.etcd import Etcd
+from ...kube.resources import NAMESPACES, SERVICES
+from ...kube.sources import Source
+from ...output.console import Console
+from ...system.shell_command import shell_command
+from ...wording import counted
+from ..framework.call import Call
+from ..framework.options import connection_options
+from ..framework.parsing import Command, Kind
+from . import options
+
+
+@click.command(cls=Command)
+@click.argument("dir", type=Kind("DIR"), required=False)
+@options.namespace_option
+@options.all_namespaces_option
+@click.option("--etcd", type=Kind("URL"), help="in place of DIR: copy all keys into this empty etcd")
+@click.option("--etcd-ca", type=Kind("FILE"), help="the authority of etcd's certificate")
+@click.option("--etcd-cert", type=Kind("FILE"), help="the client certificate for etcd")
+@click.option("--etcd-key", type=Kind("FILE"), help="its key")
+@options.database_option
+@options.directory_option
+@options.at_option
+@connection_options
+def export(
+    call: Call,
+    dir: str | None = None,
+    *,
+    etcd: str | None,
+    etcd_ca: str | None,
+    etcd_cert: str | None,
+    etcd_key: str | None,
+) -> ExitCode:
+    """Write manifests for a new cluster into DIR, or copy all keys into an empty etcd. Prints the steps that remain.
+
+    The manifests include Secrets, so only their owner can read them. Left out is what the new cluster makes itself.
+    Exits with 1 if an object cannot be exported whole, as an encrypted one.
+
+    Examples:
+      sudo dqshell -C microk8s kube export manifests
+      dqshell kube export shop -n shop --directory backup.db
+      dqshell kube export --etcd http://127.0.0.1:2379 --directory backup.db
+    """
+    namespace = options.chosen_namespace(call, ())
+    if (dir is None) == (etcd is None):
+        raise InterfaceError("name a directory, or use --etcd")
+    if dir is not None:
+        with options.chosen_source(call) as source:
+            is_whole = _to_manifests(call.console, source, dir, namespace)
+    else:
+        if namespace is not None:
+            raise InterfaceError("--etcd copies all keys, so it takes no namespace")
+        with closing(Etcd(etcd or "", etcd_ca, etcd_cert, etcd_key)) as target, options.chosen_source(call) as source:
+            is_whole = _to_etcd(call.console, source, target)
+    return ExitCode.OK if is_whole and not source.is_damaged else ExitCode.FAILED
+
+
+def _steps(console: Console, done: str, steps: list[str]) -> None:
+    console.line(f"{done}; now do this:")
+    for number, step in enumerate(steps, 1):
+        console.line(f"{number}. {step}")
+
+
+def _to_manifests(console: Console, source: Source, path: str, namespace: str | None) -> bool:
+    catalog = Catalog(source.kine)
+    objects = catalog.objects(None, namespace)
+    if namespace is not None:
+        itself = catalog.object(NAMESPACES.key("", namespace))
+        if itself is None:
+            raise Error(f"there is no namespace {namespace}")
+        objects = chain([itself], objects)
+    exported = manifests.export(objects, catalog.objects(SERVICES, namespace), path, console.progress)
+    for reason, count in exported.left_out.most_common():
+        console.notice(f"left out {count:,}: {reason}")
+    for problem in exported.problems:
+        options.warn(console, problem)
+    apply = ["kubectl", "apply", *["--server-side"] * exported.has_large, "-f"]
+    steps = [shell_command(*apply, path)]
+    if exported.has_definitions:
+        definitions = os.path.join(path, manifests.DEFINITIONS_FILE)
+        wait = shell_command("kubectl", "wait", "--for=condition=Established", "-f", definitions)
+        steps[:0] = [shell_command(*apply, definitions), wait]
+    _steps(console, f"{path} has {counted(exported.written, 'object')}", steps)
+    return not exported.problems
+
+
+def _to_etcd(console: Console, source: Source, etcd: Etcd) -> bool:
+    revision = source.kine.revision()
+    copied = etcd.copy(source.kine, console.progress)
+    if source.is_running and (written := source.kine.revision() - revision):
+        options.warn(console, f"Kubernetes made {counted(written, 'write')} during the copy, which etcd may lack")
+    bump = f"--bump-revision {revision + 1_000_000} --mark-compacted" if source.has_revisions else ""
+    steps = [
+        "If an API server has run since this state, stop all of them, and export again into a new etcd.",
+        f"Start each API server with --etcd-servers={etcd.url}, and with its encryption configuration, if it has one.",
+        "Restart all kubelets, controllers and operators: revisions begin anew, so their watches would stay silent.",
+    ]
+    if bump:
+        steps[-1] += f" Or, before step 2, save a snapshot of etcd, and run: etcdutl snapshot restore FILE {bump}"
+    done = f"{etcd.url} has {counted(copied.keys, 'key')}, {copied.with_lifetime:,} of them with a lifetime"
+    _steps(console, done, steps)
+    return True

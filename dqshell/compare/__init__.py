@@ -1,0 +1,1 @@
+"""Find out whether all nodes hold the same data."""

@@ -1,0 +1,1 @@
+"""Insert many rows with few requests."""

@@ -1,0 +1,146 @@
+"""Group rows for one statement, and statements for one batch. They are kept until they are known to be applied."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import cached_property
+from itertools import chain
+
+from ...errors import DatabaseError, ProgrammingError
+from ...sqltext.statement import Statement
+from ...wire.values import FLOAT, HOLE, NULL, TEXT, Encoded, Value
+from ..node.connection import Connection
+from ..node.exchange import Patience
+from ..sessions.run import BulkWork
+
+Origin = Callable[[int], object]
+
+
+class Pack:
+    """Rows of `width` values each, stored one after another. `origin` returns where a row came from, by its position.
+
+    `count`: number of rows.
+    """
+
+    def __init__(self, values: Sequence[Value], width: int, origin: Origin) -> None:
+        self.values = values
+        self.width = width
+        self.count = len(values) // width
+        self.origin = origin
+        self._encoded: Encoded | None = None
+
+    @property
+    def size(self) -> int:
+        """The approximate size in bytes."""
+        return size_of(self.values) if self._encoded is None else len(self._encoded.data)
+
+    def row(self, place: int) -> Sequence[Value]:
+        return self.values[place * self.width : (place + 1) * self.width]
+
+    def part(self, first: int, count: int) -> Pack:
+        """A pack of only these rows."""
+        if count == self.count:
+            return self
+        values = self.values[first * self.width : (first + count) * self.width]
+        return Pack(values, self.width, lambda place: self.origin(first + place))
+
+    @property
+    def is_encoded(self) -> bool:
+        return self._encoded is not None
+
+    def encode(self) -> Encoded:
+        """The values encoded as parameters; computed once. Raises LocalProtocolError."""
+        if self._encoded is None:
+            self._encoded = self._encode()
+        return self._encoded
+
+    def _encode(self) -> Encoded:
+        return Encoded(self.values)
+
+
+class JoinedPack(Pack):
+    """Rows of text fields exactly as in a file, with one-byte separators. Invalid UTF-8 becomes lone surrogates.
+
+    `has_nulls`: an empty field is NULL. `reals`: the numbers of some columns, by position.
+    """
+
+    def __init__(
+        self, data: bytes, separator: bytes, width: int, count: int, origin: Origin, has_nulls: bool = False
+    ) -> None:
+        self.data = data
+        self.separator = separator
+        self.has_nulls = has_nulls
+        self.reals: dict[int, Sequence[float]] = {}
+        self.width = width
+        self.count = count
+        self.origin = origin
+        self._encoded = None
+
+    @property
+    def size(self) -> int:
+        return len(self.data)
+
+    @cached_property
+    def values(self) -> Sequence[Value]:  # type: ignore[override]
+        values: list[Value] = list(self.data.decode("utf-8", "surrogateescape").split(self.separator.decode()))
+        if self.has_nulls:
+            values = [value or None for value in values]
+        for place, column in self.reals.items():
+            values[place :: self.width] = column
+        return values
+
+    def _encode(self) -> Encoded:
+        data, codes = self.data, bytearray((TEXT,)) * (self.width * self.count)
+        reals: Sequence[float] = ()
+        if self.has_nulls or self.reals:
+            fields = data.split(self.separator)
+            if self.has_nulls:
+                codes = bytearray([TEXT if field else NULL for field in fields])
+            if self.reals:
+                if HOLE[:1] in data:
+                    return Encoded(self.values)
+                for place in self.reals:
+                    fields[place :: self.width] = (HOLE,) * self.count
+                    codes[place :: self.width] = bytes((FLOAT,)) * self.count
+                data = self.separator.join(fields)
+                columns = [self.reals[place] for place in sorted(self.reals)]
+                reals = columns[0] if len(columns) == 1 else list(chain.from_iterable(zip(*columns, strict=True)))
+        return Encoded.joined(data, self.separator, bytes(codes), reals) or Encoded(self.values)
+
+
+_TOGETHER = "dqshell_together"  # a savepoint
+
+
+class OneRequest(BulkWork):
+    """Several complete INSERT, REPLACE, UPDATE or DELETE statements, without parameters or results.
+
+    Run it with the first of them as the statement; errors name that one. A request costs a server several times as much
+    as a single INSERT. But if one of several statements in a request fails, the server does not say which one, and
+    keeps the effect of those before it. So there is a savepoint before them, to which we return after an error.
+    """
+
+    def __init__(self, texts: Sequence[str]) -> None:
+        self.texts = texts
+
+    def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:
+        sql = f"SAVEPOINT {_TOGETHER};" + ";".join(self.texts) + f";RELEASE {_TOGETHER}"
+        try:
+            connection.exec(sql, reply_timeout=reply_timeout())
+        except DatabaseError as error:
+            if error.survives:
+                self._take_back(connection)
+            raise
+
+    def _take_back(self, connection: Connection) -> None:
+        try:
+            connection.exec(f"ROLLBACK TO {_TOGETHER};RELEASE {_TOGETHER}")
+        except ProgrammingError:
+            pass  # no such savepoint: nothing was run, or the error ended the whole transaction
+
+
+def size_of(values: Sequence[Value]) -> int:
+    """The approximate size of these values in bytes."""
+    try:
+        return len("".join(filter(None, values)))  # type: ignore[arg-type]  # texts and NULLs: the common case
+    except TypeError:
+        return sum([len(value) if isinstance(value, (str, bytes)) else 8 for value in values])

@@ -1,0 +1,468 @@
+"""Ask one node for something, and say what a failure means."""
+
+from __future__ import annotations
+
+from abc import ABC
+from collections import deque
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from functools import partial
+from time import monotonic
+from typing import TYPE_CHECKING
+
+from ...errors import (
+    ConnectionLost,
+    InterfaceError,
+    LocalProtocolError,
+    NoAnswer,
+    NodeUnreachable,
+    NotLeader,
+    NotSent,
+    OutcomeUnknown,
+    RemoteProtocolError,
+    TimedOut,
+    from_failure,
+)
+from ...wire import messages
+from ...wire.framing import FilesStart, Frame
+from ...wire.rows import Page, RowDecoder, Rows
+from ...wire.values import Params, Value
+from ..transport.dial import Dial, dial
+from ..transport.stream import Stream
+from .exchange import Exchange, Patience
+from .silence import Awaited, Inquiry
+
+if TYPE_CHECKING:
+    from ...wire.files import FileEnd, FileStart
+    from ..transport.certificate import Certificate
+
+
+Meanwhile = Callable[[], bool]
+
+
+class Connection(Exchange, ABC):
+    """A connection to one node. `address` is the address that was dialled. `server` is the node's identity, once it is
+    known to lead.
+
+    The methods that run SQL take a `reply_timeout`, which decides how long to wait for each part of the answer; without
+    one, each may take `timeout` seconds. The attribute of that name applies where none is given; `patience` is its old
+    name.
+    """
+
+    def __init__(self, stream: Stream, address: str, timeout: float = 5.0) -> None:
+        super().__init__(stream, address, timeout)
+        self.server: messages.Server | None = None
+        self.reply_timeout: Patience | None = None
+        self.dial: Dial = dial
+        self.witness: Callable[[str, Awaited], str] | None = None  # see witness.find_loss
+        self._prepared: set[int] = set()
+        self._kept: dict[str, messages.Stmt] = {}
+        self._decoder = RowDecoder()
+        self._database: str | None = None
+        self._query = ""  # the statement whose rows are awaited
+        self._is_dumping = False
+
+    @classmethod
+    def connect(cls, address: str, timeout: float = 5.0, dial: Dial = dial) -> Connection:
+        """Connect to `address`. Name lookup, connecting and each later step may take `timeout` seconds.
+
+        Raises NodeUnreachable, ConfigurationError. The handshake is sent with the first request.
+        """
+        connection = cls(dial(address, monotonic() + timeout), address, timeout)
+        connection.dial = dial
+        return connection
+
+    def __enter__(self) -> Connection:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    @property
+    def patience(self) -> Patience | None:
+        """The old name of `reply_timeout`."""
+        return self.reply_timeout
+
+    @patience.setter
+    def patience(self, timeout: Patience | None) -> None:
+        self.reply_timeout = timeout
+
+    @property
+    def query_sql(self) -> str:
+        """The query whose rows are awaited, or ""."""
+        return self._query
+
+    @property
+    def has_sent_ahead(self) -> bool:
+        """Whether more answers follow the one that is awaited."""
+        return bool(self._ahead)
+
+    @property
+    def certificate(self) -> Certificate | None:
+        """The node's certificate; None without TLS."""
+        return self._stream.peer
+
+    # The cluster. Any node answers these, but only the leader can change the membership.
+
+    def leader(self) -> messages.Server:
+        """The leader as this node knows it; id 0 and address "" if it knows none."""
+        return self._question(messages.Server, messages.Leader())
+
+    def reset_session(self) -> None:
+        """Check that the node still believes it leads. Raises NotLeader, or as `leader` does."""
+        server = self.leader()
+        if self.server is not None and server.id != self.server.id:
+            self.close()
+            raise NotLeader("it does not lead any more", node=self.address)
+
+    def cluster(self) -> list[messages.ServerInfo]:
+        """The members as this node knows them, each with id, address and role."""
+        return self._question(messages.Servers, messages.Cluster()).servers
+
+    def describe(self) -> messages.Metadata:
+        """The node's own failure domain and weight."""
+        return self._question(messages.Metadata, messages.Describe())
+
+    def weight(self, weight: int) -> None:
+        self._change(messages.Weight(weight))
+
+    def add(self, server_id: int, address: str) -> None:
+        """Add a member, as a spare."""
+        self._change(messages.Add(server_id, address))
+
+    def assign(self, server_id: int, role: int, timeout: float | None = None) -> None:
+        """Give a member a role. A new voter answers only when it has caught up."""
+        self._change(messages.Assign(server_id, role), timeout)
+
+    def remove(self, server_id: int) -> None:
+        self._change(messages.Remove(server_id))
+
+    def transfer(self, server_id: int, timeout: float | None = None) -> None:
+        """Hand the leadership to a voter. The answer comes when this node has given it up, before the other has taken
+        it."""
+        self._change(messages.Transfer(server_id), timeout)
+
+    def _change(self, request: messages.Request, timeout: float | None = None) -> None:
+        usual = self.timeout
+        self.timeout = usual if timeout is None else timeout
+        try:
+            self._expect(messages.Empty, request, kind="membership")
+        finally:
+            self.timeout = usual
+
+    # Databases and statements.
+
+    def open(self, database: str) -> None:
+        """Open a database. dqlite creates it if it does not exist. A connection can open only one."""
+        self._question(messages.Db, messages.Open(database))
+        self._database = database
+
+    def exec(
+        self, sql: str, params: Params = (), meanwhile: Meanwhile | None = None, reply_timeout: Patience | None = None
+    ) -> messages.Result:
+        """Run a statement that returns no rows. Returns the last insert id and the number of affected rows.
+
+        Raises the error class that matches the server's failure. `meanwhile` is called until the answer arrives, or
+        until it returns False because nothing is left to do. It must not raise.
+        """
+        return self._exec(messages.encode_sql(messages.ExecSql, sql, params), sql, meanwhile, reply_timeout)
+
+    def _exec(
+        self, request: bytes, sql: str, meanwhile: Meanwhile | None, reply_timeout: Patience | None
+    ) -> messages.Result:
+        reply_timeout = reply_timeout or self.reply_timeout
+        self._send(request, reply_timeout)
+        if meanwhile is not None:
+            try:
+                while meanwhile() and not self._stream.has_news():
+                    pass
+            except BaseException:
+                self.close()
+                raise
+        return self._check(messages.Result, self._only_frame(reply_timeout), "exec", sql)
+
+    def query(
+        self, sql: str, params: Params = (), behind: Sequence[str] = (), reply_timeout: Patience | None = None
+    ) -> Rows:
+        """Run a statement that returns rows. Raises as `exec` does, also while rows are read.
+
+        `behind` has the queries that will follow, in order. They are sent along, so the server need not wait for us
+        between them. Any other request must first read all their answers.
+        """
+        reply_timeout = reply_timeout or self.reply_timeout
+        if self.has_sent(sql):
+            self._ahead.popleft()
+            self._awaiting = True
+        else:
+            request = messages.encode_sql(messages.QuerySql, sql, params)
+            for each in behind:
+                request += messages.encode_sql(messages.QuerySql, each)
+            self._send(request, reply_timeout, has_queries=True)
+            self._ahead.extend(behind)
+        return self._rows(sql, reply_timeout)
+
+    def arrived(self, queries: Iterable[str]) -> Iterator[tuple[list[str], Page]]:
+        """The columns and rows of these queries, which were sent in advance, as far as they are here already.
+
+        It never waits, and ends before the first answer that is not a whole, plain result. `query` reads that one.
+        """
+        if self._spool is not None and self._spool.frames:
+            return
+        reader, decoder = self._reader, self._decoder
+        for sql in queries:
+            frame = None
+            try:
+                if not self.has_sent(sql) or (frame := reader.next_frame()) is None:
+                    return
+                decoder.begin()
+                page, complete = decoder.decode(frame.body) if frame.type == messages.Rows.type else ([], False)
+            except (LocalProtocolError, RemoteProtocolError):
+                page, complete = [], False
+            if not complete or decoder.is_converted or isinstance(page, str):
+                if frame is not None:
+                    reader.put_back(frame)
+                return
+            self._ahead.popleft()
+            yield decoder.columns, page
+
+    def has_sent(self, sql: str) -> bool:
+        """Whether the next answer belongs to this very string, which was sent in advance.
+
+        An equal string that is run later needs a fresh answer.
+        """
+        return bool(self._ahead) and self._ahead[0] is sql and not (self._awaiting or self._closed)
+
+    def prepare(self, sql: str, reply_timeout: Patience | None = None) -> messages.Stmt:
+        """Compile a statement. Returns its id and the number of its parameters."""
+        reply_timeout = reply_timeout or self.reply_timeout
+        request = messages.Prepare(0, sql)
+        prepared = self._expect(messages.Stmt, request, kind="prepare", statement=sql, reply_timeout=reply_timeout)
+        self._prepared.add(prepared.id)
+        return prepared
+
+    def exec_prepared(
+        self,
+        prepared: messages.Stmt,
+        params: Params = (),
+        sql: str = "",
+        meanwhile: Meanwhile | None = None,
+        reply_timeout: Patience | None = None,
+    ) -> messages.Result:
+        """Run a prepared statement. `sql` is used in error messages only."""
+        self._check_prepared(prepared)
+        request = messages.encode_prepared(messages.Exec, prepared.db, prepared.id, params)
+        return self._exec(request, sql, meanwhile, reply_timeout)
+
+    def exec_again(
+        self, sql: str, params: Params = (), meanwhile: Meanwhile | None = None, reply_timeout: Patience | None = None
+    ) -> messages.Result:
+        """Like `exec`, for a statement that is run repeatedly: it is prepared once and kept."""
+        prepared = self._kept.get(sql)
+        if prepared is None:
+            prepared = self._kept[sql] = self.prepare(sql, reply_timeout)
+        return self.exec_prepared(prepared, params, sql, meanwhile, reply_timeout)
+
+    def query_prepared(self, prepared: messages.Stmt, params: Sequence[Value] = (), sql: str = "") -> Rows:
+        """Run a prepared statement that returns rows."""
+        self._check_prepared(prepared)
+        request = messages.encode_prepared(messages.Query, prepared.db, prepared.id, params)
+        self._send(request, self.reply_timeout, has_queries=True)
+        return self._rows(sql, self.reply_timeout)
+
+    def finalize(self, prepared: messages.Stmt) -> None:
+        """Forget a prepared statement."""
+        self._check_prepared(prepared)
+        self._prepared.remove(prepared.id)
+        self._expect(messages.Empty, messages.Finalize(prepared.db, prepared.id))
+
+    def _check_prepared(self, prepared: messages.Stmt) -> None:
+        """Refuse a finalized statement, which can crash the server (dqlite src/lib/registry.h)."""
+        if prepared.id not in self._prepared:
+            raise InterfaceError("there is no such prepared statement on this connection")
+
+    def dump(self, database: str) -> Generator[FileStart | bytes | FileEnd, None, None]:
+        """Copy the database's main file and WAL from this node: for each, its name and size, its content in pieces, and
+        its end.
+
+        The server builds the whole answer in memory first. Servers up to 1.18.2 answer with two empty files if the
+        database does not exist.
+        """
+        from ...wire.files import FilesDecoder
+
+        self._send(messages.encode(messages.Dump(database)), None)
+        self._is_dumping = True
+        try:
+            frame = self._frame(None)
+        finally:
+            self._is_dumping = False
+        if not isinstance(frame, FilesStart):
+            self._awaiting = False
+            self._check(messages.Files, frame, "dump", None)
+            raise AssertionError("a FILES response is never held in one frame")
+        decoder = FilesDecoder(frame.length)
+        try:
+            while True:
+                events = decoder.feed(self._reader.take_body())
+                self._awaiting = not decoder.done
+                yield from events
+                if decoder.done:
+                    return
+                self._receive(None, 0.0)
+        except RemoteProtocolError as error:
+            raise self._broken(error) from None
+        finally:
+            if not decoder.done:
+                self.close()
+
+    # Any request.
+
+    def ask(self, request: messages.Request, schema: int = 0) -> messages.Response:
+        """Send any request with any schema byte, and return the response unchanged, even a Failure. Used for
+        probing. Of files, it returns none."""
+        self._send(messages.encode(request, schema), None)
+        frame = self._only_frame(None)
+        if isinstance(frame, FilesStart):
+            self._discard_files(frame)
+            return messages.Files([])
+        response = self._decode(frame)
+        if isinstance(request, messages.Open) and isinstance(response, messages.Db):
+            self._database = request.name
+        return response
+
+    def foresee(self, *requests: tuple[messages.Request, int]) -> None:
+        """Send requests, with their schema bytes, that will be made next in this order.
+
+        Making one of them then only reads its answer. So a distant node costs one wait instead of one for each.
+        Another request discards the answers that were not read, so foresee nothing that does harm if it is not made.
+        """
+        encoded = [messages.encode(request, schema) for request, schema in requests]
+        if [*self._ahead][: len(encoded)] == encoded:
+            return  # they were foreseen before
+        has_queries = any(isinstance(request, messages.QuerySql) for request, _ in requests)
+        self._send(b"".join(encoded), None, has_queries)
+        self._awaiting = False
+        self._ahead.extend(encoded)
+
+    @contextmanager
+    def aside(self) -> Iterator[None]:
+        """Allow requests while answers wait in the temporary file, which must have all of them (see `read_on`)."""
+        assert not self.has_unread_results
+        paused = self._awaiting, self._has_queries, self._ahead, self._spool, self._decoder, self._query
+        self._awaiting, self._ahead, self._spool, self._decoder = False, deque(), None, RowDecoder()
+        try:
+            yield
+        finally:
+            self._awaiting, self._has_queries, self._ahead, self._spool, self._decoder, self._query = paused
+
+    def _expect(
+        self,
+        expected: type[messages.AnyResponse],
+        request: messages.Request,
+        *,
+        kind: str = "other",
+        statement: str | None = None,
+        reply_timeout: Patience | None = None,
+    ) -> messages.AnyResponse:
+        self._send(messages.encode(request), reply_timeout)
+        return self._check(expected, self._only_frame(reply_timeout), kind, statement)
+
+    def _question(self, expected: type[messages.AnyResponse], request: messages.Request) -> messages.AnyResponse:
+        """Send a request that changes nothing, so a lost answer leaves nothing in doubt.
+
+        The error names the step that failed: the handshake, which is sent with the first request, or the request
+        itself. If the node has never answered, it also has a guess why.
+        """
+        step = type(request).__name__.upper() if self._heard else "handshake"
+        try:
+            return self._expect(expected, request)
+        except (OutcomeUnknown, NotSent) as error:
+            advice = None
+            if not self._heard:
+                # Perhaps the node speaks another protocol.
+                is_waiting = isinstance(error, NoAnswer) or "speaks HTTP" in error.message
+                advice = (is_waiting and self._stream.if_silent) or self._stream.if_ended
+            elif isinstance(error, NotSent):
+                raise
+            message = f"{step}: {error.message}"
+            raise NodeUnreachable(message, code=error.code, node=self.address, advice=advice) from error
+
+    def _rows(self, sql: str, reply_timeout: Patience | None) -> Rows:
+        """Read the next answer as a result set, up to its first page."""
+        self._decoder.begin()
+        self._query, self.is_streaming = sql, False
+        page, complete = self._page(sql, reply_timeout)
+        return Rows(self._decoder, page, complete, partial(self._page, sql, reply_timeout), self.close)
+
+    def _page(self, sql: str, reply_timeout: Patience | None) -> tuple[Page | str, bool]:
+        """The next page of a result, and whether it is the last."""
+        if self._closed:
+            raise ConnectionLost("the connection was closed before the result was complete", node=self.address)
+        frame = self._frame(reply_timeout)
+        if frame.type != messages.Rows.type:
+            self._awaiting, self._query, self.is_streaming = False, "", False
+            self._check(messages.Rows, frame, "query", sql)
+        try:
+            page, complete = self._decoder.decode(frame.body)
+        except LocalProtocolError as error:  # this result has no end, and its query has read nothing
+            self._close(error)
+            raise
+        except RemoteProtocolError as error:
+            raise self._broken(error) from None
+        self.is_streaming = not complete
+        if complete:
+            self._awaiting, self._query = False, ""
+        return page, complete
+
+    def _inquiry(self) -> Inquiry | None:
+        is_made = self._is_dumping or not self._reader.at_boundary
+        if self.witness is None or not (is_made or self._query):
+            return None
+        tcp = self._stream.tcp
+        awaited = Awaited(is_made, self._query, self.is_streaming, self._database, tcp.endpoint if tcp else None)
+        return partial(self.witness, self.address, awaited)
+
+    def _check(
+        self, expected: type[messages.AnyResponse], frame: Frame, kind: str, statement: str | None
+    ) -> messages.AnyResponse:
+        response = self._decode(frame)
+        if isinstance(response, expected):
+            return response
+        if not isinstance(response, messages.Failure):
+            what = f"{type(response).__name__} where {expected.__name__} was expected"
+        elif response.tail:  # its code may really be a number of columns
+            text = f"code {response.code}, {response.message[:100]!a}, and {len(response.tail)} bytes more"
+            what = f"a failure that cannot be read: {text}"
+        else:
+            error = from_failure(response.code, response.message, request=kind, node=self.address, statement=statement)
+            if not error.survives:
+                self.close()
+            raise error
+        raise self._broken(RemoteProtocolError(f"answered with {what}"))
+
+    def _decode(self, frame: Frame) -> messages.Response:
+        try:
+            return messages.decode_response(frame)
+        except RemoteProtocolError as error:
+            raise self._broken(error) from None
+
+
+class Unsent:
+    """Around requests of our own before a statement. If the connection fails, the statement itself was not sent.
+
+    Raises NotSent, or TimedOut at the statement's time limit. Other errors pass unchanged.
+    """
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, _kind: object, error: BaseException | None, _trace: object) -> None:
+        if isinstance(error, TimedOut):
+            self._connection.close()
+            message = error.message.partition("; ")[0]  # the rest of the message assumes that the statement was sent
+            raise TimedOut(f"{message}; the statement was not sent", node=error.node) from None
+        if isinstance(error, OutcomeUnknown):
+            self._connection.close()
+            raise NotSent(error.message, code=error.code, node=error.node) from None

@@ -1,0 +1,411 @@
+"""Exchange requests and answers with one node, and limit every wait."""
+
+from __future__ import annotations
+
+import os
+from collections import deque
+from collections.abc import Callable
+from contextlib import suppress
+from time import monotonic
+from typing import Any, Protocol
+from weakref import WeakSet
+
+from ...errors import (
+    MAY_STILL_ARRIVE,
+    ConnectionDropped,
+    ConnectionLost,
+    Error,
+    InterfaceError,
+    NoAnswer,
+    NotSent,
+    RemoteProtocolError,
+    reason_of,
+)
+from ...wire.framing import HANDSHAKE, METADATA, FilesStart, Frame, FrameReader, encode_frame
+from ...wire.messages import Describe, encode
+from ..transport.stream import Stream
+from ..transport.tcp import GIVEN_UP
+from .signals import is_from_handler
+from .silence import LOOK_AGAIN, Inquiry, Silence
+from .spool import Spool, is_last
+
+# Called with the seconds of silence so far. Returns how many more to wait, or raises an error.
+Patience = Callable[[float], float]
+
+_BUFFER_SIZE = 1 << 18
+_PAGE, _SECONDS_A_PAGE = 4096, 2.0  # a proxy may acknowledge a request at once, and pass it on this slowly
+_DROPPED = "the network loses the packets of this connection"
+_LARGE = 536  # bytes; every link passes a request up to this size in one packet
+_ROUND = 1 << 22  # bytes that `read_on` stores at most
+# The header of the answer to DESCRIBE, and the length of the whole answer.
+_DESCRIBED, _DESCRIBED_LENGTH = encode_frame(METADATA, 0, bytes(16))[:8], 24
+
+_all: WeakSet[Exchange] = WeakSet()
+
+
+def _leave_all_to_parent() -> None:
+    """Close a forked child's copies of the sockets. It would read its parent's answers, and keep its transactions open
+    after the parent has closed them."""
+    for exchange in list(_all):
+        exchange.leave_to_parent()
+
+
+os.register_at_fork(after_in_child=_leave_all_to_parent)
+
+
+class Cleaner(Protocol):
+    """Sees to results that nobody reads, on servers that must send each to its end (see cut_results.py)."""
+
+    def before_close(self, connection: Any, failure: Error | None) -> None:
+        """The connection closes with unread results. `failure`: why nothing more can be read."""
+
+    def patience(self, silent: float) -> float:
+        """The Patience for a query that was sent in advance, and is skipped."""
+
+
+class Exchange:
+    """The requests to the node at `address`, and its answers, as frames.
+
+    It is closed and never used again once the node has failed, fallen silent or broken the protocol. So a late answer
+    is never mistaken for the answer to a later request.
+
+        timeout    seconds for each step, unless a `reply_timeout` is given for the request
+        last_used  when the last answer came
+        requests   how many were sent, at least in part; `bytes_sent` is their size
+        cleanup    sees to results that nobody reads, if the server needs that
+
+    `is_streaming`: the first rows of a result have arrived, and more are to come.
+    """
+
+    def __init__(self, stream: Stream, address: str, timeout: float) -> None:
+        self.address = address
+        self.timeout = timeout
+        self.last_used = monotonic()
+        self.requests = self.bytes_sent = 0
+        self.cleanup: Cleaner | None = None
+        self.is_streaming = False
+        self._stream = stream
+        self._step = timeout  # `timeout` is changed for single requests
+        self._silence: Silence | None = None
+        self._request_size = 0
+        self._reader = FrameReader()
+        self._buffer = memoryview(bytearray(_BUFFER_SIZE))
+        self._greeting = HANDSHAKE
+        self._awaiting = False  # whether the last request has no complete answer yet
+        self._has_queries = False  # whether what was sent last asks for rows
+        self._spool: Spool | None = None  # frames that `read_on` has stored
+        self._tail: bytes | None = None  # the last bytes that `discard` has read; None before it begins
+        self._heard = False  # whether the node has ever answered
+        self._closed = False
+        # Requests that were sent in advance, and whose answers were not read yet: as bytes, or queries as their SQL.
+        self._ahead: deque[bytes | str] = deque()
+        _all.add(self)
+
+    def is_valid(self) -> bool:
+        """Whether the connection looks usable: open, no answer pending, and neither an end nor an error on the wire."""
+        if self._closed or self._awaiting:
+            return False
+        return bool(self._ahead) or (self._reader.at_boundary and self._stream.is_quiet())
+
+    def close(self) -> None:
+        """Close the connection. The server rolls an open transaction back, but finishes the statement that it is
+        running."""
+        self._close(None)
+
+    def _close(self, failure: Error | None) -> None:
+        """`failure`: why nothing more can be read."""
+        cleanup, self.cleanup = self.cleanup, None
+        try:
+            if cleanup is not None and self.has_unread_results:
+                cleanup.before_close(self, failure)
+        finally:
+            self._closed = True
+            self._stream.close()
+            self._reader = FrameReader()  # frees the buffer, which may be very large
+            self._spool = None
+
+    def leave_to_parent(self) -> None:
+        """Close the connection in a forked child, without reading or sending anything."""
+        self.cleanup = None
+        self.close()
+
+    @property
+    def closed(self) -> bool:
+        return self._closed
+
+    @property
+    def is_orphaned(self) -> bool:
+        """Whether it is closed, and the node may not learn of that."""
+        return self._stream.is_orphaned
+
+    @property
+    def is_relayed(self) -> bool:
+        """Whether it goes through a tunnel, so that it may end although the node lives."""
+        return self._stream.is_relayed
+
+    @property
+    def is_awaiting(self) -> bool:
+        """Whether somebody has asked for the next answer. If not, its request was only sent in advance."""
+        return self._awaiting
+
+    @property
+    def has_unread_results(self) -> bool:
+        """Whether the node may still have rows to send."""
+        stored = 0 if self._spool is None else self._spool.answers
+        return self._has_queries and not self._closed and self._awaiting + len(self._ahead) > stored
+
+    def discard_at_end(self, on: bool) -> None:
+        """Choose whether the end of the connection, or of the process, discards requests that were not delivered.
+
+        That is the default. Without it, the node is more likely to learn of the end, and to release its locks.
+        """
+        if self._stream.tcp is not None:
+            self._stream.tcp.discard_at_end(on)
+
+    def _broken(self, error: Error) -> Error:
+        error.node, self.cleanup = self.address, None
+        self.close()
+        return error
+
+    def _send(self, request: bytes, reply_timeout: Patience | None, has_queries: bool = False) -> None:
+        """Send a request, unless that was done in advance. Raises NotSent, ConnectionLost, and as `reply_timeout`."""
+        if self._closed:
+            raise NotSent("the connection is closed", node=self.address)
+        if self._awaiting:
+            raise InterfaceError("the answer to the previous request has not been read to its end")
+        if self._ahead and self._ahead[0] == request:
+            self._ahead.popleft()
+            self._awaiting = True
+            return
+        self._skip_ahead()
+        if not self._reader.at_boundary:
+            raise self._broken(NotSent("the node has sent more than it was asked for"))
+        data = memoryview(self._greeting + request if self._greeting else request)
+        sent = 0
+        silent = 0.0
+        self._awaiting, self._has_queries, self.is_streaming = True, has_queries, False
+        self.requests += 1
+        self.bytes_sent += len(data)
+        self._request_size = len(data)
+        try:
+            while sent < len(data):
+                wait = self._wait(reply_timeout, silent)
+                try:
+                    sent += self._stream.send(data[sent:], wait)
+                    silent = 0.0
+                    if self._silence is not None:
+                        self._end_silence()
+                except TimeoutError as error:
+                    if error.errno is not None or is_from_handler(error):
+                        raise
+                    silent = self._watch(reply_timeout, silent + wait, is_sent=False)
+        except BaseException as error:
+            if isinstance(error, OSError) and not is_from_handler(error):
+                lost = self._lost(error)
+                raise self._broken(lost if sent else NotSent(lost.message)) from None
+            self.cleanup = None  # half a request has no answer
+            self.close()
+            raise
+        self._greeting = b""
+
+    def _frame(self, reply_timeout: Patience | None) -> Frame:
+        """Read the next frame. Without `reply_timeout`, all of it must arrive within `timeout` seconds."""
+        begun = 0.0
+        was_late = False
+        try:
+            if self._spool is not None and self._spool.frames:
+                return self._spool.take()
+            while (frame := self._reader.next_frame()) is None:
+                begun = begun or monotonic()
+                silent = 0.0 if reply_timeout else monotonic() - begun
+                if silent > self.timeout and not was_late and self._stream.has_news():
+                    # This process was stopped (Ctrl-Z, a frozen machine), and the answer arrived in the meantime.
+                    was_late, silent = True, self.timeout - 0.01
+                self._receive(reply_timeout, silent)
+        except RemoteProtocolError as error:
+            raise self._broken(error) from None
+        except BaseException as error:
+            reads = sum(isinstance(one, str) for one in self._ahead)
+            if isinstance(error, ConnectionLost) and reads:
+                error.message += f"; reads behind this one were on their way, too ({reads})"
+            self._close(error if isinstance(error, (ConnectionLost, NoAnswer)) else None)
+            raise
+        self._heard = True
+        self.last_used = monotonic()
+        return frame
+
+    def _only_frame(self, reply_timeout: Patience | None) -> Frame:
+        """Read an answer that consists of one frame."""
+        frame = self._frame(reply_timeout)
+        self._awaiting = False
+        return frame
+
+    def _receive(self, reply_timeout: Patience | None, silent: float) -> None:
+        moment = getattr(reply_timeout, "moment", 0.0)
+        while True:
+            wait = self._wait(reply_timeout, silent)
+            try:
+                received = self._stream.receive_into(self._buffer, wait, moment)
+            except OSError as error:
+                if is_from_handler(error):
+                    raise
+                if not isinstance(error, TimeoutError) or error.errno is not None:
+                    raise self._lost(error) from None
+                silent = self._watch(reply_timeout, silent + wait, is_sent=True)
+                continue
+            if not received:
+                raise self._lost(None)
+            if self._silence is not None:
+                self._end_silence()
+            self._reader.feed(self._buffer[:received])
+            return
+
+    def _wait(self, reply_timeout: Patience | None, silent: float) -> float:
+        """How many seconds to wait now, after `silent` seconds without data. Raises NoAnswer."""
+        if reply_timeout is not None:
+            return min(reply_timeout(silent), LOOK_AGAIN)
+        left = self.timeout - silent
+        if left < 0.001:
+            tcp = self._stream.tcp
+            if tcp is not None and tcp.counters().is_stuck:
+                raise ConnectionDropped(f"no answer within {self.timeout:g} s: {_DROPPED}", node=self.address)
+            raise NoAnswer(f"no answer within {self.timeout:g} s", node=self.address)
+        return min(left, LOOK_AGAIN)
+
+    # Silence.
+
+    def _watch(self, reply_timeout: Patience | None, silent: float, is_sent: bool) -> float:
+        """Check the network after `silent` seconds without data. Returns how many of them count, since a slow link is
+        not a silent node. Raises ConnectionDropped."""
+        silence = self._silence = self._silence or Silence(self._stream.tcp, self._step, min(silent, LOOK_AGAIN))
+        try:
+            if silence.has_moved():
+                return silent if reply_timeout is None else 0.0
+            goes_on = is_sent and (reply_timeout is not None or self.timeout - silent > LOOK_AGAIN)
+            delay = self._request_size // _PAGE * _SECONDS_A_PAGE
+            if goes_on and silence.is_time_to_inquire(delay) and (inquiry := self._inquiry()):
+                silence.inquire(inquiry)
+        except OSError as error:
+            if is_from_handler(error):
+                raise
+            raise self._given_up(error) from None
+        except ConnectionDropped as error:
+            error.node = self.address
+            raise
+        return silent
+
+    def _given_up(self, error: OSError) -> Error:
+        """The error for a connection that acknowledges nothing any more.
+
+        If the request is large and new connections work, its packets will never pass, and an orderly end would wait
+        behind them. A reset does pass, and releases our locks.
+        """
+        lost, tcp = self._lost(error), self._stream.tcp
+        with suppress(OSError):
+            if tcp and self._request_size > _LARGE and tcp.counters().retransmits and tcp.is_peer_reachable():
+                tcp.discard_at_end(True)
+                lost.message += ", or all large ones (check the MTU)"
+        return lost
+
+    def _inquiry(self) -> Inquiry | None:
+        """How to find out whether the awaited answer was lost; None if it is too small for that."""
+        return None
+
+    def _end_silence(self) -> None:
+        if self._silence is not None:
+            self._silence.end()
+        self._silence = None
+
+    def _lost(self, error: OSError | None) -> Error:
+        """The error for a connection that has failed like this, or has ended."""
+        if error is not None and error.errno in GIVEN_UP:
+            return ConnectionDropped(f"{reason_of(error)}: {_DROPPED}", node=self.address)
+        is_relayed = self._stream.is_relayed
+        ended = "the node or the tunnel closed the connection" if is_relayed else "the node closed the connection"
+        what = ended if error is None else f"the connection was lost: {reason_of(error)}"
+        return ConnectionLost(what, node=self.address, advice=MAY_STILL_ARRIVE if is_relayed else None)
+
+    # Answers that nobody reads.
+
+    def read_on(self) -> None:
+        """Store the frames of results that have arrived in a temporary file, without waiting for more.
+
+        Raises OSError if there is no room, and Error if the connection has failed. Neither closes it, or loses a frame.
+        """
+        spool = self._spool = self._spool or Spool()
+        left = _ROUND
+        while self.has_unread_results and left > 0:
+            frame = self._reader.next_frame()
+            if frame is None:
+                if not (data := self._arrived(0.0)):
+                    return
+                self._reader.feed(data)
+                continue
+            try:
+                spool.put(frame)
+            except OSError:
+                self._reader.put_back(frame)
+                raise
+            left -= len(frame.body)
+
+    def discard(self, seconds: float) -> bool:
+        """Discard what the node sends, for about this long. Returns whether it has sent everything. Afterwards, the
+        connection can only be closed. Raises ConnectionLost.
+
+        An exception may have come at any point of reading, so the frames cannot be counted. But requests are answered
+        in order: the answer to one more of them marks the end.
+        """
+        end = monotonic() + seconds
+        if self._tail is None:
+            self._tail = b""
+            try:
+                self._stream.send(memoryview(encode(Describe())), self.timeout)
+            except OSError as error:
+                raise self._lost(error) from None
+        while not self._tail.startswith(_DESCRIBED):
+            left = end - monotonic()
+            if left <= 0 or not (data := self._arrived(left)):
+                return False
+            self._tail = (self._tail + data[-_DESCRIBED_LENGTH:])[-_DESCRIBED_LENGTH:]
+            self.is_streaming = self.is_streaming or len(data) >= _PAGE
+            self.last_used = monotonic()
+        return True
+
+    def _arrived(self, seconds: float) -> memoryview:
+        """The data that arrives within this time, if any. Raises ConnectionLost."""
+        try:
+            received = self._stream.receive_into(self._buffer, seconds)
+        except OSError as error:
+            if is_from_handler(error):
+                raise
+            if isinstance(error, TimeoutError) and error.errno is None:
+                return self._buffer[:0]
+            raise self._lost(error) from None
+        if not received:
+            raise self._lost(None)
+        return self._buffer[:received]
+
+    def _skip_ahead(self) -> None:
+        """Read and discard the answers to requests that were sent in advance. Raises NotSent if that fails."""
+        while self._ahead:
+            is_query = isinstance(self._ahead.popleft(), str)
+            self._awaiting = True
+            patience = self.cleanup.patience if is_query and self.cleanup is not None else None
+            try:
+                while not is_last(frame := self._frame(patience)):
+                    self.is_streaming = True
+                if isinstance(frame, FilesStart):
+                    self._discard_files(frame)
+            except (ConnectionLost, NoAnswer, RemoteProtocolError) as error:
+                raise NotSent(error.message, node=self.address) from None
+            self._awaiting = self.is_streaming = False
+
+    def _discard_files(self, start: FilesStart) -> None:
+        left = start.length - len(self._reader.take_body())
+        try:
+            while left:
+                self._receive(None, 0.0)
+                left -= len(self._reader.take_body())
+        except BaseException:
+            self.close()
+            raise

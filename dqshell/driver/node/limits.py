@@ -1,0 +1,27 @@
+"""How long a session waits."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+SILENCE = 600.0  # seconds; no honest statement on a database in memory is known to take this long
+
+
+@dataclass(eq=False, slots=True)
+class Limits:
+    """Time limits in seconds.
+
+    step       each step with one node; and the silence of a statement after which other nodes are asked who leads
+    wait       the search for a leader
+    busy       retries while another writer holds the database
+    statement  a hard limit for a statement; None for none
+    silence    the longest silence of a statement, if there is no hard limit
+    idle       how long an open transaction may be without a statement; 0 for ever, and None for the default
+    """
+
+    step: float = 5.0
+    wait: float = 15.0
+    busy: float = 5.0
+    statement: float | None = None
+    silence: float | None = SILENCE
+    idle: float | None = None

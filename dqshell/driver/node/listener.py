@@ -1,0 +1,44 @@
+"""Whom a session tells what is going on."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ...errors import Refused
+from ...wire.messages import ServerInfo
+
+
+class Listener:
+    """Receives messages other than results. This base class logs warnings, and ignores the rest."""
+
+    def warning(self, message: str) -> None:
+        """A node is in danger, and somebody must act. It may be called from another thread."""
+        import logging  # seldom needed
+
+        logging.getLogger("dqshell").warning("%s", message)
+
+    def idle(self, message: str) -> None:
+        """The open transaction will soon be rolled back for being idle, or was. It is called from another thread."""
+
+    def notice(self, message: str) -> None:
+        """Something that the user should know, in one line."""
+
+    def detail(self, message: str) -> None:
+        """A detail for `--verbose`: which nodes were asked, or what was retried."""
+
+    def pausing(self) -> None:
+        """An answer is taking longer. Flush what was written so far. Called a few times for each answer."""
+
+    def waiting(self, message: str) -> None:
+        """What we are waiting for, repeated while the wait lasts; "" at its end."""
+
+    def stuck(self, message: str) -> None:
+        """A node has not answered for a long time, but still leads. Called once for each statement."""
+
+    def joined(self, members: Sequence[ServerInfo]) -> None:
+        """A leader was found; these are the members of its cluster."""
+
+    def creates(self, database: str, allowed: bool) -> None:
+        """A statement is about to create something in a new database. Raises Refused if that is not allowed."""
+        if not allowed:
+            raise Refused(f"there is no database {database!r}: nothing was ever created in a database of that name")

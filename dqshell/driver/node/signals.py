@@ -1,0 +1,75 @@
+"""Pass on what a program's signal handler raises during a statement, together with the statement's outcome.
+
+Python runs a handler between any two instructions, so its exception appears in the middle of the driver. The program
+must get that exception. It must also get the error that says what became of the statement. So one object is both.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Any
+
+from ...errors import Cancelled, Error
+
+
+def is_from_handler(error: BaseException) -> bool:
+    """Whether a signal handler, or whatever else stops a program, raised this: neither the driver nor the system did.
+
+    A handler is a function that was called with its caller's frame as an argument.
+    """
+    if isinstance(error, Error):
+        return False
+    if not isinstance(error, Exception):
+        return True
+    step = error.__traceback__
+    while step is not None and step.tb_next is not None:
+        caller, step = step.tb_frame, step.tb_next
+        for value in step.tb_frame.f_locals.values():
+            if value is caller or (type(value) is tuple and any(each is caller for each in value)):  # also *args
+                return True
+    return False
+
+
+class _NoException(type):
+    """Makes a class that `except Error` catches, and `except Exception` does not, although Error is an Exception."""
+
+    def mro(cls) -> list[type]:
+        return [base for base in super().mro() if base is not Exception]
+
+
+def with_outcome(raised: BaseException, verdict: Error) -> BaseException:
+    """The exception for a statement that `raised` has stopped. It has the attributes of `verdict`.
+
+    It is an instance of both their classes. But SystemExit and the like stay what they are, so that no clause for
+    errors catches them.
+    """
+    if isinstance(raised, Cancelled):
+        return verdict
+    both = raised
+    if isinstance(raised, (Exception, KeyboardInterrupt)):
+        with suppress(TypeError):  # its class can have no such subclass
+            both = _as_both(raised, verdict)
+    facts = {name: getattr(verdict, name) for name in ("outcome", "message", "advice", "node", "statement", "stays")}
+    facts |= vars(verdict)
+    vars(both).update({name: fact for name, fact in facts.items() if not hasattr(raised, name)})
+    note = f"outcome of the statement: {verdict.outcome.value}"
+    vars(both)["__notes__"] = [*getattr(raised, "__notes__", ()), note]
+    return both
+
+
+def _as_both(raised: BaseException, verdict: Error) -> BaseException:
+    theirs = type(raised)
+    bases = (type(verdict),) if isinstance(verdict, theirs) else (theirs, type(verdict))
+    members: dict[str, Any] = {
+        "__module__": theirs.__module__,
+        "__str__": lambda self: str(raised) or self.message,
+        "__reduce__": lambda _: (with_outcome, (raised, verdict)),  # for the pools of multiprocessing
+    }
+    maker = type if isinstance(raised, Exception) else _NoException
+    kind: Any = maker(theirs.__name__, bases, members)
+    both: BaseException = kind.__new__(kind)
+    both.args = raised.args
+    vars(both).update(vars(raised))
+    if isinstance(raised, OSError) and isinstance(both, OSError):
+        both.errno, both.strerror = raised.errno, raised.strerror
+    return both.with_traceback(raised.__traceback__)

@@ -1,0 +1,70 @@
+"""Tell a node that works on a request from a network that has lost it, or its answer.
+
+No time limit can do that: a statement may be silent for hours. So two sources of evidence are used.
+
+    what is lost           evidence
+    the connection         the node's machine acknowledges neither data nor probes (transport/tcp.py)
+    large requests         the same
+    large answers          on new connections, small answers arrive, and a large one does not (packet_loss.py)
+    only this answer       the node answers others, which it could not if it were still working on ours (packet_loss.py)
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from time import monotonic
+from typing import NamedTuple
+
+from ...errors import ConnectionDropped
+from ...system.threads import Inbox
+from ..transport.tcp import Tcp
+
+LOOK_AGAIN = 1.0  # seconds between two checks
+
+# Asks the node on other connections, for some seconds. Returns what the network has lost, or "".
+Inquiry = Callable[[], str]
+
+
+class Awaited(NamedTuple):
+    """The answer that a connection waits for."""
+
+    is_made: bool  # a copy of a database, or the rest of a frame: a node makes those before it answers anybody else
+    query: str  # the statement whose rows it is, or ""
+    has_begun: bool  # the first rows have arrived
+    database: str | None  # that the connection has opened
+    endpoint: tuple[str, int] | None  # the host and port at its other end
+
+
+class Silence:
+    """One period without progress on a connection. It has lasted `seconds`, and is suspicious after `step`."""
+
+    def __init__(self, tcp: Tcp | None, step: float, seconds: float) -> None:
+        self._tcp = tcp
+        self._step = step
+        self._begun = monotonic() - seconds
+        self._findings: Inbox | None = None  # of the inquiry that is under way
+
+    def has_moved(self) -> bool:
+        """Whether data has moved since the last call, however slowly. Raises ConnectionDropped, OSError."""
+        if self._tcp is not None and self._tcp.watch(2 * self._step):
+            self._begun, self._findings = monotonic(), None
+            return True
+        finding = None if self._findings is None else self._findings.take()
+        if finding:
+            raise ConnectionDropped(f"no answer for {monotonic() - self._begun:.0f} s: {finding}")
+        if finding is not None:
+            self._findings = None
+        return False
+
+    def is_time_to_inquire(self, delay: float) -> bool:
+        """Whether the silence is suspicious, and no inquiry is under way. `delay`: more seconds to allow."""
+        return self._findings is None and monotonic() - self._begun >= self._step + delay - 0.1
+
+    def inquire(self, inquiry: Inquiry) -> None:
+        """Start an inquiry in a thread of its own, so that it does not delay the answer."""
+        self._findings = Inbox()
+        self._findings.ask(inquiry)
+
+    def end(self) -> None:
+        if self._tcp is not None:
+            self._tcp.rest()

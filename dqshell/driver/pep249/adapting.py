@@ -1,0 +1,85 @@
+"""Turn the objects that a program gives as parameters into SQL values, as Python's sqlite3 does."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterable, Mapping
+from datetime import date, datetime, time
+from itertools import islice
+from operator import index
+from typing import Any
+
+from ...errors import ProgrammingError
+from ...sqltext.statement import bound
+from ...wire.values import Value
+
+_PLAIN: frozenset[type] = frozenset((int, float, str, bytes, bool, type(None)))
+
+
+def sql_parameters(sql: str, given: Any) -> list[Value]:
+    """The value of each parameter of a statement. Later changes of `given` do not affect them. Raises
+    ProgrammingError."""
+    if type(given) not in (tuple, list):
+        if isinstance(given, Mapping):
+            given = bound(sql, given)
+        elif is_sequence(type(given)):
+            given = islice(given, len(given))
+        else:
+            raise ProgrammingError(f"parameters must be a sequence or a mapping, not {type(given).__name__}")
+    return sql_values(given)
+
+
+def is_sequence(kind: type) -> bool:
+    return hasattr(kind, "__getitem__") and hasattr(kind, "__len__") and not issubclass(kind, Mapping)
+
+
+def sql_values(objects: Iterable[Any]) -> list[Value]:
+    """The value that is stored for each object. Raises ProgrammingError, and whatever an adapter raises."""
+    values = list(objects)
+    if not values:
+        return values
+    plain = plain_types()
+    if plain.issuperset(map(type, values)):
+        return values
+    adapters = _adapters()
+    return [value if type(value) in plain else _converted(_adapted(value, adapters)) for value in values]
+
+
+def plain_types() -> frozenset[type]:
+    """The types whose objects are SQL values as they are."""
+    return _PLAIN.difference(_adapters())
+
+
+def _adapters() -> Mapping[type, Any]:
+    """Those of sqlite3.register_adapter. Its own ones for dates do the same as `_converted`, and are deprecated."""
+    registered = getattr(sys.modules.get("sqlite3"), "adapters", {}).copy()  # a program that has any has imported it
+    return {kind: one for (kind, _), one in registered.items() if getattr(one, "__module__", "") != "sqlite3.dbapi2"}
+
+
+def _adapted(value: Any, adapters: Mapping[type, Any]) -> Any:
+    if type(value) in adapters:
+        return adapters[type(value)](value)
+    if not hasattr(value, "__conform__"):
+        return value
+    import sqlite3
+
+    return sqlite3.adapt(value, sqlite3.PrepareProtocol, value)
+
+
+def _converted(value: Any) -> Value:
+    if type(value) in _PLAIN:
+        return value  # type: ignore[no-any-return]
+    if isinstance(value, datetime):
+        return value.isoformat(" ") if value == value else None  # pandas.NaT is a datetime that differs from itself
+    if isinstance(value, (date, time)):
+        return value.isoformat()
+    if isinstance(value, str):
+        return str.__str__(value)  # str() of an Enum is its name
+    if isinstance(value, (bytes, bytearray, memoryview)):
+        return bytes(value)
+    kind = getattr(getattr(value, "dtype", None), "kind", "")  # of a numpy scalar, which sqlite3 may store as a blob
+    if isinstance(value, float) or kind == "f":
+        return float(value)
+    if isinstance(value, int) or kind in ("i", "u", "b"):
+        return index(value) if kind != "b" else int(value)
+    raise ProgrammingError(f"a {type(value).__name__} is not an SQL value")

@@ -1,0 +1,481 @@
+"""PEP 249 (DB-API 2.0) over a Session: connections with transactions, and cursors.
+
+The first statement begins a transaction, which lasts until `commit` or `rollback`; the setting `begin` chooses how.
+With `autocommit`, only BEGIN does. After a transaction was lost with its leader, every statement raises TransactionLost
+until `rollback`.
+
+A node sends one result at a time. So before the next statement, the unread rows of the last one are read into memory.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from datetime import date, datetime, time
+from itertools import chain, islice
+from operator import length_hint
+from os import getpid
+from threading import RLock
+from time import localtime
+from typing import Any
+from warnings import warn
+
+from ... import errors
+from ...config.schema import FLAG
+from ...errors import BusySnapshot, ConfigurationError, Error, InterfaceError, ProgrammingError
+from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement, statements
+from ...wording import counted
+from ..node.connection import Connection as NodeConnection
+from ..quirks.releases import DIES_OF_READERS, LOSES_RETURNING
+from ..routing.from_settings import choose, credentials, idle_limit, network_of, usable
+from ..routing.network import Limits
+from ..routing.reply import Result
+from ..sessions.foreign_keys import ignored_pragma, turns_on
+from ..sessions.ignored_pragmas import without_effect
+from ..sessions.session import Session
+from .adapting import sql_parameters
+from .executemany import ManyRows, after_changes
+from .fetching import Unfetched, row_maker
+from .postponed_pragma import PostponedPragma
+
+Parameters = Sequence[object] | Mapping[str, object]
+RowFactory = Callable[[Any, Any], Any]
+
+
+class Warning(Exception):
+    """Never raised. PEP 249 demands the name."""
+
+
+class InternalError(errors.DatabaseError):
+    """Never raised. PEP 249 demands the name."""
+
+
+class OperationalProgrammingError(ProgrammingError, errors.OperationalError):
+    """The server rejects the SQL. PEP 249 calls that a ProgrammingError, and sqlite3 an OperationalError."""
+
+
+class Closed(InterfaceError, ProgrammingError):
+    """The connection or the cursor is closed. sqlite3 calls that a ProgrammingError."""
+
+
+# In SQLite, a value has a type, and a column has none. So these are equal to nothing in a cursor's `description`.
+STRING, BINARY, NUMBER, DATETIME, ROWID = str, bytes, float, datetime, int
+Date, Time, Timestamp, Binary = date, time, datetime, bytes
+DateFromTicks, TimestampFromTicks = date.fromtimestamp, datetime.fromtimestamp
+
+
+def TimeFromTicks(ticks: float) -> time:  # noqa: N802
+    return time(*localtime(ticks)[3:6])
+
+
+def connect(
+    servers: str | Sequence[str] = "",
+    database: str | None = None,
+    *,
+    autocommit: bool | str = False,
+    **settings: object,
+) -> Connection:
+    """Connect to the leader of a cluster.
+
+    `servers`: addresses, a DSN, or the name of a cluster, like "prod". `settings`: those of a cluster in the
+    configuration file, like `exactly_once=True`. What is not given is looked up as for the command line. Raises Error.
+    """
+    is_autocommit = _flag(autocommit)
+    if database is not None:
+        settings["database"] = database
+    chosen = choose(servers if isinstance(servers, str) else ",".join(servers), settings)
+    name = chosen.text("database")
+    if not name:
+        raise InterfaceError("no database was named", advice='Name it, as in connect("10.0.0.1:9001", "library").')
+    addresses = usable(chosen.servers())
+    step = chosen.seconds("timeout")
+    network = network_of(chosen, credentials(chosen), addresses)
+    session = Session(
+        network.via.as_members(addresses),
+        name,
+        limits=Limits(step, chosen.seconds("wait"), chosen.seconds("busy_timeout"), idle=idle_limit(chosen)),
+        network=network,
+        same_cluster_only=True,
+        readonly=chosen.flag("read_only"),
+        exactly_once=chosen.flag("exactly_once"),
+        create=None if chosen["create"] is None else chosen.flag("create"),
+    )
+    session.connect()
+    return Connection(session, is_autocommit, str(chosen["begin"]))
+
+
+def _flag(autocommit: object) -> bool:
+    """Read a value for `autocommit`, which may come from a URL. Raises ConfigurationError."""
+    try:
+        return bool(autocommit is not None and FLAG.parse(str(autocommit)))
+    except ValueError as error:
+        raise ConfigurationError(f"autocommit: expected {error}") from None
+
+
+_ALONE = frozenset(("", "PRAGMA", "VACUUM", "ATTACH", "DETACH"))  # statements that begin no transaction
+
+
+class Connection:
+    """A connection. Use it from one thread at a time. Its `session` can do what PEP 249 does not know.
+
+    `has_only_read`: a query has begun the open transaction, and only queries have followed.
+    """
+
+    Warning, InternalError = Warning, InternalError
+    Error, InterfaceError, DatabaseError = errors.Error, errors.InterfaceError, errors.DatabaseError
+    DataError, OperationalError, IntegrityError = errors.DataError, errors.OperationalError, errors.IntegrityError
+    ProgrammingError, NotSupportedError = errors.ProgrammingError, errors.NotSupportedError
+
+    def __init__(self, session: Session, autocommit: bool = False, begin: str = "deferred") -> None:
+        self.session = session
+        self.row_factory: RowFactory | None = None
+        self.text_factory: Callable[[bytes], Any] = str
+        self.is_supervised = False  # run_transaction ends the transaction, and nobody else
+        self.has_only_read = False
+        self._autocommit = autocommit
+        self._begin = begin
+        self._level = ""
+        self._foreign_keys = PostponedPragma(session)
+        self._arriving: Unfetched | None = None
+        self._many: ManyRows | None = None  # of a running executemany, whose iterator may run statements
+        self._is_closed = False
+        self._lock = RLock()
+        self._process = getpid()
+
+    def __enter__(self) -> Connection:
+        return self
+
+    def __exit__(self, kind: object, *_: object) -> None:
+        """Commit, or roll back after an exception, also one of the commit. As in sqlite3, the connection stays open."""
+        try:
+            if kind is None:
+                self.commit()
+        finally:
+            self.rollback()
+
+    @property
+    def autocommit(self) -> bool:
+        """Whether each statement is applied at once. Setting it commits an open transaction."""
+        return self._autocommit
+
+    @autocommit.setter
+    def autocommit(self, on: bool) -> None:
+        on = _flag(on)
+        if on != self._autocommit:
+            self.commit()
+        self._autocommit = on
+
+    @property
+    def isolation_level(self) -> str | None:
+        """As in sqlite3: None means `autocommit`. Setting a text chooses sqlite3's manner of beginning transactions."""
+        return None if self._autocommit else self._level
+
+    @isolation_level.setter
+    def isolation_level(self, level: str | None) -> None:
+        if level is not None:
+            if str.upper(level) not in ("", "DEFERRED", "IMMEDIATE", "EXCLUSIVE"):
+                raise ValueError("isolation_level must be None, '', 'DEFERRED', 'IMMEDIATE' or 'EXCLUSIVE'")
+            self._begin, self._level = "sqlite3", level.upper()
+        self.autocommit = level is None
+
+    @property
+    def in_transaction(self) -> bool:
+        """Whether a transaction is open, or was lost and not rolled back yet."""
+        return self.session.transaction.is_open or self.session.transaction.is_lost
+
+    @property
+    def has_returning(self) -> bool:
+        """Whether the connected server runs statements with RETURNING."""
+        return not self.session._state.link.kind.may(LOSES_RETURNING)
+
+    def cursor(self, factory: Callable[[Connection], Cursor] | None = None) -> Cursor:
+        self._check()
+        return (factory or Cursor)(self)
+
+    def execute(self, sql: str, parameters: Parameters = ()) -> Cursor:
+        """Run a statement with a new cursor."""
+        return self.cursor().execute(sql, parameters)
+
+    def executemany(self, sql: str, rows: Iterable[Parameters]) -> Cursor:
+        """Run a statement for many rows with a new cursor."""
+        return self.cursor().executemany(sql, rows)
+
+    def executescript(self, script: str) -> Cursor:
+        """Run several statements with a new cursor."""
+        return self.cursor().executescript(script)
+
+    def commit(self) -> None:
+        """Commit the transaction, if there is one. Raises TransactionLost if it was lost."""
+        self._check()
+        if self.in_transaction:
+            self.run(Statement(COMMIT))
+
+    def rollback(self) -> None:
+        """Roll back the transaction, if there is one."""
+        self._check()
+        if self.in_transaction:
+            self._arriving = None  # the session gives up these rows
+            self.run(Statement(ROLLBACK))
+
+    def close(self) -> None:
+        """Disconnect. This rolls back an open transaction."""
+        self._is_closed = True
+        self.session.close()
+
+    def _check(self) -> None:
+        if self._is_closed:
+            raise Closed("the connection is closed")
+        if self._process != getpid():
+            self._process, self._lock = getpid(), RLock()
+            self.session.check()
+            if self.has_only_read and self.session.transaction.is_inherited:
+                self.session.transaction.ended(connected=False)
+
+    def _receive(self) -> None:
+        arriving, self._arriving = self._arriving, None
+        if arriving is not None:
+            arriving.receive()
+
+    def discard(self, rows: Unfetched) -> None:
+        """Read and discard the rows of a cursor that is closed, if the node must not wait for that."""
+        is_needed = rows is self._arriving and self.session.kind.may(DIES_OF_READERS)
+        if is_needed and self._process == getpid() and self._lock.acquire(blocking=False):
+            try:
+                rows.discard(self.session.limits.wait)
+            finally:
+                self._lock.release()
+
+    def _prepare(self, statement: Statement, may_begin: bool) -> None:
+        """Get ready for a statement: receive what is left of the last result, and begin a transaction if necessary."""
+        ends = statement.control in (BEGIN, COMMIT, ROLLBACK)
+        if ends and (self.is_supervised or self._many):
+            owner = "run_transaction" if self.is_supervised else "executemany"
+            raise ProgrammingError(f"{statement.verb} is refused while {owner} is running")
+        self._receive()
+        if self._many is not None:
+            self._many.flush()
+        self._foreign_keys.before(statement)
+        transaction = self.session.transaction
+        if transaction.is_open or (transaction.is_lost and not transaction.unbegun):
+            if not statement.reads and self.has_only_read:
+                self.has_only_read = statement.is_local and bool(statement.pragma) and transaction.is_open
+            return
+        self.has_only_read = False
+        if self._autocommit or not may_begin or ends or statement.verb in _ALONE:
+            return
+        if self._begin != "sqlite3" or statement.changes_rows:
+            writes = self._begin == "immediate" or (statement.lasts and not statement.control)
+            self.session.run("BEGIN IMMEDIATE" if writes else BEGIN)  # waits for another writer here, and not later
+            self.has_only_read = statement.reads
+
+    @contextmanager
+    def prepared(self, statement: Statement, may_begin: bool = True) -> Iterator[None]:
+        """While a statement runs, refuse those of other threads, which would read its answers."""
+        self._check()
+        lock = self._lock
+        if not lock.acquire(blocking=False):
+            raise ProgrammingError(
+                "another thread is running a statement on this connection; this one was not run",
+                advice="Let each thread connect, or use a pool.",
+            )
+        try:
+            self._prepare(statement, may_begin)
+            yield
+        except BusySnapshot as error:
+            error.message += ": another connection wrote after this transaction had read (see the setting `begin`)"
+            error.advice = "Roll back, and run it again. To avoid this, connect with begin=sqlite3 or begin=immediate."
+            raise
+        except ProgrammingError as error:
+            if type(error) is ProgrammingError and error.code == 1:
+                error.__class__ = OperationalProgrammingError
+            raise
+        finally:
+            lock.release()
+
+    def run(self, statement: Statement, values: Any = (), may_begin: bool = True) -> tuple[Result, Unfetched | None]:
+        """Run a statement for a cursor. Returns the result, and its rows if it has any."""
+        with self.prepared(statement, may_begin):
+            is_pragma = statement.verb == "PRAGMA" and not values
+            result = self._pragma(statement) if is_pragma else self.session.run(statement, values)
+        if result.columns is None:
+            return result, None
+        self._arriving = rows = Unfetched(chain.from_iterable(result.pages))
+        return result, rows
+
+    def _pragma(self, statement: Statement) -> Result:
+        name, argument = statement.pragma or ("", None)
+        session = self.session
+        if name == "busy_timeout" and (argument is None or argument.isdecimal()):  # it is the client that waits
+            session.limits.busy = session.limits.busy if argument is None else int(argument) / 1000
+            return _answer(session, "timeout", round(session.limits.busy * 1000))
+        if name == "foreign_keys" and session.transaction.is_open:
+            if argument is None and self._foreign_keys.value is not None:
+                return _answer(session, name, self._foreign_keys.value)
+            if argument is not None and self.has_only_read:
+                self._foreign_keys.set(argument)
+                return Result(session.node)
+            if argument is not None and session.run("PRAGMA foreign_keys").fetchall() != [(turns_on(argument),)]:
+                warn(ignored_pragma(turns_on(argument)), RuntimeWarning, stacklevel=5)
+        result = session.run(statement)
+        if not result.columns and (reason := without_effect(session, statement)):
+            warn(reason, RuntimeWarning, stacklevel=5)
+        return result
+
+    def run_many(self, work: ManyRows, rows: Iterable[Parameters]) -> None:
+        """Run a statement for many rows: inside a transaction, for all or none."""
+        session = self.session
+        with self.prepared(work.statement):
+            is_part = session.transaction.is_open
+            if is_part:
+                session.run("SAVEPOINT dqshell_rows")
+            outer, self._many = self._many, work
+            try:
+                work.run(rows)
+            except BaseException:
+                if is_part and session.transaction.is_open:
+                    self._receive()
+                    session.run("ROLLBACK TO dqshell_rows")
+                raise
+            finally:
+                self._many = outer
+                if is_part and session.transaction.is_open:
+                    self._receive()
+                    session.run("RELEASE dqshell_rows")
+
+
+def _answer(session: Session, column: str, value: int) -> Result:
+    """The result of a PRAGMA that the client answers itself."""
+    result = Result(session.node)
+    result.columns, result.pages = [column], iter([[(value,)]])
+    return result
+
+
+def _statement(sql: object) -> Statement:
+    if not isinstance(sql, str):
+        raise TypeError(f"SQL must be a str, not {type(sql).__name__}")
+    return Statement(sql)
+
+
+# Programs for sqlite3 test what `connect` returns against `driver.Connection`, which is one to a node.
+NodeConnection.register(Connection)
+
+
+class Cursor:
+    """A cursor. Its rows arrive as they are fetched."""
+
+    _rows: Unfetched | None = None
+
+    def __init__(self, connection: Connection) -> None:
+        self.connection = connection
+        self.row_factory = connection.row_factory
+        self.arraysize = 1
+        self.lastrowid: int | None = None
+        self._is_closed = False
+        self._begin()
+
+    def _begin(self) -> None:
+        if self._is_closed:
+            raise Closed("the cursor is closed")
+        self._drop_rows()
+        self.description: tuple[tuple[Any, ...], ...] | None = None
+        self.rowcount = -1
+
+    def _drop_rows(self) -> None:
+        if self._rows is not None:
+            self._rows.is_wanted = False
+        self._rows = None
+
+    __del__ = _drop_rows
+
+    def execute(self, sql: str, parameters: Parameters = ()) -> Cursor:
+        """Run a statement. Raises an Error whose `outcome` says what became of it."""
+        self._begin()
+        statement = _statement(sql)
+        result, self._rows = self.connection.run(statement, sql_parameters(statement.sql, parameters))
+        if self._rows is not None:
+            self.description = tuple([(name, *[None] * 6) for name in result.columns or ()])
+            if statement.returning:  # one row for each that was changed
+                self._rows.receive()
+                self.rowcount = length_hint(self._rows.left)
+        elif result.rows_affected is not None:
+            self.rowcount, self.lastrowid = result.rows_affected, result.last_insert_id
+        return self
+
+    def executemany(self, sql: str, rows: Iterable[Parameters]) -> Cursor:
+        """Run an INSERT, REPLACE, UPDATE or DELETE for each of these rows of parameters.
+
+        Inside a transaction, it applies all of them or none. With `autocommit`, an error leaves the rows before it, and
+        `rowcount` tells how many. Raises Error.
+        """
+        self._begin()
+        connection = self.connection
+        work = ManyRows(connection.session, _statement(sql), connection._receive)
+        is_alone = connection.autocommit and not connection.in_transaction
+        try:
+            connection.run_many(work, rows)
+        except BaseException:
+            self.rowcount = work.changed if is_alone else 0
+            raise
+        self.rowcount = work.changed
+        return self
+
+    def executescript(self, script: str) -> Cursor:
+        """Commit, and run the statements of a script, up to the first error. Only its own BEGIN begins a transaction.
+
+        Raises Error.
+        """
+        self._begin()
+        connection = self.connection
+        if not connection.autocommit:
+            connection.commit()
+        applied = 0
+        for number, statement in enumerate(statements(script), 1):
+            commits = connection.session.transaction.would_commit(statement)
+            try:
+                _, rows = connection.run(statement, may_begin=False)
+                for _ in rows.left if rows else ():
+                    pass
+            except Error as error:
+                if not applied:
+                    raise
+                raise after_changes(error, f"the first {counted(applied, 'statement')} of the script") from None
+            applied = number if commits else applied
+        return self
+
+    def _left(self) -> Iterator[Any]:
+        if self._is_closed:
+            raise Closed("the cursor is closed")
+        if self._rows is None:
+            raise ProgrammingError("there are no rows to fetch: the last statement returned none")
+        make = row_maker(self)
+        return self._rows.left if make is None else map(make, self._rows.left)
+
+    def __iter__(self) -> Cursor:
+        return self
+
+    def __next__(self) -> Any:
+        return next(self._left())
+
+    def fetchone(self) -> Any:
+        """The next row, or None after the last one."""
+        return next(self._left(), None)
+
+    def fetchmany(self, size: int | None = None) -> list[Any]:
+        """The next `size` rows, or by default `arraysize`."""
+        return list(islice(self._left(), self.arraysize if size is None else size))
+
+    def fetchall(self) -> list[Any]:
+        """All rows that are left."""
+        return list(self._left())
+
+    def close(self) -> None:
+        if self._rows is not None:
+            self.connection.discard(self._rows)
+        self._drop_rows()
+        self._is_closed = True
+
+    def setinputsizes(self, sizes: object) -> None:
+        """Do nothing, as PEP 249 allows."""
+
+    def setoutputsize(self, size: object, column: object = None) -> None:
+        """Do nothing, as PEP 249 allows."""

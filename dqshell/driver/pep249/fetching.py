@@ -1,0 +1,85 @@
+"""Hold the rows of a result until a cursor fetches them, and give them the form that the program has chosen."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import closing
+from functools import lru_cache, partial
+from itertools import chain, islice
+from time import monotonic
+from typing import Any, NoReturn
+
+from ...errors import Abandoned, Error, Interrupted, ReadCutOff
+from ...sqltext.statement import quoted
+from ...wire.values import Value
+
+Values = tuple[Value, ...]
+
+_AT_ONCE = 100  # rows between two looks at the clock
+
+
+class Unfetched:
+    """The rows of a result that are `left`. If nobody wants them any more, they are not kept."""
+
+    __slots__ = ("is_wanted", "left")
+
+    def __init__(self, left: Iterator[Values]) -> None:
+        self.left = left
+        self.is_wanted = True
+
+    def discard(self, seconds: float) -> None:
+        """Read and discard them, for at most this long. Nobody is left to be told of an error."""
+        end = monotonic() + seconds
+        try:
+            while list(islice(self.left, _AT_ONCE)) and monotonic() < end:
+                pass
+        except Error as error:
+            if isinstance(error, (Interrupted, Abandoned)):
+                raise
+
+    def receive(self) -> None:
+        """Receive all of them, so that the node can answer something else. An error is raised when it is fetched."""
+        rows: list[Values] = []
+        try:
+            if self.is_wanted:
+                rows.extend(self.left)
+            else:
+                deque(self.left, maxlen=0)
+            self.left = iter(rows)
+        except BaseException as error:
+            is_failure = isinstance(error, Error) and not isinstance(error, (Interrupted, Abandoned))
+            later = error if is_failure else ReadCutOff("interrupted; the result is incomplete")
+            self.left = chain(rows, map(_raise, (later,)))
+            if not is_failure:
+                raise
+
+
+def _raise(error: BaseException) -> NoReturn:
+    raise error
+
+
+def row_maker(cursor: Any) -> Callable[[Values], Any] | None:
+    """The function that applies the factories of a cursor and its connection to a row; None if there are none."""
+    make_row, make_text = cursor.row_factory, cursor.connection.text_factory
+    if make_row is None and make_text is str:
+        return None
+    import sqlite3
+
+    if isinstance(make_row, type) and issubclass(make_row, sqlite3.Row):
+        cursor = _cursor_of_sqlite(tuple([column[0] for column in cursor.description]))
+    finish = tuple if make_row is None else partial(make_row, cursor)
+    if make_text is str:
+        return finish
+    return lambda row: finish(
+        tuple([make_text(value.encode("utf-8", "surrogateescape")) if type(value) is str else value for value in row])
+    )
+
+
+@lru_cache(maxsize=256)
+def _cursor_of_sqlite(names: tuple[str, ...]) -> Any:
+    """A cursor with these columns, because sqlite3.Row takes their names from no other class."""
+    import sqlite3
+
+    with closing(sqlite3.connect(":memory:")) as connection:
+        return connection.execute(f"SELECT {', '.join(f'0 AS {quoted(name)}' for name in names)} WHERE 0")

@@ -1,0 +1,70 @@
+"""Let PRAGMA foreign_keys work after queries, as it does in sqlite3, without weakening their transaction.
+
+SQLite ignores that PRAGMA inside a transaction. In sqlite3, a query begins none; in our PEP 249 interface it does. The
+setting only concerns writes, so it waits for the first one. Then the transaction, which has only read, is replaced by a
+new one. That goes on only if it sees the same data, just as the old one could have written only then.
+"""
+
+from __future__ import annotations
+
+from ...errors import BusySnapshot
+from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement
+from ..sessions.foreign_keys import turns_on
+from ..sessions.session import Session
+
+
+class PostponedPragma:
+    """`value`: what PRAGMA foreign_keys is going to be set to; None if nothing waits."""
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self.value: int | None = None
+
+    def set(self, argument: str) -> None:
+        self.value = int(turns_on(argument))
+
+    def before(self, statement: Statement) -> None:
+        """Set the PRAGMA if the time has come. Raises BusySnapshot, and as Session.run does."""
+        transaction = self._session.transaction
+        if self.value is None or transaction.is_lost:
+            return
+        if not transaction.is_open:
+            self._apply()
+        elif statement.control == BEGIN or statement.verb == "VACUUM":  # the program expects no transaction here
+            self._session.run(COMMIT)
+            self._apply()
+        elif not (statement.reads or statement.control in (COMMIT, ROLLBACK) or _is_setting(statement)):
+            self._replace_transaction()
+
+    def _apply(self) -> None:
+        self._session.run(f"PRAGMA foreign_keys={self.value}")
+        self.value = None
+
+    def _replace_transaction(self) -> None:
+        session = self._session
+        if session.run("PRAGMA foreign_keys").fetchall() == [(self.value,)]:
+            self.value = None
+            return
+        seen = self._snapshot()
+        session.run(COMMIT)
+        is_same = False
+        try:
+            self._apply()
+            session.run(BEGIN)
+            is_same = self._snapshot() == seen
+        finally:
+            if not is_same:  # nothing more must run until the program has rolled back
+                if session.transaction.is_open:
+                    session.run(ROLLBACK)
+                session.transaction.was_undone("what it had read may be out of date")
+        if not is_same:
+            raise BusySnapshot("database is locked", code=517, node=session.node)
+
+    def _snapshot(self) -> object:
+        """What identifies the data that the transaction sees. Each connection counts versions for itself."""
+        version = self._session.run("PRAGMA data_version").fetchall()
+        return version, self._session._state.link.connection
+
+
+def _is_setting(statement: Statement) -> bool:
+    return statement.is_local and statement.pragma is not None

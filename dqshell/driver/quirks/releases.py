@@ -1,0 +1,166 @@
+"""Know what releases of dqlite do differently, and find out which of them answers.
+
+Work-arounds refer to this table, so a release that mends something ends its work-around here. docs/servers.md shows
+users the part that they notice, and the release that each product runs. The tests show each crash: a failed assertion
+or a segmentation fault ends the whole node, and the same statement then ends the next leader, too.
+
+The protocol has no version. But `identify` asks harmless questions whose answers have changed over time, and so narrows
+the release down to one of KINDS:
+
+    server = identify(connection)
+    if server.may(LOSES_RETURNING):
+        ...
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from ...errors import DatabaseError, NodeUnreachable
+from ...wire.framing import FILES
+from ...wire.messages import Dump, Failure, Leader, QuerySql
+from ..node.connection import Connection
+from ..node.cut_results import Cleanup
+
+OURS = "dqshell_declared_"
+"""The prefix of the temporary triggers that the driver creates itself (see value_triggers.py)."""
+
+
+@dataclass(eq=False)
+class Releases:
+    """The releases from `first` to `last`. "" means from the beginning, or to this day.
+
+    This stands for something that they do, or for a kind of servers that cannot be told apart.
+    """
+
+    first: str
+    last: str
+
+    def __str__(self) -> str:
+        if self.first == self.last:
+            return self.first
+        if not self.first:
+            return f"up to {self.last}"
+        return f"{self.first} to {self.last}" if self.last else f"from {self.first} on"
+
+    def may(self, do: Releases) -> bool:
+        """Whether one of these servers does what those releases do."""
+        return not (_is_before(self.last, do.first) or _is_before(do.last, self.first))
+
+
+def _is_before(one: str, other: str) -> bool:
+    return bool(one and other) and [*map(int, one.split("."))] < [*map(int, other.split("."))]
+
+
+COUNTS_IN_A_BYTE = Releases("", "1.11.1")
+"""They count parameters in one byte, and bind NULLs if there are more than 255 (see many_parameters.py)."""
+
+COMPARES_BEGINNINGS = Releases("", "1.14.0")
+"""They compare only the beginning of a database's name: `lib` opens `library`."""
+
+CRASHES_ON_LATE_READERS = Releases("", "1.14.0")
+"""A node that loses the leadership while a part of a result is on its way crashes when that part has arrived, if more
+follows (gateway.c, gateway__resume: g->stmt). A reader that pauses is enough, or a very large row."""
+
+LOSES_RETURNING = Releases("", "1.18.1")
+"""They return the rows of RETURNING without applying the change, and crash at the next write."""
+
+CRASHES_ON_SETTINGS = Releases("", "1.18.1")
+"""They crash on some PRAGMAs that change the journal, or at a later write."""
+
+LOSES_SYNCHRONOUS = Releases("", "1.18.2")
+"""They accept PRAGMA synchronous=FULL, and then crash at the next write, or fail all later ones ("disk I/O error")."""
+
+CRASHES_ON_FILES = Releases("", "1.18.1")
+"""They crash when more than about 2 MB of a TEMP table leave the cache, and on writes to attached databases (vfs.c)."""
+
+CANNOT_SHRINK = Releases("", "1.18.1")
+"""Up to 1.13, they never again make a snapshot of a database that VACUUM has shrunk, so their log grows until no node
+can lead. Later ones have no VACUUM."""
+
+MIXES_DATABASES = Releases("1.17.0", "1.18.1")
+"""At the next snapshot, a node with more than one database crashes, or mixes up their pages (fsm.c, freeSnapshotBufs).
+1.17.3 does not, but nothing tells it from its neighbours."""
+
+KEEPS_LOCK_AFTER_FAIL = Releases("1.18.2", "")
+"""If a change of rows fails under FAIL outside a transaction, they leave the database locked."""
+
+HANGS_ON_CUT_RESULTS = Releases("1.18.2", "")
+"""If a connection ends while a result is being sent, its statement and its transaction never end (gateway.c,
+gateway__close waits for work that nobody resumes). A write lock then stays until the node is restarted. From the
+next change of that database on, the node applies nothing, to any database (vfs.c, VfsApply)."""
+
+DIES_OF_READERS = Releases("1.18.2", "")
+"""While a query or a transaction reads, a node makes no checkpoint. Once its WAL has 8,159 pages, the next connection
+that reads ends it (vfs.c, vfsMainFileShmMap). After the reader has ended, the next write ends the danger."""
+
+KEEPS_LOST_COMMITS = Releases("1.18.3", "")
+"""The commit that brings the WAL to 1,000 pages is copied into the leader's database before it is replicated. If the
+node loses the leadership then, it keeps these pages, and damages all nodes when it leads again (see large_commits.py).
+"""
+
+KEEPS_TRANSACTIONS = Releases("1.18.2", "1.18.2")
+"""A node that loses the leadership keeps databases and transactions open, and goes on with them when it leads again
+(server.c, state_cb). A write transaction that was open then hides what was committed meanwhile, from everybody, and
+the node crashes when it ends."""
+
+MIXES_PAGES = Releases("1.18.2", "1.18.2")
+"""A write that is refused because the leadership is being transferred leaves its traces in the node's index of the WAL
+(leader.c, exec_tick: no VfsAbort after exec_apply). After the next commit of another leader, the node takes pages of
+one table for those of another. The second commit repairs that. If the node leads again before, it spreads the damage.
+"""
+
+FORGETS_RESULTS = Releases("", "1.18.1")
+"""A node that loses and regains the leadership while it sends a result never sends the rest."""
+
+RUNS_ALONE = Releases("", "1.18.2")
+"""A node answers nothing else while it runs a statement."""
+
+ABORTS_ON_WAL = Releases("1.18.3", "1.18.4")
+"""A node aborts at every start if its snapshot has a WAL, as nodes before 1.17.0 wrote it."""
+
+READS_ONE_COMPRESSION = Releases("1.18.3", "")
+"""A node does not start from a compressed snapshot if its program turns compression off, nor from another one if it
+does not."""
+
+CRASHES_ON_DUMP = Releases("1.18.3", "")
+"""DUMP overruns the heap while the transaction that made the database smaller is only in the WAL (vfs.c,
+VfsAcquireSnapshot). The node dies at once or later. shrinking.py tells when DUMP is safe."""
+
+REFUSES_LARGE_MESSAGES = Releases("1.18.7", "")
+"""A node refuses messages above 500 MiB, so a larger database reaches no new node (uv_recv.c)."""
+
+
+KINDS = Releases("", "1.11.1"), Releases("1.12.0", "1.18.1"), Releases("1.18.2", "1.18.2"), Releases("1.18.3", "")
+"""All kinds, the oldest first."""
+
+QUESTIONS = (
+    (Leader(), 255),  # since 1.12.0, this schema is refused
+    (QuerySql(0, "SELECT 1"), 2),  # since 1.18.2, it is refused with code 1
+    (Dump("dqshell asks for a name that does not exist"), 0),  # since 1.18.3, this is an error
+)
+"""What `identify` asks, with the schema of each request."""
+
+
+def identify(connection: Connection) -> Releases:
+    """Find out what kind of server answers. It need not lead. Raises NodeUnreachable.
+
+    If the server needs it, the connection will from now on read its results to their end before it closes.
+    """
+    kind = _kind_of(connection)
+    if kind.may(HANGS_ON_CUT_RESULTS) and connection.cleanup is None:
+        connection.cleanup = Cleanup()
+    return kind
+
+
+def _kind_of(connection: Connection) -> Releases:
+    try:
+        connection.foresee(*QUESTIONS)
+        schema, code, missing = [connection.ask(*question) for question in QUESTIONS]
+    except DatabaseError as error:
+        raise NodeUnreachable(error.message, node=error.node) from error
+    if not isinstance(schema, Failure):
+        return KINDS[0]
+    if not isinstance(code, Failure) or code.code != 1:
+        return KINDS[1]
+    return KINDS[2] if missing.type == FILES else KINDS[3]

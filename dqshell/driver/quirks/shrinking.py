@@ -1,0 +1,104 @@
+"""Tell whether DUMP is safe on servers that crash when they copy a database that has shrunk (CRASHES_ON_DUMP).
+
+The danger begins when a node applies the transaction that makes a database smaller, and ends with that node's next
+checkpoint, which it makes when its WAL has 1,000 pages. No request shows either. But the leader's answers rule the
+danger out in two cases, unless auto_vacuum is on, with which any transaction can shrink the database:
+
+    never vacuumed  Each CREATE and each VACUUM counts in the schema's version, and that equals the number of objects.
+                    After our own ALTER or DROP, it is higher by a multiple of _LEAP (see driver.schema_changes).
+    1,000 pages     VACUUM writes every page that remains, and a database grows by writing pages. So there was a
+                    checkpoint, unless a reader held it up. Only a leader has readers. But a follower may not have
+                    come that far yet (see copies/followers.py).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from time import monotonic
+from typing import NamedTuple, TypeVar
+
+from ...errors import Busy
+from ...system.interrupts import sleep
+from ...system.shell_command import shell_command
+from ..node.connection import Connection
+
+_T = TypeVar("_T")
+
+CHECKPOINT = 1000  # pages
+_PAUSE = 0.02  # seconds
+_LEAP = 1 << 20  # versions of the schema; far more than statements bring about
+_MOST_LEAPS = 2047  # the version has 31 bits
+
+GROW = "CREATE TABLE dqshell_pad AS SELECT zeroblob(4200000); DROP TABLE dqshell_pad"
+"""Brings a checkpoint about on every node, and leaves more than CHECKPOINT pages, so that we can tell later."""
+
+_FIXED_SIZE = "PRAGMA auto_vacuum=NONE; VACUUM"
+
+# A virtual table makes its shadow tables with CREATE statements, so these count like any others.
+SHAPE = """SELECT page_count, page_size, auto_vacuum, schema_version, user_version OR application_id,
+    (SELECT count(*) FROM sqlite_master WHERE sql NOT NULL AND name NOT GLOB 'sqlite_*')
+    FROM pragma_page_count, pragma_page_size, pragma_auto_vacuum, pragma_schema_version, pragma_user_version,
+    pragma_application_id"""
+
+
+def when_unlocked(leader: Connection, request: Callable[[], _T]) -> _T:
+    """Repeat a request while it raises Busy. During a VACUUM, a leader refuses even readers, and BEGIN and ROLLBACK."""
+    end = monotonic() + leader.timeout
+    while True:
+        try:
+            return request()
+        except Busy:
+            if leader.closed or monotonic() > end:
+                raise
+        sleep(_PAUSE)
+
+
+def next_unvacuumed_version(row: Sequence[object]) -> int:
+    """The next version of the schema that rules out a VACUUM, given the answer to SHAPE."""
+    _, _, _, version, _, objects = (int(str(value)) for value in row)
+    leaps = version // _LEAP % _MOST_LEAPS + 1
+    return leaps * _LEAP + objects
+
+
+class Shape(NamedTuple):
+    """What the leader tells about a database. `is_blank`: nothing was ever written to it."""
+
+    pages: int
+    page_size: int
+    auto_vacuum: bool
+    is_blank: bool
+    was_never_vacuumed: bool
+    schema_version: int
+
+    @classmethod
+    def of(cls, leader: Connection) -> Shape:
+        """Ask about the open database. Raises DatabaseError."""
+        return cls.from_row(when_unlocked(leader, lambda: leader.query(SHAPE)).fetchall()[0])
+
+    @classmethod
+    def from_row(cls, row: Sequence[object]) -> Shape:
+        """Read the answer to SHAPE."""
+        pages, page_size, auto_vacuum, version, is_marked, objects = (int(str(value)) for value in row)
+        is_blank = not (version or is_marked)
+        return cls(pages, page_size, bool(auto_vacuum), is_blank, version % _LEAP == objects, version)
+
+    @property
+    def is_large(self) -> bool:
+        """Whether it cannot have shrunk to this size without a checkpoint becoming due."""
+        return self.pages >= CHECKPOINT and not self.auto_vacuum
+
+    @property
+    def danger(self) -> str:
+        """Why DUMP may crash a node; "" if it is safe."""
+        if self.auto_vacuum:
+            return "it has auto_vacuum, so any transaction may have made it smaller"
+        return "" if self.is_large or self.was_never_vacuumed else "a VACUUM may have made it smaller"
+
+    def cure(self, database: str) -> str:
+        """The advice that makes DUMP safe."""
+        ends = "ends auto_vacuum, and " if self.auto_vacuum else ""
+        command = shell_command("dqshell", "sql", "--yes", "--", database, f"{_FIXED_SIZE}; {GROW}" if ends else GROW)
+        return (
+            f"This {ends}makes copies safe until the next VACUUM. It leaves 4 MB of free pages. Add your -C or -s:\n"
+            f"  {command}"
+        )

@@ -1,0 +1,93 @@
+"""Convert values for columns declared as BOOLEAN, DATETIME, DATE or TIMESTAMP.
+
+Servers crash when they return any other value from such a column (see declared_types.py). But files contain some:
+`true`, or a time with a fraction.
+"""
+
+from __future__ import annotations
+
+import re
+
+from ...errors import DataError, EndangersServer
+from ...sqltext.statement import tokens, unquoted
+from ...wire.values import Value
+
+_BOOLEANS: dict[str, Value] = {
+    **dict.fromkeys(("true", "t", "yes", "y", "on"), 1),
+    **dict.fromkeys(("false", "f", "no", "n", "off"), 0),
+    "": None,
+}
+_NUMBER = r"\s*[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?\s*"
+_REMEMBERED = 10_000
+
+
+class Fitted(dict["Value", "Value"]):
+    """Maps each value to the one to store in column `name`, whose declared type `kind` is in capitals.
+
+    Raises DataError for values that have no meaning there. `has_nulls`: an empty text from a file means NULL.
+    """
+
+    def __init__(self, name: str, kind: str, has_nulls: bool = False) -> None:
+        self._name = name
+        self._kind = kind
+        self._has_nulls = has_nulls
+
+    def __missing__(self, value: Value) -> Value:
+        if len(self) == _REMEMBERED:
+            self.clear()
+        fitted = self[value] = self._fit(value)
+        return fitted
+
+    def _fit(self, value: Value) -> Value:
+        is_boolean = self._kind == "BOOLEAN"
+        number = value
+        if isinstance(value, str):
+            if is_boolean and (word := value.strip().lower()) in _BOOLEANS:
+                return _BOOLEANS[word]
+            if not value and self._has_nulls:
+                return None
+            if re.fullmatch(_NUMBER, value, re.ASCII):  # SQLite stores this as a number
+                number = float(value)
+            elif not is_boolean:
+                return value
+        if number is None or isinstance(number, int):
+            return value
+        # SQLite stores this as an integer.
+        if isinstance(number, float) and number.is_integer() and abs(number) < 1 << 63:
+            return value
+        takes = "true or false" if is_boolean else "text or an integer"
+        shown = "a BLOB" if isinstance(value, bytes) else f"{value!r:.60}"
+        raise DataError(f"{shown} in column {self._name}: {self._kind} takes {takes}")
+
+
+def needs_fitting(kind: str) -> bool:
+    """Whether a column of this declared type, in capitals, accepts only some values."""
+    return kind in ("BOOLEAN", "DATETIME", "DATE", "TIMESTAMP")
+
+
+def check_default(sql: str) -> None:
+    """Refuse an ALTER TABLE that adds such a column with an invalid default, which every row would then have.
+
+    Raises EndangersServer.
+    """
+    words = [*tokens(sql), "", "", ""]
+    if "ADD" not in words or "DEFAULT" not in words:
+        return
+    name = words.index("ADD") + 1
+    kind = words[name + 1 + (words[name] == "COLUMN")]
+    default = next(word for word in words[words.index("DEFAULT") + 1 :] if word not in ("(", "+", "-"))
+    value: Value = b"" if default == "X" else unquoted(default)
+    # Otherwise NULL, TRUE, CURRENT_DATE, ...
+    is_literal = default[:1] in "'\"." or default[:1].isdigit() or value == b""
+    if is_literal and needs_fitting(kind) and not _fits(value, kind):
+        raise EndangersServer(
+            f"a {kind} column cannot have this default: servers crash when they send it",
+            advice=f"BOOLEAN takes 1, 0 or NULL, the others text, integers or NULL. {EndangersServer.advice}",
+        )
+
+
+def _fits(value: Value, kind: str) -> bool:
+    try:
+        return Fitted("", kind)[value] == value
+    except DataError:
+        return False

@@ -1,0 +1,117 @@
+"""Remember what was found out about clusters, in files that several programs add to.
+
+If such a file is lost, its lines are found out again.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Iterator, Sequence
+
+from ...system import small_files
+from ...wire.messages import VOTER, ServerInfo
+
+
+class _Lines:
+    """The lines of the file `path`. It begins anew when it has more than `most` bytes."""
+
+    def __init__(self, path: str, most: int) -> None:
+        self._path = path
+        self._most = most
+
+    def read(self) -> list[str]:
+        """All lines, the oldest first; none if the file cannot be read."""
+        try:
+            return small_files.read(self._path, 2 * self._most).decode("utf-8", "surrogateescape").splitlines()
+        except OSError:
+            return []
+
+    def add(self, line: str) -> None:
+        """Add a line, if the file can be written."""
+        try:
+            is_full = os.path.exists(self._path) and os.path.getsize(self._path) > self._most
+            small_files.append(self._path, f"{line}\n".encode("utf-8", "surrogateescape"), anew=is_full)
+        except OSError:
+            pass
+
+
+def _keys(members: Iterable[ServerInfo]) -> list[str]:
+    """Each member as a word."""
+    return [f"{member.id:x}@{member.address}" for member in members]
+
+
+class Remembered:
+    """The members of each cluster as they were seen last, in the file `path`. The newest line counts:
+
+    10.0.0.1:9001 1@10.0.0.1:9001,51ee8ebedc411332@10.0.0.2:9001
+
+    So a cluster is found even if the only server that was named is down. As long as one of the named servers answers,
+    this is not used: that server may belong to a new cluster now.
+    """
+
+    def __init__(self, path: str) -> None:
+        self._file = _Lines(path, 1 << 16)
+
+    def others(self, servers: Sequence[str]) -> list[ServerInfo]:
+        """The members of the cluster to which one of these servers belonged last; empty if there are no others."""
+        members = self._last(servers)
+        return members if {member.address for member in members}.difference(servers) else []
+
+    def note(self, servers: Sequence[str], members: Sequence[ServerInfo]) -> None:
+        """Remember the members of the cluster that these servers belong to."""
+        line = f"{','.join(servers)} {','.join(_keys(members))}"
+        if members and line.count(" ") == 1 and _keys(members) != _keys(self._last(servers)):
+            self._file.add(line)
+
+    def _last(self, servers: Sequence[str]) -> list[ServerInfo]:
+        for line in reversed(self._file.read()):
+            named, _, words = line.partition(" ")
+            pairs = [word.partition("@") for word in words.split(",")]
+            # Only one of the servers that were named then is known to lead here. Others may be of another cluster.
+            if set(named.split(",")) <= set(servers) or any(address in servers for _, _, address in pairs):
+                try:
+                    return [ServerInfo(int(id, 16), address, VOTER) for id, _, address in pairs]
+                except ValueError:  # an incomplete line
+                    continue
+        return []
+
+
+class Databases:
+    """The names of databases found so far, in the file `path`. `usual`: names from the user's configuration."""
+
+    def __init__(self, path: str, usual: Iterable[str] = ()) -> None:
+        self._file = _Lines(path, 1 << 18)
+        self._usual = list(usual)
+
+    def has(self, name: str, members: Sequence[ServerInfo]) -> bool:
+        """Whether the cluster with these members is known to have the database. Those of products always exist, and
+        may be too large to copy."""
+        if name in self._found(members):
+            return True
+        from ...products import DATABASES
+
+        return name in DATABASES
+
+    def has_anywhere(self, name: str) -> bool:
+        """Whether any cluster is known to have the database."""
+        return any(line.endswith(f" {name.encode().hex()}") for line in self._file.read())
+
+    def names(self, members: Sequence[ServerInfo]) -> list[str]:
+        """All known and configured names for the cluster with these members."""
+        return list(dict.fromkeys([*self._usual, *self._found(members)]))
+
+    def add(self, name: str, members: Sequence[ServerInfo]) -> None:
+        """Remember a name."""
+        self._file.add(f"{','.join(_keys(members))} {name.encode('utf-8', 'surrogateescape').hex()}")
+
+    def _found(self, members: Sequence[ServerInfo]) -> Iterator[str]:
+        """Names whose cluster shares at least half of its members with this one."""
+        now = set(_keys(members))
+        for line in self._file.read():
+            then, _, name = line.partition(" ")
+            before = then.split(",")
+            if 2 * len(now.intersection(before)) >= len(before):
+                try:
+                    yield bytes.fromhex(name).decode("utf-8", "surrogateescape")
+                except ValueError:  # an incomplete line
+                    continue

@@ -1,0 +1,175 @@
+"""Find out which databases a cluster has, without harm.
+
+Servers have no list of databases, and OPEN creates the name that it is given: an empty database that stays forever
+(measured on 1.11, 1.18 and 1.18.6). DUMP creates nothing. It is cheap for a name that does not exist, but copies the
+whole database into the server's memory if it does. So we ask a follower, and remember the names that were found.
+
+Servers on which DUMP may crash get none. There, we open the name on the leader, and a database to which nothing was
+ever written counts as missing. It costs that node one page.
+"""
+
+from __future__ import annotations
+
+from binascii import crc32
+from collections.abc import Sequence
+from contextlib import closing
+from time import monotonic
+
+from ...errors import ConnectionLost, DatabaseError, NotSent, ProgrammingError
+from ...wire.messages import SPARE, STANDBY, Failure, Open, QuerySql, ServerInfo
+from ..node.connection import Connection
+from ..node.crashes import may_ask_another, suspected
+from ..quirks.releases import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, KINDS, Releases, identify
+from ..quirks.shrinking import Shape
+from .network import Network
+
+_LARGE = 1 << 24  # bytes; larger databases are compared only by their size
+_SLOW = 3.0  # seconds; a copy that takes longer to arrive counts as large
+_IN_NAMES = list(map(chr, range(0x21, 0x7F)))
+_ROUNDS = 9
+_PATIENCE = 1.0  # seconds; a node that answers LEADER but then stays silent for this long is copying a database
+_NOT_OPEN = 12  # the leader's error code for a query before any database is open
+
+
+def exists(database: str, leader: str, members: Sequence[ServerInfo], network: Network) -> bool:
+    """Whether the cluster has a database with this name. Raises as `find` does."""
+    return find(database, leader, members, network) == database
+
+
+def find(
+    database: str, leader: str, members: Sequence[ServerInfo], network: Network, kind: Releases | None = None
+) -> str:
+    """The name of the database that the cluster would open for this name; "" if it would create one.
+
+    `kind`: that of the leader, if it is known. Raises an error if the leader cannot be asked, or if a node dies. A
+    follower may not know a new database yet, so the leader confirms that there is none.
+    """
+    followers = [member for member in members if member.address != leader and member.role != SPARE]
+    if kind is not None and kind.may(CRASHES_ON_DUMP):
+        followers = []
+    for member in sorted(followers, key=lambda member: member.role != STANDBY):
+        try:
+            if found := found_by(database, member.address, network):
+                return found
+            break
+        except DatabaseError as error:
+            if not may_ask_another(error):
+                raise
+    return found_by(database, leader, network, leads=True)
+
+
+def found_by(database: str, address: str, network: Network, leads: bool = False) -> str:
+    """The same, as far as one node knows. A follower on which DUMP may crash is not asked. Raises DatabaseError."""
+    with closing(_Copies(address, network)) as copies:
+        connection = copies.connect()
+        kind = identify(connection)
+        try:
+            if not kind.may(CRASHES_ON_DUMP):
+                return copies.name_of(database, kind)
+            if not leads:
+                return ""
+            connection.timeout = network.timeout
+            connection.open(database)
+            return "" if Shape.of(connection).is_blank else database
+        except ConnectionLost as error:
+            if may_ask_another(error):
+                raise
+            raise suspected(f"looking for the database {database!r}", error) from None
+
+
+class _Copies:
+    """Reads databases from a node with DUMP."""
+
+    def __init__(self, address: str, network: Network) -> None:
+        self._address = address
+        self._network = network
+        self._connection: Connection | None = None
+        self._large = _LARGE
+
+    def connect(self) -> Connection:
+        """The connection, or a new one if it was closed while a large database arrived."""
+        if self._connection is None or self._connection.closed:
+            self._connection = self._network.connect(self._address, min(_PATIENCE, self._network.timeout))
+        return self._connection
+
+    def close(self) -> None:
+        if self._connection is not None:
+            self._connection.close()
+
+    def name_of(self, database: str, kind: Releases) -> str:
+        """The name of the database that the node opens for this name; "" if there is none."""
+        try:
+            content = self.content(database)
+            if content < 0 and kind is KINDS[0] and not self._longer(database, content):
+                return database  # no more copies of a large database than needed
+            if content and kind.may(COMPARES_BEGINNINGS):
+                return self.true_name(database, content)
+            return database if content else ""
+        except (ConnectionLost, NotSent):
+            raise
+        except DatabaseError:  # no answer, or an error from servers that cannot copy the database
+            return database
+
+    def content(self, database: str) -> int:
+        """A checksum of the database's content; 0 if there is no database. For a large one, its negative size.
+
+        Servers up to 1.18.2 answer with empty files if there is none.
+        """
+        content = size = main = 0
+        end = 0.0
+        try:
+            for event in self.connect().dump(database):
+                if isinstance(event, bytes):
+                    content = crc32(event, content)
+                    if monotonic() > end:
+                        self._large = 0  # so that later copies are described in the same way
+                        return -main
+                elif hasattr(event, "size"):
+                    main, end = main or event.size, end or monotonic() + _SLOW
+                    if size + event.size > self._large:
+                        return -main  # the size of the main file seldom changes
+                    size += event.size
+        except ProgrammingError as error:
+            if error.code != 1002:
+                raise
+        return size and (size << 32 | content)
+
+    def true_name(self, database: str, content: int) -> str:
+        """The full name of the database with this content.
+
+        Servers before 1.15.0 compare only the beginning of a name: `lib` opens `library`, if that one is older (dqlite
+        src/vfs.c, vfsDatabaseLookup).
+        """
+        if not self.content(database[:-1]):
+            return database  # this server compares whole names
+        for _ in range(_ROUNDS):
+            while longer := self._longer(database, content):
+                database = longer
+            before, content = content, self.content(database)
+            if content == before:
+                break  # the database has changed in the meantime
+        return database
+
+    def _longer(self, database: str, content: int) -> str:
+        """A name that is one character longer and has the same content on this node; "" if there is none."""
+        names = (database + char for char in _IN_NAMES)
+        return next((name for name in names if self.content(name) == content), "")
+
+
+def apply_log(database: str, connection: Connection, kind: Releases | None = None) -> bool:
+    """Make the leader apply everything that was committed. Returns False if the database does not exist. Raises
+    DatabaseError.
+
+    A leader answers DUMP before it has applied its log, but runs a query only afterwards. Followers cannot do this, so
+    their copies may lag behind.
+    """
+    query = QuerySql(0, "SELECT 1")
+    answer = connection.ask(query)
+    if not (isinstance(answer, Failure) and answer.code == _NOT_OPEN):
+        return True
+    network = Network(connection.timeout, connection.dial)
+    if find(database, connection.address, connection.cluster(), network, kind) != database:
+        return False
+    connection.ask(Open(database))
+    connection.ask(query)
+    return True

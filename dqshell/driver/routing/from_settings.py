@@ -1,0 +1,122 @@
+"""Reach a cluster as its settings say: those of a command, or of `connect`."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING
+
+from ...config import settings
+from ...config.schema import CLUSTER
+from ...config.servers import GivenServers
+from ...config.settings import ChosenSettings
+from ...errors import ConfigurationError, Refused
+from .. import transport
+from ..transport import Tls, Via
+from ..transport.dial import check_address
+from .network import Network
+
+if TYPE_CHECKING:
+    from ...config.file import ConfigFile
+    from ...products import Product
+
+
+def choose(servers: str, options: Mapping[str, object]) -> ChosenSettings:
+    """The settings for `servers`: addresses, a DSN, or the name of a cluster. The environment and the configuration
+    file add what is missing. Raises ConfigurationError."""
+    given: dict[str, object] = {}
+    for name, value in options.items():
+        key = CLUSTER.get(name)
+        if key is None:
+            raise ConfigurationError(f"there is no setting {name!r}", advice=f"There are: {', '.join(CLUSTER)}.")
+        try:
+            value = key.kind.parse(value) if isinstance(value, str) else key.kind.check(value)
+        except ValueError as error:
+            raise ConfigurationError(f"{name}: expected {error}") from None
+        if key.kind.is_path:
+            value = os.path.expanduser(str(value))
+        given[key.option] = 0 if value is False else value  # False would count as an option that was not given
+    if servers:
+        given["servers" if ":" in servers else "cluster"] = servers
+    file = settings.load(os.environ) if settings.named(given, os.environ) is not None else None
+    return select(given, os.environ, file)
+
+
+def select(options: Mapping[str, object], variables: Mapping[str, str], file: ConfigFile | None) -> ChosenSettings:
+    """The settings for the cluster that the options choose, which may be a product's. Raises ConfigurationError."""
+    if settings.named(options, variables) is None:
+        return settings.cluster(options, variables, file)
+    from ...products import PROFILES
+
+    return settings.cluster(options, variables, file, PROFILES)
+
+
+def product_of(chosen: ChosenSettings, variables: Mapping[str, str]) -> Product | None:
+    """The product of the chosen cluster, by its name or its transport. It has a `home` if its files here were used."""
+    transport = chosen.text("transport") or "tcp"
+    if chosen.name is None and transport in ("tcp", "tls"):
+        return None
+    from ... import products
+
+    product = products.by_name(chosen.name)
+    if product is None:
+        return products.by_transport(transport)
+    return product.here(variables) if chosen.origin("servers").startswith("profile ") else product
+
+
+def idle_limit(chosen: ChosenSettings) -> float | None:
+    """The setting idle_timeout, as Limits takes it."""
+    return None if chosen["idle_timeout"] is None else chosen.seconds("idle_timeout")
+
+
+def usable(servers: GivenServers) -> list[str]:
+    """The addresses that can be dialled. Adds the others to the `flaws` if they come from a file. Raises
+    ConfigurationError."""
+    addresses = []
+    for address in servers.addresses:
+        try:
+            check_address(address)
+            addresses.append(address)
+        except ConfigurationError as error:
+            if not servers.file or (not addresses and address == servers.addresses[-1]):
+                raise
+            servers.flaws.append(f"{servers.file}: {error.message}")
+    return addresses
+
+
+def credentials(chosen: ChosenSettings, is_watched: bool = False) -> Tls | None:
+    """The certificates that are configured; None for plain TCP, so that most scripts do not import more.
+
+    `is_watched`: somebody sees a warning if any server is trusted. Raises ConfigurationError, Refused.
+    """
+    transport, insecure = chosen.text("transport"), chosen.flag("insecure")
+    words = {name: chosen.text(name) for name in ("cert", "key", "ca", "pin", "server_name")}
+    for name, text in words.items():
+        origin = chosen.origin(name)
+        if text == "":  # for example from an unset variable; ignoring it would be less safe
+            raise ConfigurationError(f"{origin}: it is empty")
+        if transport == "tcp" and name not in ("cert", "key") and origin.startswith("--"):
+            raise ConfigurationError(f"{origin} is for TLS, and the transport is tcp ({chosen.origin('transport')})")
+    if transport == "tcp" or not (transport or insecure or any(words.values())):
+        return None
+    if insecure and not is_watched and not chosen.is_configured("insecure"):
+        raise Refused(
+            "--insecure trusts any server, so it needs a terminal",
+            advice="Name the certificate to trust: --ca or --pin. Or put `insecure = true` into the configuration.",
+        )
+    return Tls(**words, insecure=insecure)
+
+
+def network_of(
+    chosen: ChosenSettings, tls: Tls | None, addresses: Sequence[str], passphrase: Callable[[str], str] | None = None
+) -> Network:
+    """The way to the nodes of the cluster at these addresses. Raises ConfigurationError."""
+    via = Via.parse(chosen.text("via") or "", chosen.origin("via"))
+    host = chosen.text("http_host")
+    hosts = dict.fromkeys(addresses, host) if host else None
+    dial = None
+    if tls is not None or via.routes:
+        dial = transport.dialer(chosen.text("transport"), tls, passphrase, hosts, via if via.routes else None)
+    network = Network(chosen.seconds("timeout"), dial, chosen.text("transport") or "")
+    network.via = via
+    return network

@@ -1,0 +1,362 @@
+"""Keep a connection to the leader: find it, open the database, and replace the connection when it has failed."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import partial
+from time import monotonic
+
+from ...errors import (
+    ConnectionDropped,
+    ConnectionLost,
+    DatabaseError,
+    EndangersServer,
+    Error,
+    NoAnswer,
+    NodeUnreachable,
+    NoLeader,
+    NotSupportedError,
+    OperationalError,
+    ProgrammingError,
+    Refused,
+    RowsExpected,
+)
+from ...sqltext.statement import Statement
+from ...system.interrupts import sleep
+from ...system.shell_command import shell_command
+from ...system.threads import ask_all
+from ...wire.messages import ExecSql, Open, QuerySql, ServerInfo
+from ..node.connection import Connection
+from ..node.crashes import may_ask_another, suspected
+from ..node.cut_results import Cleanup
+from ..quirks.refusals import check_statement
+from ..quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, KINDS, QUESTIONS, identify
+from .leader import Search, another_cluster, search_with_others, shared
+from .network import Limits, Listener, Network
+from .stale_reads import Vote, Voters
+
+MayOpen = Callable[[str, Sequence[ServerInfo]], bool]
+
+_FARTHEST = 0.5  # seconds; what takes longer is not caused by the distance
+_LOOK = 1.0  # seconds to find out whom other nodes follow, before a statement or while it is running
+_STUCK = "If it is only slow, raise --timeout. If not, transfer the leadership, then restart that node."
+_KEEP_IN_CACHE = "PRAGMA cache_spill=OFF"
+
+
+class Link:
+    """A connection to the leader, on which `database` is open unless it is None.
+
+        address     the address of the connected node, or None
+        members     the cluster as the last leader knew it
+        strangers   servers that were named, are not among them, and were not asked yet whether they belong to them
+        lost        why the last connection ended
+        before      the address that it went to
+        settings    PRAGMAs that every new connection gets, too (see `keep`)
+        may_open    says whether the database can be opened without creating it
+        has_lock    says whether the connection may hold the write lock
+        is_bare     the connection has no open database yet, because it may not be created; `open` creates it
+        kind        the kind of the connected server
+        voters      those who can confirm that the node leads
+        delay       seconds that opening the database took: a round trip to the server, or two
+        vote        a vote that has begun while the connection was made, if the first statement is a read
+        questions   returns the queries that follow each opening of the database, given the members
+
+    `same_cluster_only`: raise an error, instead of a notice, if a later leader belongs to another cluster.
+    """
+
+    def __init__(
+        self,
+        servers: Sequence[str],
+        database: str | None,
+        limits: Limits,
+        network: Network,
+        listener: Listener,
+        same_cluster_only: bool = False,
+    ) -> None:
+        self.members: list[ServerInfo] = []
+        self.strangers: list[str] = []
+        self.connection: Connection | None = None
+        self.address: str | None = None
+        self.settings: dict[str, Statement] = {}
+        self._servers = list(servers)
+        self._asked: set[str] = set()  # strangers that belong to this cluster, or to none
+        self._database = database
+        self.limits = limits
+        self.network = network
+        self.listener = listener
+        self.same_cluster_only = same_cluster_only
+        self.lost = self.before = ""
+        self.is_bare = False
+        self.kind = KINDS[0]
+        self.voters: Voters | None = None
+        self.vote: Vote | None = None
+        self.delay = 0.0
+        self.questions: Callable[[Sequence[ServerInfo]], Sequence[str]] = lambda _: ()
+        self.may_open: MayOpen = lambda *_: True
+        self.has_lock: Callable[[], bool] = bool
+        self.is_told = False  # whether an error has named the cause
+        self.was_dropped = False  # whether the network was the cause
+        self._quiet = False
+        self._latest: Search | None = None
+
+    @property
+    def addresses(self) -> list[str]:
+        """All known nodes: the last known members, and the addresses given at the start."""
+        return list(dict.fromkeys([member.address for member in self.members] + self._servers))
+
+    @property
+    def database(self) -> str:
+        return self._database or ""
+
+    @property
+    def is_open(self) -> bool:
+        """Whether there is an open connection."""
+        return self.connection is not None and not self.connection.closed
+
+    def drop(self, reason: str, quietly: bool = False) -> None:
+        """Close the connection. `quietly`: we chose to, so the user hears about it only if another node leads
+        afterwards."""
+        self._forget_voters()
+        if self.connection is None:
+            return
+        self.connection.close()
+        self.before = self.connection.address
+        self.connection = self.address = None
+        self.lost = reason
+        self.is_told = self.was_dropped = False
+        self._quiet = quietly
+
+    def _forget_voters(self) -> None:
+        if self.voters is not None:
+            self.voters.close()
+        self.voters = self.vote = None
+
+    def get(self, then: str = "", is_for_reading: bool = False) -> Connection:
+        """Return the connection. If there is none, find the leader. Raises NoLeader, Refused.
+
+        One notice tells why the last connection ended and who leads now. `then` is added to it. `is_for_reading`: begin
+        a vote at once.
+        """
+        if self.connection is None:
+            begun = monotonic()
+            self.connection = self._find(begun, is_for_reading)
+            self.address = address = self.connection.address
+            if self.lost and not (self._quiet and address == self.before):
+                who = "it leads again" if address == self.before else f"{address} leads now"
+                who = "connected again" if address == self.before and self.was_dropped else who
+                why = "" if self.is_told else f"{self.lost}; "
+                self.listener.notice(f"{why}{who} (found after {monotonic() - begun:.2f} s){then}")
+        return self.connection
+
+    def check_strangers(self) -> None:
+        """Raise Refused if one of the `strangers` belongs to another cluster than the connected node.
+
+        With servers of two clusters, writes would go to whichever leader answers first.
+        """
+        leader = self.address
+        if leader is None:
+            return
+        for address, named, listed in ask_all(self._ask_stranger, self.strangers, _LOOK):
+            # After a recovery, `leader` may be alone while the others still list it.
+            is_left = named != leader and any(member.address == address for member in listed)
+            if listed and (is_left or not shared(self.members, listed)):
+                raise Refused(
+                    f"{leader} and {address} belong to two clusters, and both are named",
+                    advice="Name servers of one cluster only: "
+                    f"{shell_command('-s', leader)} or {shell_command('-s', address)}.",
+                )
+        self._asked.update(self.strangers)
+        self.strangers = []
+
+    def _ask_stranger(self, address: str) -> tuple[str, str, list[ServerInfo]]:
+        """The address, the leader that this node names, and its members if it names one."""
+        try:
+            with self.network.connect(address, _LOOK) as connection:
+                named = connection.leader().address
+                return address, named, connection.cluster() if named else []
+        except Error:
+            return address, "", []
+
+    # While a statement is running.
+
+    def other_leader(self) -> str | None:
+        """The address of another node that says it leads, if there is one. Takes at most a second."""
+        return self._leader_besides(self.address or "")
+
+    def _leader_besides(self, current: str) -> str | None:
+        search = Search(self._last(current), self.network, members=self.members)
+        try:
+            with search.run(_LOOK) as found:
+                return None if found.address == current else found.address
+        except NoLeader:
+            return None
+
+    def has_moved(self) -> bool:
+        """Whether the connected node has lost the leadership, as far as it or the others know. Takes at most two
+        seconds."""
+        assert self.connection is not None
+        try:
+            with self.network.connect(self.connection.address, _LOOK) as another:
+                named = another.leader()
+        except DatabaseError:
+            return False
+        return named.id != (self.connection.server or named).id or self.other_leader() is not None
+
+    # The search.
+
+    def _find(self, begun: float, is_for_reading: bool) -> Connection:
+        """Connect to the leader and prepare the connection for statements, within `wait` seconds from `begun` on."""
+        while True:
+            connection = self._search(monotonic() - begun)
+            is_known = False
+            try:
+                members = connection.cluster()
+                stranger = self._compare(members)
+                assert connection.server is not None
+                self.voters = Voters(connection.server, members, self.network)
+                self.vote = self.voters.ask(search=self._latest) if is_for_reading else None
+                self.kind = identify(connection)
+                if self.kind.may(HANGS_ON_CUT_RESULTS):
+                    is_deposed = partial(self._leader_besides, connection.address)
+                    goes_on = self.kind.may(KEEPS_TRANSACTIONS)
+                    connection.cleanup = Cleanup(self.limits, self.listener, is_deposed, self.has_lock, goes_on)
+                is_known = True
+                self.is_bare = not self.may_open(connection.address, members)
+                if self._database is not None and not self.is_bare:
+                    opened = monotonic()
+                    _open(connection, self._database, self.questions(members))
+                    self.delay = min(monotonic() - opened, _FARTHEST)
+                    self._restore_settings(connection)
+            except OperationalError as error:  # the node has just failed or lost the leadership
+                connection.close()
+                self._forget_voters()
+                if isinstance(error, ConnectionLost) and not may_ask_another(error):
+                    raise suspected("a PRAGMA that each connection gets", error) from None
+                silent = isinstance(error.__cause__, NoAnswer)
+                # The error came from `_open`.
+                if (isinstance(error, NodeUnreachable) and is_known and not silent) or not may_ask_another(error):
+                    raise
+                if monotonic() - begun >= self.limits.wait:
+                    message = f"{connection.address} leads, but cannot be used: {error.message}"
+                    is_stuck = silent and not isinstance(error.__cause__, ConnectionDropped)
+                    raise NoLeader(message, advice=_STUCK if is_stuck else None) from None
+                sleep(0.02)
+            except BaseException:
+                connection.close()
+                self._forget_voters()
+                raise
+            else:
+                self._joined(connection.address, members, stranger)
+                return connection
+
+    def _joined(self, address: str, members: list[ServerInfo], notice: str) -> None:
+        if notice:
+            self.listener.notice(notice)
+        self.members = members
+        known = {address, *(member.address for member in members)} | self._asked
+        self.strangers = [server for server in self._servers if server not in known] if self._servers[1:] else []
+        if self.network.remembered is not None:
+            self.network.remembered.note(self._servers, members)
+        self.listener.joined(members)
+
+    def _compare(self, members: Sequence[ServerInfo]) -> str:
+        """Compare the members with those of the last leader. If fewer than half are the same, it is another cluster.
+
+        Returns a notice about that, or "". Raises Refused if another cluster is not allowed.
+        """
+        if len(shared(self.members, members)) * 2 >= len(self.members):
+            return ""
+        message = another_cluster(self.members, members)
+        if self.same_cluster_only:
+            raise Refused(message, advice="Start dqshell again if this is the cluster that you want.")
+        return message
+
+    def _search(self, spent: float) -> Connection:
+        begun = monotonic() - spent
+        searches: list[Search] = []
+
+        def search(addresses: Sequence[str]) -> Search:
+            progress = self._search_goes_on
+            new = Search(addresses, self.network, members=self.members, progress=progress, questions=QUESTIONS)
+            searches.append(new)
+            self._latest = new
+            return new
+
+        remembered = self.network.remembered
+        others = remembered.others(self._servers) if remembered is not None and not self.members else []
+        try:
+            if others:
+                wait, tell = self.limits.wait - spent, self.listener.notice
+                if found := search_with_others(search, self._servers, others, wait, tell):
+                    return found
+            nodes = search(self._last(self.before))
+            return nodes.run(self.limits.wait, patient=bool(self.members), spent=monotonic() - begun)
+        finally:
+            said = [str(verdict) for each in searches for verdict in each.verdicts]
+            self.listener.detail(f"looked for the leader: {'; '.join(said)}")
+            self.listener.waiting("")
+
+    def _last(self, leader: str) -> list[str]:
+        """All nodes, with this one last, because it may wrongly believe that it leads."""
+        return sorted(self.addresses, key=lambda address: address == leader)
+
+    def _search_goes_on(self, seconds: float, verdicts: Sequence[object]) -> None:
+        if seconds >= 0.5:
+            said = "; ".join(map(str, verdicts)) or "no answer yet"
+            self.listener.waiting(f"no leader for {seconds:.1f} s of at most {self.limits.wait:g} s: {said}")
+
+    # The database.
+
+    def open(self) -> None:
+        """Open the database on a bare connection. This creates it."""
+        assert self.connection is not None
+        assert self._database is not None
+        _open(self.connection, self._database, self.questions(self.members))
+        self._restore_settings(self.connection)
+        self.is_bare = False
+
+    def keep(self, setting: Statement, name: str, in_transaction: bool) -> None:
+        """Remember a PRAGMA for later connections, unless it ends with the transaction or is ignored inside one."""
+        if name == "defer_foreign_keys" or (name == "foreign_keys" and in_transaction):
+            return
+        key = "".join(setting.sql.lower().partition("=")[0].partition("(")[0].split())  # includes the schema's name
+        self.settings.pop(key, None)  # keeps the order in which they were set last
+        self.settings[key] = setting
+
+    def _restore_settings(self, connection: Connection) -> None:
+        for name, setting in list(self.settings.items()):
+            try:
+                check_statement(setting, self.kind)  # the new server may have another version
+                try:
+                    connection.query(setting.sql).fetchall()
+                except RowsExpected:
+                    connection.exec(setting.sql)
+            except (ProgrammingError, NotSupportedError, EndangersServer) as error:
+                del self.settings[name]
+                self.listener.notice(f"not set any more: {setting.sql} ({error.message})")
+
+
+def _open(connection: Connection, database: str, questions: Sequence[str]) -> None:
+    """Open the database, and send the questions along. If the node dies, do not try another one: opening it may be what
+    kills them.
+
+    Also disable cache spilling, which loses data in a new database: servers cannot read back what the first transaction
+    spilled from its 2 MB of cache. Seen on 1.11: error 522, "disk I/O error", at the CREATE INDEX after the 30,000
+    INSERTs of a dump.
+    """
+    requests = [Open(database), ExecSql(0, _KEEP_IN_CACHE), *[QuerySql(0, question) for question in questions]]
+    try:
+        connection.foresee(*[(request, 0) for request in requests])
+        connection.open(database)
+        try:
+            connection.exec(_KEEP_IN_CACHE)  # some servers access the database only with the first SQL
+        except (ProgrammingError, NotSupportedError):  # the server does not allow the setting
+            pass
+    except ConnectionDropped as error:
+        raise NodeUnreachable(error.message, node=error.node) from error
+    except ConnectionLost as error:
+        raise NodeUnreachable(
+            f"{connection.address}, which leads, closed the connection when the database {database[:40]!r} was opened",
+            node=error.node,
+            advice="It may have crashed because of that, so no other node was tried. Check its log, then try again.",
+        ) from None

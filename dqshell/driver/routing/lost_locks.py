@@ -1,0 +1,62 @@
+"""Remember connections that were lost while they held the write lock of a database.
+
+Servers send no keepalive probes. If the end of a connection does not reach the node, its transaction stays open for as
+long as the node leads. The next writer should then not be told to wait for somebody else.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from time import localtime, strftime, time
+
+from ...errors import Busy
+
+_LONGEST = 24 * 3600.0  # seconds after which a loss is no likely cause any more
+
+HOW_TO_RELEASE = "run dqshell transfer; with a single voter, or on dqlite 1.18.2, restart the node"
+
+_of_this_process: dict[tuple[str, str], float] = {}
+
+
+class LostLocks:
+    """When a connection was lost, by node and database.
+
+    With a `directory`, later runs know it, too: each loss is an empty file there, until a write has succeeded.
+    """
+
+    def __init__(self, directory: str = "") -> None:
+        self._directory = directory
+
+    def _path(self, node: str, database: str) -> str:
+        name = f"{node} {database}".encode("utf-8", "surrogateescape").hex()
+        return os.path.join(self._directory, name[:250])
+
+    def note(self, node: str, database: str) -> None:
+        _of_this_process[node, database] = time()
+        if self._directory:
+            with suppress(OSError):
+                os.makedirs(self._directory, 0o700, exist_ok=True)
+                with open(self._path(node, database), "wb"):
+                    pass
+
+    def forget(self, node: str, database: str) -> None:
+        """A write has succeeded, so the lock is free."""
+        _of_this_process.pop((node, database), None)
+        if self._directory:
+            with suppress(OSError):
+                os.unlink(self._path(node, database))
+
+    def explain(self, error: Busy, node: str | None, database: str) -> bool:
+        """Name a lost connection in the error. Returns whether there was one."""
+        if node is None:
+            return False
+        lost = _of_this_process.get((node, database), 0.0)
+        if self._directory:
+            with suppress(OSError):
+                lost = max(lost, os.path.getmtime(self._path(node, database)))
+        if time() - lost > _LONGEST:
+            return False
+        error.message += f", probably by our own connection that was lost at {strftime('%X', localtime(lost))}"
+        error.advice = f"{node} keeps its transaction open. To end it, {HOW_TO_RELEASE}."
+        return True

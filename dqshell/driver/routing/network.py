@@ -1,0 +1,48 @@
+"""What all connections of a program have in common: how to reach nodes, how long to wait, and whom to tell."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ..node.connection import Connection
+from ..node.limits import SILENCE, Limits
+from ..node.listener import Listener
+from ..node.silence import Awaited
+from ..transport.dial import Dial, dial
+from ..transport.via import Via
+from .cluster_cache import Remembered
+from .lost_locks import LostLocks
+
+if TYPE_CHECKING:
+    from ...products import Product
+
+__all__ = ["SILENCE", "Limits", "Listener", "Network"]
+
+
+class Network:
+    """Connects to nodes through `dial`: plain TCP and unix sockets, or another `transport`. Each step with a node may
+    take `timeout` seconds. `remembered`: where to look for other members if the named servers do not answer.
+    `product`: what runs the nodes, if that is known. `lost_locks`: our own connections that nodes may still keep.
+    `via`: the tunnels that `dial` uses, for hints."""
+
+    __slots__ = ("dial", "lost_locks", "product", "remembered", "timeout", "transport", "via")
+
+    def __init__(self, timeout: float = 5.0, dial_: Dial | None = None, transport: str = "") -> None:
+        self.timeout = timeout
+        self.dial = dial_ or dial
+        self.transport = transport
+        self.product: Product | None = None
+        self.remembered: Remembered | None = None
+        self.lost_locks = LostLocks()
+        self.via = Via()
+
+    def connect(self, address: str, timeout: float | None = None) -> Connection:
+        """Connect to one node. Raises NodeUnreachable, ConfigurationError."""
+        connection = Connection.connect(address, self.timeout if timeout is None else timeout, self.dial)
+        connection.witness = self._find_loss
+        return connection
+
+    def _find_loss(self, address: str, awaited: Awaited) -> str:
+        from .packet_loss import find_loss  # seldom needed, and it loads what reads SQL
+
+        return find_loss(self.dial, self.timeout, address, awaited)

@@ -1,0 +1,113 @@
+"""Find out on new connections whether the answer to a request was lost, although its own connection looks sound.
+
+The kernel knows nothing of packets that never arrive. If a link loses only large ones, as one with a wrong MTU does,
+the node's machine still answers every probe. Every conclusion here rests on an answer of the node both before and after
+the suspicious time, so a node that is busy or frozen is never taken for a fault of the network.
+"""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from time import monotonic
+
+from ...errors import Error, NoAnswer, NodeUnreachable
+from ...sqltext.statement import Statement
+from ...system.interrupts import sleep
+from ...wire.messages import Open, QuerySql
+from ..node.connection import Connection
+from ..node.silence import Awaited
+from ..quirks.releases import FORGETS_RESULTS, RUNS_ALONE, Releases, identify
+from ..transport.dial import Dial
+
+_SMALL = QuerySql(0, "SELECT 1")
+_LARGE = QuerySql(0, "SELECT zeroblob(3000)")  # two full packets, but one frame, which no node minds losing
+_SHORTEST = 2.0  # seconds to watch; TCP repairs a few lost packets in less
+_GRACE = 1.0  # seconds for the large answer after a later small one has arrived
+
+_LOSES_LARGE = "the network loses large packets, perhaps because of a wrong MTU"
+_LOST = "the node is idle, so the network has lost the answer"
+
+
+def find_loss(dial: Dial, step: float, address: str, awaited: Awaited) -> str:
+    """What the network has lost; "" if the node may still be working. Takes `step` seconds, or a few times that."""
+    seconds = max(step, _SHORTEST)
+    return _Witness(partial(Connection.connect, address, seconds, dial), awaited, seconds).find_loss()
+
+
+@dataclass(frozen=True)
+class _Witness:
+    """Asks the node that `connect` reaches, and watches it for `seconds`."""
+
+    connect: Callable[[], Connection]
+    awaited: Awaited
+    seconds: float
+
+    def find_loss(self) -> str:
+        try:
+            return self._compare_answers()
+        except NodeUnreachable as error:
+            return _LOSES_LARGE if _is_stalled_handshake(error) and self._loses_handshakes() else ""
+        except Error:
+            return ""
+
+    def _compare_answers(self) -> str:
+        with self.connect() as first:
+            kind = identify(first)
+            self._ask_small(first)
+            first.foresee((_LARGE, 0))
+            sleep(self.seconds)
+            with self.connect() as second:
+                self._ask_small(second)
+            first.timeout = _GRACE
+            try:
+                first.ask(_LARGE)
+            except NoAnswer:
+                return _LOSES_LARGE
+        return self._if_idle(kind)
+
+    def _ask_small(self, connection: Connection) -> None:
+        """Ask for a short answer that takes the same way through the node as rows do. A refusal counts, too."""
+        if self.awaited.database is not None:
+            connection.ask(Open(self.awaited.database))
+        connection.ask(_SMALL)
+
+    def _if_idle(self, kind: Releases) -> str:
+        """What it means that this kind of node has answered others."""
+        if self.awaited.is_made:
+            return _LOST
+        # A write may be waiting for a lock, or for the voters.
+        if not (kind.may(RUNS_ALONE) and Statement(self.awaited.query).reads):
+            return ""
+        if self.awaited.has_begun and kind.may(FORGETS_RESULTS):
+            return "the node is idle, so it has forgotten the rest, or the network has lost it"
+        return _LOST
+
+    def _loses_handshakes(self) -> bool:
+        """Whether a second TLS handshake, whose certificates are large, stalls while the server is awake."""
+        if not self._is_awake():
+            return False
+        try:
+            self.connect().close()
+        except Error as error:
+            return _is_stalled_handshake(error) and self._is_awake()
+        return False
+
+    def _is_awake(self) -> bool:
+        """Whether the server closes a connection that we have ended. A frozen one accepts it, and does nothing."""
+        if self.awaited.endpoint is None:
+            return False
+        end = monotonic() + _GRACE
+        with suppress(OSError), socket.create_connection(self.awaited.endpoint, _GRACE) as sock:
+            sock.shutdown(socket.SHUT_WR)
+            while monotonic() < end:
+                if not sock.recv(256):
+                    return True
+        return False
+
+
+def _is_stalled_handshake(error: Error) -> bool:
+    return isinstance(error.__cause__, TimeoutError)

@@ -1,0 +1,124 @@
+"""Wait for the reply to a statement, and hold its result."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from time import monotonic
+from typing import Any
+
+from ...errors import GOES_ON, NoAnswer, OutcomeUnknown, TimedOut
+from ...wire.rows import Form, Page, Rows, compiled
+from ..quirks.releases import CRASHES_ON_LATE_READERS
+from .link import Link
+from .network import Listener
+
+_PAUSE = 0.05  # seconds of silence; the listener is told after each of the first three
+_LONG = 10.0  # seconds of silence after which the listener is told that the node is stuck
+_LOOK_AGAIN = 1.0  # seconds between two checks of the other nodes
+_GAP = 0.1  # seconds between two pieces of an answer; then the leadership may have moved in the meantime
+
+
+def are_compiled() -> bool:
+    """Whether the compiled module decodes long results (see packages/hatch_build.py)."""
+    return compiled() is not None
+
+
+class ReplyTimeout:
+    """Limits the wait for the replies to one statement on the connection of `link`.
+
+    The wait ends when another node leads, or at the hard limit: the limit for statements, or `limit` seconds from now.
+    `moment`: seconds by which an interrupt is delayed. `listener`: receives messages instead of the link's listener.
+    `has_rows`: the answer is a result. If a node loses the leadership while a part of it is on its way, some crash as
+    soon as we have read that part. So after a gap, find out before reading on.
+
+    The connection itself notices if the network has lost the request or the answer (see silence.py).
+    """
+
+    def __init__(
+        self, link: Link, limit: float | None = None, moment: float = 0.0, listener: Listener | None = None
+    ) -> None:
+        self.moment = moment
+        self.has_rows = False
+        self._link = link
+        self._listener = listener or link.listener
+        self._limit = link.limits.statement if limit is None else limit
+        self.begun = self._called = monotonic()
+        self._is_told = False  # that the node is stuck
+        self._looks = 0.0  # seconds of this silence that were spent asking other nodes
+
+    def __call__(self, silent: float) -> float:
+        """How many seconds to wait now, after `silent` seconds without data. Raises NoAnswer, TimedOut."""
+        link, step = self._link, self._link.limits.step
+        gap, self._called = monotonic() - self._called, monotonic()
+        if gap > _GAP and self.has_rows and not silent and link.kind.may(CRASHES_ON_LATE_READERS):
+            if link.has_moved():
+                raise NoAnswer(
+                    "the node has lost the leadership since, and would crash if we read on", node=link.address
+                )
+            self._called = monotonic()
+        self._looks = self._looks if silent else 0.0
+        silent += self._looks
+        if silent >= step:
+            self._look_around(silent)
+            wait = min(step, _LOOK_AGAIN)
+        else:
+            if silent:
+                self._listener.pausing()
+            wait = min(step - silent, _PAUSE) if silent < 2.5 * _PAUSE else step - silent
+        if self._limit is not None:
+            limit, left = self._limit, self.begun + self._limit - monotonic()
+        elif link.limits.silence is not None:
+            limit, left = link.limits.silence, link.limits.silence - silent
+        else:
+            return wait
+        if left <= 0:
+            raise TimedOut(f"no answer within {limit:g} s; {GOES_ON}", node=link.address)
+        return max(min(wait, left), 0.001)
+
+    def _look_around(self, silent: float) -> None:
+        """Ask whether waiting makes sense, and tell the user. Raises NoAnswer."""
+        link, node, begun = self._link, self._link.address, monotonic()
+        if other := link.other_leader():
+            what = f"no answer for {silent:.1f} s, and {other} took over in the meantime"
+            raise NoAnswer(what, node=node, advice=OutcomeUnknown.advice)
+        self._listener.waiting(f"waiting for the answer of {node} ({silent:.0f} s)")
+        # By then, the connection has noticed if the network is the cause.
+        if silent >= max(_LONG, 3 * link.limits.step) and not self._is_told:
+            self._is_told = True
+            self._listener.stuck(f"{node} has not answered for {silent:.0f} s, and no other node leads")
+        self._looks += min(monotonic() - begun, _LOOK_AGAIN)  # longer only if this process was stopped
+
+
+class Result:
+    """The result of a statement that was applied.
+
+    `columns` is None if the statement has no rows. `rows_affected` and `last_insert_id` are None unless it changes
+    rows. `pages` can be iterated once. The result is complete if that ends without an exception.
+    """
+
+    __slots__ = ("_close", "_rows", "columns", "last_insert_id", "node", "pages", "rows_affected")
+
+    def __init__(self, node: str | None) -> None:
+        self.node = node
+        self.columns: list[str] | None = None
+        self.pages: Iterator[Page] = iter(())
+        self.rows_affected: int | None = None
+        self.last_insert_id: int | None = None
+        self._close: Callable[[], None] | None = None
+        self._rows: Rows | None = None
+
+    def pages_made_by(self, form: Callable[[], Form | None]) -> Iterator[Page | str]:
+        """Like `pages`, but pages after the first may be text if `form` returns a Form (see `wire.rows`)."""
+        if self._rows is not None:
+            self._rows.made_by(form)
+        pages: Iterator[Any] = self.pages
+        return pages
+
+    def fetchall(self) -> Page:
+        """All rows as one list. Raises Error if the result is incomplete."""
+        return [row for page in self.pages for row in page]
+
+    def close(self) -> None:
+        """Discard the unread rows. The server stops sending, and the connection is replaced."""
+        if self._close is not None:
+            self._close()

@@ -1,0 +1,191 @@
+"""Check whether the rows that were read are current, or may be out of date.
+
+A leader that was cut off or frozen does not notice for some seconds that another one leads, and keeps answering
+queries. Its answers look normal. So the voters must confirm that they follow it: either just before it runs a query, or
+afterwards (Look), if it can also tell that it has led the whole time. docs/current-reads.md explains why this is
+sufficient.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from time import monotonic
+
+from ...errors import DatabaseError, Error
+from ...system.interrupts import sleep
+from ...system.threads import Inbox
+from ...wire.messages import VOTER, ExecSql, Failure, QuerySql, Server, ServerInfo
+from ..node.connection import Connection
+from ..quirks.releases import KEEPS_TRANSACTIONS, Releases
+from .leader import Search
+from .network import Network
+
+VOTER_TIMEOUT = 2.0  # seconds to wait for the voters
+BEFORE_READING = 0.5  # seconds to wait for them while a query waits, too, and the time that connecting takes
+QUICK = 0.2  # seconds; less than it takes to elect another leader
+_HEAD_START = 0.02  # seconds before more voters than necessary are asked
+_LOCKED = 0.5  # seconds; other writers hold the lock much shorter
+_BUSY = 5
+
+
+class Voters:
+    """The voters among these members, who may follow `leader`. Keeps the connections to them until it is closed."""
+
+    def __init__(self, leader: Server, members: Sequence[ServerInfo], network: Network) -> None:
+        self.leader = leader
+        self._members = members
+        self._network = network
+        self._idle: dict[str, Connection] = {}
+        self._is_closed = False
+
+    def ask(self, seconds: float = VOTER_TIMEOUT, search: Search | None = None) -> Vote:
+        """Ask whether a majority follows the leader. Does not wait for the answers, which may take `seconds`.
+
+        `search`: the one that found the leader. It has asked some of the voters.
+        """
+        return Vote(self, self._members, seconds, search)
+
+    def named_by(self, address: str, seconds: float) -> tuple[str, Server | None]:
+        """The address, and the leader that this voter names; None if it does not answer."""
+        connection = self._idle.pop(address, None)
+        try:
+            if connection is None or not connection.is_valid():
+                connection = self._network.connect(address, min(seconds, self._network.timeout))
+            named = connection.leader()
+        except Error:
+            if connection is not None:
+                connection.close()
+            return address, None
+        if self._idle.setdefault(address, connection) is not connection:  # another vote has asked it, too
+            connection.close()
+        if self._is_closed:
+            self.close()
+        return address, named
+
+    def close(self) -> None:
+        self._is_closed = True
+        while self._idle:
+            self._idle.popitem()[1].close()
+
+
+class Vote:
+    """One question to all voters among `members`, asked at the time `begun`: do they follow the leader?
+
+    Only as many as are needed are asked at first.
+    """
+
+    def __init__(
+        self, voters: Voters, members: Sequence[ServerInfo], seconds: float, search: Search | None = None
+    ) -> None:
+        self._started = monotonic()
+        self.begun = search.begun if search else self._started
+        self._voters = voters
+        self._all = [member for member in members if member.role == VOTER]
+        self._others = [voter.address for voter in self._all if voter.id != voters.leader.id]
+        self._seconds = seconds
+        self._following: set[str] = set()
+        self._refusals = 0
+        asked = search.asked if search else set()
+        self._answers = search.named if search else Inbox()
+        self._waiting = [address for address in self._others if address not in asked]  # not asked yet
+        self._ask(self._missing - (len(self._others) - len(self._waiting)))
+
+    @property
+    def _count(self) -> int:
+        """How many voters name the leader. It counts itself if it is a voter."""
+        return len(self._all) - len(self._others) + len(self._following)
+
+    @property
+    def _missing(self) -> int:
+        """How many more voters must name the leader."""
+        return len(self._all) // 2 + 1 - self._count
+
+    def _ask(self, more: int) -> None:
+        for _ in range(min(more, len(self._waiting))):
+            self._answers.ask(self._voters.named_by, self._waiting.pop(0), self._seconds)
+
+    def doubt(self, patience: float | None = None) -> str:
+        """Wait until a majority has named the leader, and return ""; or return why there is none. Raises Cancelled.
+
+        `patience`: how many seconds the vote may take, if not those for the answers.
+        """
+        seconds = self._seconds if patience is None else patience
+        leader, others = self._voters.leader, self._others
+        while self._missing > 0 and self._refusals < len(others):
+            all_are_asked = not self._waiting
+            answer = self._answers.take(self._started + (seconds if all_are_asked else _HEAD_START) - monotonic())
+            if answer is not None:
+                address, named = answer
+                if address in others and named is not None and (named.id, named.address) == (leader.id, leader.address):
+                    self._following.add(address)
+                elif address in others:
+                    self._refusals += 1
+                    self._ask(1)
+            elif all_are_asked:
+                break
+            else:
+                self._ask(len(others))
+        if self._missing <= 0:
+            return ""
+        verb = "says" if self._count == 1 else "say"
+        return f"{self._count} of {len(self._all)} voters {verb} that {leader.address} leads"
+
+
+class Look:
+    """One check of all rows that were read on a connection so far.
+
+    Create it, call `ask`, then `doubt`. The first and last steps use the connection. `ask` does not, so it may run in
+    another thread. Raises DatabaseError if the connection fails.
+
+    A server that keeps transactions (see servers) cannot tell that it has led the whole time. There, a vote must
+    come before each query, and this checks only that no transaction hides anything.
+    """
+
+    def __init__(self, connection: Connection, kind: Releases, voters: Voters) -> None:
+        self._connection = connection
+        self._keeps_transactions = kind.may(KEEPS_TRANSACTIONS)
+        self._voters = voters
+        self._doubt = "the voters were not asked"
+        usual, connection.timeout = connection.timeout, min(connection.timeout, VOTER_TIMEOUT)
+        try:
+            self._members = connection.cluster()  # they may have changed since the connection was made
+        finally:
+            connection.timeout = usual
+
+    def ask(self, seconds: float) -> None:
+        """Ask the voters until a majority confirms the leader, all have answered, or time runs out. Raises
+        Cancelled."""
+        self._doubt = Vote(self._voters, self._members, seconds).doubt()
+
+    def doubt(self) -> str:
+        """Why the rows may be out of date; "" if they were current."""
+        if self._doubt:
+            return self._doubt
+        connection, leader = self._connection, self._voters.leader.address
+        usual, connection.timeout = connection.timeout, min(connection.timeout, VOTER_TIMEOUT)
+        try:
+            if self._keeps_transactions and hides_rows(connection):
+                cure = "if it stays open, transfer the leadership, then restart that node"
+                return f"a transaction that is open on {leader} may hide what was committed since; {cure}"
+            answer = connection.ask(QuerySql(0, "SELECT 1"))
+        except DatabaseError as error:
+            return f"{leader}: {error.message}"
+        finally:
+            connection.timeout = usual
+        if isinstance(answer, Failure):
+            connection.close()
+            return f"{leader} has lost the leadership since"
+        return ""
+
+
+def hides_rows(connection: Connection) -> bool:
+    """Whether somebody else's write transaction is open all the time, which may hide rows (see
+    releases.KEEPS_TRANSACTIONS). Raises DatabaseError."""
+    begun = monotonic()
+    while isinstance(answer := connection.ask(ExecSql(0, "BEGIN IMMEDIATE; ROLLBACK")), Failure):
+        if answer.code != _BUSY:
+            break
+        if monotonic() - begun > _LOCKED:
+            return True
+        sleep(0.01)
+    return False

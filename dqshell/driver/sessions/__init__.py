@@ -1,0 +1,1 @@
+"""Run statements and transactions on whichever node leads, and decide the outcome of each."""

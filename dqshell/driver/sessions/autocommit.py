@@ -1,0 +1,77 @@
+"""Wrap single statements in a transaction where the server needs one.
+
+INSERT, UPDATE, DELETE: when one fails under FAIL, the rows that it changed before the failure stay. Servers from 1.18.2
+on do not commit these rows outside a transaction, and leave the database locked. So we send the statement with BEGIN
+and COMMIT in one request. If it fails, another COMMIT keeps the rows that stay.
+
+CREATE, DROP, ALTER, REINDEX: their COMMIT may need care (see large_commits.py), so it must be a statement of its own.
+
+PRAGMA delete_database, on servers from 1.18.3 on: ROLLBACK does not undo it, and the server crashes if the connection
+ends before the COMMIT. So we send it in one request, too, and never inside the user's own transaction.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from ...errors import DatabaseError, IntegrityError, NotSupportedError, ProgrammingError
+from ...sqltext.statement import ROLLBACK, Statement
+from ..node.connection import Connection, Unsent
+from ..routing.reply import Result
+
+# Sends the statement, with more SQL before and after it; see Run._send.
+Send = Callable[..., Result]
+
+_BEGIN = "BEGIN IMMEDIATE"  # a plain BEGIN would wait for another writer forever
+_END = "\n; COMMIT"
+
+
+def in_own_transaction(connection: Connection, statement: Statement, send: Send, commit: Callable[[], None]) -> Result:
+    """Run a change of rows or of the schema in its own transaction, with the same result as without one."""
+    try:
+        if statement.changes_rows and not statement.yields_rows:
+            return send(f"{_BEGIN}; ", then_commit=True)
+        if statement.yields_rows:
+            with Unsent(connection):
+                connection.exec(_BEGIN)
+            result = send()  # reads all rows
+        else:
+            result = send(f"{_BEGIN}; ")  # SQLite would store anything behind it as a part of an index's SQL
+        commit()
+        return result
+    except DatabaseError as error:
+        if not connection.closed:
+            _end(connection, error, commit)
+        error.message = error.message.replace(_END, "")
+        if error.message == 'near ";": syntax error' and statement.changes_rows:  # at the semicolon that we added
+            error.message = "incomplete input"
+        raise
+
+
+def _end(connection: Connection, error: DatabaseError, commit: Callable[[], None]) -> None:
+    """End the transaction after a failed statement, if it is still open. Raises DatabaseError if that is unknown."""
+    try:
+        if isinstance(error, IntegrityError):
+            try:
+                commit()
+                return
+            except IntegrityError as final:  # a foreign key that is checked only now undoes the whole statement
+                error.message, error.code = final.message, final.code
+        connection.exec(ROLLBACK)
+    except ProgrammingError:
+        pass  # no transaction: BEGIN failed, or OR ROLLBACK ended it
+    except DatabaseError:
+        connection.close()  # with it ends what may still be open
+        raise
+
+
+def delete_database(connection: Connection, send: Send) -> Result:
+    """Run PRAGMA delete_database. Raises NotSupportedError if the server does not know it."""
+    try:
+        with Unsent(connection):
+            connection.exec("PRAGMA delete_database")  # without a transaction, this is an error and does nothing
+    except ProgrammingError:
+        return send(f"{_BEGIN}; ", then_commit=True)
+    raise NotSupportedError(
+        "this server cannot delete a database: PRAGMA delete_database came with dqlite 1.18.3", node=connection.address
+    )

@@ -1,0 +1,230 @@
+"""Prevent databases from being created by mistake.
+
+dqlite creates a database when it is opened, and keeps it forever. So if a database does not exist (see `databases`), we
+do not open it before a statement that creates something, and that SQLite on this machine accepts. Until then the
+connection is "bare", and statements are handled like this:
+
+    statement                       action
+    BEGIN, SAVEPOINT, ...; PRAGMAs  keep, and send when the database is opened
+      for the connection
+    DROP ... IF EXISTS              ignore
+    anything else                   open the database if this statement creates something, or one that follows soon;
+                                    otherwise refuse: there is no such database
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from contextlib import closing
+from difflib import get_close_matches
+from typing import TYPE_CHECKING, Protocol
+
+from ...errors import ProgrammingError, Refused
+from ...sqltext.statement import BEGIN, SAVEPOINT, Statement, tokens
+from ...wire.messages import ServerInfo
+from ..node.connection import Connection, Unsent
+from ..quirks.refusals import SEVERAL_DATABASES
+from ..quirks.releases import MIXES_DATABASES
+from ..routing.cluster_cache import Databases
+from ..routing.databases import find
+from ..routing.reply import Result
+from .state import State
+
+if TYPE_CHECKING:
+    import sqlite3
+
+
+class Input(Protocol):
+    @property
+    def text(self) -> str: ...
+
+
+_SHOWN = 10  # names of databases in a hint
+_NO_LIST = "Servers do not list their databases."
+_STEPS = 1_000_000  # of SQLite's virtual machine: some 10 ms. A statement that needs more is accepted
+
+
+class Creation:
+    """Guards against creating `database` by mistake.
+
+    `allowed`: True runs anything. None tells the listener before the database is created. False refuses to run anything
+    in a database that does not exist. `known` looks names up before they are opened; without it, any name is opened.
+    Session calls these arguments `create` and `databases`. `is_settled`: nothing must be checked any more.
+    """
+
+    def __init__(
+        self, database: str | None, state: State, allowed: bool | None, known: Databases | None = None
+    ) -> None:
+        self._database = database or ""
+        self._is_chosen = database is not None
+        self._link = state.link
+        self._transaction = state.transaction
+        state.link.may_open = self.may_open
+        self._allowed = allowed
+        self.is_settled = allowed is True
+        self._known = known
+        self._kept: list[str] = []  # statements that began a transaction on a bare connection
+        self._other = ""  # the database that this server would open instead
+        self.behind: Sequence[Input] = ()  # the next statements of the script, if known
+
+    def may_open(self, leader: str, members: Sequence[ServerInfo]) -> bool:
+        """Whether the database can be opened without creating it. Raises DatabaseError."""
+        if not self._is_chosen:
+            return False
+        if self.is_settled or self._known is None:
+            return True
+        self._other = ""
+        if not self._known.has(self._database, members):
+            found = find(self._database, leader, members, self._link.network, self._link.kind)
+            if found:
+                self._known.add(found, members)
+            if found != self._database:
+                self._other = found
+                return False
+        self.is_settled = self._allowed is None
+        return True
+
+    def check(self, connection: Connection, statement: Statement) -> Result | None:
+        """Check a statement that may create the database. Returns a result if the statement needs no database.
+
+        Raises ProgrammingError (no such database), Refused, and DatabaseError if the connection fails.
+        """
+        if self._link.is_bare:
+            if not self.may_open(connection.address, self._link.members):
+                return self._run_without(connection, statement)
+            self._open(connection)  # somebody else has created it in the meantime
+        if self.is_settled or (self._allowed is None and not creates(statement)):
+            return None
+        if is_new(connection):
+            self._announce()
+        self.is_settled = True
+        return None
+
+    def _announce(self) -> None:
+        if self._allowed is None and self._link.kind.may(MIXES_DATABASES):
+            self._link.listener.notice(SEVERAL_DATABASES)
+        self._link.listener.creates(self._database, self._allowed is None)
+
+    def _run_without(self, connection: Connection, statement: Statement) -> Result | None:
+        """Run a statement on a bare connection. Returns None if the database now exists and the statement must be
+        sent."""
+        link, transaction = self._link, self._transaction
+        if not self._is_chosen:
+            known = self._names() or _NO_LIST
+            raise ProgrammingError("no database was chosen", advice=f"Choose one with .use DATABASE. {known}")
+        if self._allowed is False:
+            link.listener.creates(self._database, False)
+        if not transaction.is_open:
+            self._kept.clear()
+        if statement.control and (transaction.is_open or statement.control in (BEGIN, SAVEPOINT)):
+            self._kept.append(statement.sql)
+            transaction.sent(statement)
+            transaction.succeeded(statement)
+        elif statement.is_local and statement.pragma is not None:
+            link.keep(statement, statement.pragma[0], transaction.is_open)
+        elif statement.verb != "DROP" or "IF" not in tokens(statement.sql):
+            self._create(connection, statement)
+            return None
+        return Result(connection.address)
+
+    def _create(self, connection: Connection, statement: Statement) -> None:
+        """Create the database for this statement, or for one behind it. Raises ProgrammingError, Refused."""
+        reason = _obstacle(statement, (each.text for each in self.behind))
+        if reason is not None:
+            advice = self._names() or f"{_NO_LIST} A CREATE statement would create this one."
+            if reason and creates(statement):
+                advice = "This machine's SQLite has checked it. If the server's is newer, set DQSHELL_CREATE=true."
+            raise ProgrammingError(f"there is no database {self._database!r}{reason}", advice=advice)
+        self._check_name()
+        self._announce()
+        self._make(connection)
+
+    def create(self) -> None:
+        """Create a database that is missing or new, for a command whose purpose is to fill it. So the listener is asked
+        only if that may harm the server. Raises Refused, DatabaseError."""
+        assert self._link.connection is not None
+        self._check_name()
+        if self._link.kind.may(MIXES_DATABASES):
+            self._announce()
+        if self._link.is_bare:  # a name that is remembered, or that of a product, was opened without a look
+            with Unsent(self._link.connection):
+                self._make(self._link.connection)
+
+    def _check_name(self) -> None:
+        if self._other:
+            raise Refused(
+                f"this server would confuse a database {self._database!r} with {self._other!r}",
+                advice="Choose another name. Servers since 1.15.0 compare whole names.",
+            )
+
+    def _make(self, connection: Connection) -> None:
+        self._open(connection)
+        self.is_settled = True
+        if self._known is not None:
+            self._known.add(self._database, self._link.members)
+
+    def _open(self, connection: Connection) -> None:
+        """Open the database, and send the statements that began the transaction."""
+        self._link.open()
+        while self._kept:
+            connection.exec(self._kept.pop(0))
+
+    def _names(self) -> str:
+        """The names of known databases, in words; "" if there is none."""
+        names = (
+            [name for name in self._known.names(self._link.members) if name != self._database] if self._known else []
+        )
+        if not names:
+            return ""
+        close = get_close_matches(self._database, names, 1)
+        shown = ", ".join(names[:_SHOWN]) + (f" and {len(names) - _SHOWN:,} more" if names[_SHOWN:] else "")
+        return (f"Did you mean {close[0]!r}? " if close else "") + f"Databases known here: {shown}."
+
+
+def is_new(connection: Connection) -> bool:
+    """Whether the open database is empty and always was. Raises DatabaseError if the connection fails."""
+    return connection.query("PRAGMA schema_version").fetchall() == [(0,)]
+
+
+# Servers say that a statement is wrong only after they have created the database for it. So we try statements on an
+# empty database of SQLite on this machine.
+
+
+def creates(statement: Statement) -> bool:
+    """Whether a statement that succeeds creates something in the database."""
+    return statement.verb == "CREATE" and not statement.is_local
+
+
+def _obstacle(statement: Statement, behind: Iterable[str]) -> str | None:
+    """Why these statements would create nothing in an empty database, to be added to a message; None if they would.
+
+    Dot-commands among those `behind` are skipped.
+    """
+    import sqlite3
+
+    with closing(sqlite3.connect(":memory:", isolation_level=None)) as trial:
+        trial.set_progress_handler(lambda: 1, _STEPS)
+        rest = (text for text in behind if not text.startswith((".", "\\")))
+        try:
+            _try(statement, trial)
+            while not creates(statement):
+                statement = Statement(next(rest))
+                _try(statement, trial)
+        except StopIteration:
+            return ""
+        except (ProgrammingError, sqlite3.Error, ValueError) as error:
+            return "" if str(error).startswith("no such table") else f", and this does not create it: {error}"
+    return None
+
+
+def _try(statement: Statement, trial: sqlite3.Connection) -> None:
+    """Check a statement by compiling it. CREATE is run, because the next statements may need the result. Raises the
+    error."""
+    if statement.control or statement.pragma or not statement.verb:
+        return
+    explained = "" if statement.verb in ("CREATE", "EXPLAIN") else "EXPLAIN "
+    try:
+        trial.execute(explained + statement.sql.encode("utf-8", "replace").decode())
+    except Exception as error:
+        if "bind" not in str(error) and str(error) != "interrupted":  # values for parameters, or a long CREATE ... AS
+            raise

@@ -1,0 +1,191 @@
+"""Settle transactions in doubt, those of this session and those that earlier sessions have left."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from time import localtime, monotonic, strftime
+from typing import TYPE_CHECKING
+
+from ....errors import Busy, ConfigurationError, DatabaseError, OperationalError, ProgrammingError, Refused
+from ....system.interrupts import sleep
+from ....system.shell_command import shell_command
+from ....wire.messages import VOTER, ServerInfo
+from ...node.connection import Connection
+from ...routing.leader import another_cluster, shared
+from ...routing.link import Link
+from ...routing.network import Limits, Listener, Network
+from ...routing.reply import ReplyTimeout
+from .token import CommitToken, Fate
+
+if TYPE_CHECKING:
+    from .journal import Doubt, Journal
+
+
+_MOMENT = 0.5  # seconds to wait for another writer before an earlier doubt is left for later
+
+
+class Doubts:
+    """The transactions in doubt on `database`, in the cluster that `link` leads to.
+
+    `journal` stores them beyond the session.
+    """
+
+    def __init__(self, database: str, link: Link, journal: Journal | None = None) -> None:
+        self._database = database
+        self._link = link
+        self._limits = link.limits
+        self._listener = link.listener
+        self._journal = journal
+        self._kept: list[Doubt] = []
+        self._has_looked = journal is None  # whether the doubts of earlier sessions were read
+
+    @property
+    def advice(self) -> str:
+        """What the user should do about a transaction that stays in doubt."""
+        if self._journal is None:
+            return (
+                "Do not run it again until you know: this session finds out as soon as it finds a leader. If it has "
+                "ended, run dqshell transfer, then check the effect with a SELECT after another write has succeeded."
+            )
+        return (
+            "Do not run it again until you know: 'dqshell settle' finds out as soon as the cluster has a leader; so "
+            "does the next session with exactly_once."
+        )
+
+    def keep(self, doubt: Doubt) -> None:
+        """Remember the doubt until it is settled."""
+        if doubt in self._kept:
+            return
+        self._kept.append(doubt)
+        if self._journal is not None:
+            try:
+                self._journal.add(doubt)
+            except ConfigurationError as error:
+                self._listener.notice(f"the transaction in doubt is not kept for later: {error.message}")
+                self._journal = None  # so that `advice` does not promise it
+
+    def settle(self, doubt: Doubt, connect: Callable[[], Connection]) -> Fate:
+        """Settle a doubt within `wait` seconds after a leader was found. `connect` makes connections to the leader.
+
+        Raises Error if time runs out; the doubt is remembered.
+        """
+        self.keep(doubt)
+        deadline = monotonic() + self._limits.wait
+        pause = 0.005
+        while True:
+            connection = connect()
+            left = max(deadline - monotonic(), pause)
+            try:
+                fate = doubt.token.settle(connection, ReplyTimeout(self._link, left))
+            except OperationalError as error:
+                if not isinstance(error, Busy):
+                    connection.close()
+                    self._link.drop(f"{error.node}: {error.message}")
+                if monotonic() + pause >= deadline:
+                    raise
+                if isinstance(error, Busy):
+                    self._listener.waiting("a transaction is still open, perhaps the one in doubt: waiting for its end")
+                sleep(pause)
+                pause = min(pause * 2, 0.1)
+            else:
+                self._remove(doubt)
+                return fate
+
+    def look_back(self, connection: Connection, present: Doubt | None) -> None:
+        """Settle all other doubts, except the `present` one, if that is possible immediately."""
+        if not self._has_looked:
+            self._has_looked = True
+            self._read_journal()
+        deadline = monotonic() + _MOMENT
+        for doubt in list(self._kept):
+            if doubt is present or connection.closed:
+                continue
+            fate = _settle_by(deadline, doubt, connection, ReplyTimeout(self._link, self._limits.step))
+            if fate is None:
+                continue
+            is_news = fate is not Fate.UNTOLD or self._journal is None or self._journal.has(doubt)
+            self._remove(doubt)
+            if is_news:
+                self._listener.notice(f"{describe(doubt)} was in doubt, and was settled: {fate.value}")
+
+    def _remove(self, doubt: Doubt) -> None:
+        self._kept.remove(doubt)
+        if self._journal is not None:
+            self._journal.remove(doubt)
+
+    def _read_journal(self) -> None:
+        assert self._journal is not None
+        known = {(member.id, member.address) for member in self._link.members}
+        try:
+            doubts, flaws = self._journal.doubts()
+        except ConfigurationError as error:
+            doubts, flaws = [], [error]
+        for flaw in flaws:
+            self._listener.notice(flaw.message)
+        ours = {repr(doubt.token) for doubt in self._kept}
+        for doubt in doubts:
+            shared = known & set(doubt.members)
+            if repr(doubt.token) in ours:
+                continue
+            if doubt.database == self._database and len(shared) * 2 > len(doubt.members):
+                self._kept.append(doubt)
+
+
+def _settle_by(deadline: float, doubt: Doubt, connection: Connection, reply_timeout: ReplyTimeout) -> Fate | None:
+    """Returns None if it cannot be settled now. The server may be about to commit or roll back the transaction."""
+    while True:
+        try:
+            return doubt.token.settle(connection, reply_timeout)
+        except Busy:
+            if monotonic() >= deadline:
+                return None
+            sleep(0.01)
+        except DatabaseError:
+            return None
+
+
+def settle_later(doubt: Doubt, addresses: Sequence[str], limits: Limits, network: Network, listener: Listener) -> Fate:
+    """Settle a doubt that an earlier session has left, on the cluster that it used. `addresses`: more nodes of that
+    cluster.
+
+    It is the same cluster if half of its members are still there. If most were replaced, one of them and the session's
+    row are enough. Raises Error if the doubt cannot be settled now, and Refused if this is another cluster.
+    """
+    link = Link([*doubt.addresses, *addresses], doubt.database, limits, network, listener, same_cluster_only=True)
+    before = [ServerInfo(id, address, VOTER) for id, address in doubt.members]
+
+    def refusal(members: Sequence[ServerInfo]) -> Refused:
+        return Refused(
+            f"{another_cluster(before, members)}. If it is the same cluster with new members, this shows the last "
+            f"transaction of this session: {shell_command('dqshell', 'sessions', '--', doubt.database)}"
+        )
+
+    def may_open(_address: str, members: Sequence[ServerInfo]) -> bool:
+        if not shared(before, members):
+            raise refusal(members)  # before a database of this name is created there
+        return True
+
+    link.may_open = may_open
+    try:
+        connection = link.get()
+        if len(shared(before, link.members)) * 2 < len(before):
+            link.check_strangers()  # a member that was recovered alone has the row, too
+            if not _has_row(connection, doubt.token):
+                raise refusal(link.members)
+        return Doubts(doubt.database, link).settle(doubt, link.get)
+    finally:
+        link.drop("settled", quietly=True)
+
+
+def _has_row(connection: Connection, token: CommitToken) -> bool:
+    try:
+        return bool(connection.query(token.row).fetchall())
+    except ProgrammingError:  # there is no table
+        return False
+
+
+def describe(doubt: Doubt) -> str:
+    """Describe a transaction in doubt in one line."""
+    text = " ".join(doubt.statement.split())
+    text = text if len(text) <= 60 else text[:57] + "..."
+    return f"{text} (database {doubt.database}, {strftime('%Y-%m-%d %H:%M:%S', localtime(doubt.at))})"

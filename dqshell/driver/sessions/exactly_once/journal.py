@@ -1,0 +1,147 @@
+"""Store transactions in doubt until they are settled. Each has its own file, which is complete or does not exist."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Mapping, Sequence
+from time import localtime, time
+
+from ....errors import ConfigurationError, reason_of
+from ....system import small_files
+from .token import CommitToken
+
+_SUFFIX = ".json"
+
+
+class Doubt:
+    """A transaction whose COMMIT had no answer.
+
+    token      its commit token
+    statement  COMMIT, or the SQL of a single statement
+    database   the database
+    addresses  the known addresses of the cluster
+    members    the known members, each with id and address
+    at         when it happened, in seconds since 1970
+    way        how to reach the cluster, if read from a journal
+    """
+
+    def __init__(
+        self,
+        token: CommitToken,
+        statement: str,
+        database: str,
+        addresses: Sequence[str],
+        members: Sequence[tuple[int, str]],
+        at: float | None = None,
+        way: Mapping[str, str] | None = None,
+    ) -> None:
+        self.token = token
+        self.statement = statement
+        self.database = database
+        self.addresses = list(addresses)
+        self.members = list(members)
+        self.at = time() if at is None else at
+        self.way = dict(way or {})
+
+
+class Journal:
+    """The files in one directory. Only their owner can read them, because they contain SQL.
+
+    `way`: how to reach the cluster of added doubts, as words and paths without secrets.
+    """
+
+    def __init__(self, directory: str, way: Mapping[str, str] | None = None) -> None:
+        self.directory = directory
+        self._way = dict(way or {})
+
+    def add(self, doubt: Doubt) -> None:
+        """Store a doubt. Returns when it is on disk. Raises ConfigurationError."""
+        path = self._path(doubt)
+        entry = {
+            "session": doubt.token.session,
+            "number": doubt.token.number,
+            "statement": doubt.statement,
+            "database": doubt.database,
+            "addresses": doubt.addresses,
+            "members": doubt.members,
+            "at": doubt.at,
+            "way": self._way,
+        }
+        try:
+            os.makedirs(self.directory, mode=0o700, exist_ok=True)
+            descriptor = os.open(f"{path}.new", os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
+            with open(descriptor, "w", encoding="utf-8", errors="surrogateescape") as file:
+                json.dump(entry, file, indent=1)
+                file.flush()
+                os.fsync(descriptor)
+            os.replace(f"{path}.new", path)
+        except OSError as error:
+            raise ConfigurationError(f"cannot write {path}: {reason_of(error)}") from None
+
+    def remove(self, doubt: Doubt) -> None:
+        """Delete a settled doubt. Idempotent."""
+        try:
+            os.remove(self._path(doubt))
+        except OSError:
+            pass  # it will be settled again, with the same result
+
+    def has(self, doubt: Doubt) -> bool:
+        """Whether the doubt is still stored, so nobody else has settled it."""
+        return os.path.exists(self._path(doubt))
+
+    def doubts(self) -> tuple[list[Doubt], list[ConfigurationError]]:
+        """All stored doubts, oldest first, and an error for each file that cannot be read.
+
+        Raises ConfigurationError if the directory cannot be read.
+        """
+        try:
+            names = os.listdir(self.directory)
+        except FileNotFoundError:
+            return [], []
+        except OSError as error:
+            raise ConfigurationError(f"cannot read {self.directory}: {reason_of(error)}") from None
+        found: list[Doubt] = []
+        flaws = []
+        for name in sorted(names):
+            if name.endswith(_SUFFIX):
+                try:
+                    found += _read(os.path.join(self.directory, name))
+                except ConfigurationError as error:
+                    flaws.append(error)
+        return sorted(found, key=lambda doubt: doubt.at), flaws
+
+    def _path(self, doubt: Doubt) -> str:
+        return os.path.join(self.directory, f"{doubt.token.session}-{doubt.token.number}{_SUFFIX}")
+
+
+def _read(path: str) -> list[Doubt]:
+    """Read one file. Returns an empty list if somebody else has just settled it."""
+    try:
+        entry = json.loads(small_files.read(path, small_files.QUOTES_SQL).decode("utf-8", "surrogateescape"))
+        session = entry["session"]
+        int(session, 16)  # checks it, because it becomes part of SQL
+        at = float(entry["at"])
+        localtime(at)  # checks it, because it will be shown
+        return [
+            Doubt(
+                CommitToken(session, int(entry["number"])),
+                str(entry["statement"]),
+                str(entry["database"]),
+                [str(address) for address in entry["addresses"]],
+                [(int(id), str(address)) for id, address in entry["members"]],
+                at,
+                {str(key): str(value) for key, value in entry.get("way", {}).items()},
+            )
+        ]
+    except FileNotFoundError:
+        return []
+    except OSError as error:
+        problem, advice = reason_of(error), "Run 'dqshell settle' as a user who may read it."
+    except (ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError):
+        problem = "it is not a record of a transaction in doubt, or it is damaged"
+        advice = (
+            "It is named after the session and the transaction's number: where 'dqshell sessions DATABASE' shows that "
+            "number as applied, it was. Remove the file when you know."
+        )
+    raise ConfigurationError(f"cannot read {path}: {problem}", advice=advice)

@@ -1,0 +1,264 @@
+"""Add transactions and commit tokens to a session's writes, so that each is applied exactly once."""
+
+from __future__ import annotations
+
+import os
+import socket
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Protocol
+
+from ....errors import Busy, DatabaseError, Error, NotApplied, OutcomeUnknown, ProgrammingError, TimedOut
+from ....sqltext.statement import BEGIN, ROLLBACK, SAVEPOINT, WRITING_PRAGMAS, Statement, has_open_comment
+from ....wire.values import Params, Value
+from ...node.connection import Connection, Unsent
+from ...routing.link import Link
+from ...routing.network import Listener
+from ...routing.reply import ReplyTimeout, Result
+from ..state import Transaction
+from .in_doubt import Doubts
+from .journal import Doubt, Journal
+from .token import ADVANCE_FAILED, CREATE, TABLE, TABLE_EXISTS, CommitToken, Fate, begin_session, end_session
+
+
+class Send(Protocol):
+    """Sends the statement, with more SQL before it, and perhaps a COMMIT after it, in the same request."""
+
+    def __call__(self, before: str = "", *, then_commit: bool = False) -> Result: ...
+
+
+# Statements that SQLite cannot run inside a transaction, or not with the same effect.
+_BY_ITSELF = ("ATTACH", "DETACH", "PRAGMA", "VACUUM")
+_GOODBYE = 1.0  # seconds for a session's last statement, which delays the user's exit
+
+
+class ExactlyOnce:
+    """The commit tokens of one session on `database`.
+
+    `consent` is called before the table is created, and raises Refused to prevent it. `journal` stores doubts that
+    could not be settled. `in_doubt`: the transaction whose COMMIT is running or had no answer.
+    """
+
+    def __init__(
+        self, database: str, link: Link, journal: Journal | None = None, consent: Callable[[str], object] | None = None
+    ) -> None:
+        self.in_doubt: Doubt | None = None
+        self._database = database
+        self._link = link
+        link.same_cluster_only = True  # another cluster cannot settle the doubts of this one
+        self._consent = consent
+        self._doubts = Doubts(database, link, journal)
+        self._session = ""  # the session's id, once its row exists
+        self._number = 0
+        self._result: Result | None = None  # the result of the transaction in doubt
+        self._counts = False  # whether its result should have a number of rows, which is lost with the answer
+
+    # While a statement runs.
+
+    def concerns(self, statement: Statement, transaction: Transaction) -> bool:
+        """Whether the statement must be sent with `run`."""
+        if transaction.is_open:
+            return transaction.would_commit(statement) and transaction.may_have_written
+        if statement.control:
+            return statement.control in (BEGIN, SAVEPOINT)
+        if statement.verb == "VACUUM":
+            self._link.listener.notice("VACUUM cannot be part of a transaction: exactly_once does not cover it")
+        if statement.pragma is not None:
+            return not statement.reads and statement.pragma[0] in WRITING_PRAGMAS
+        return not statement.reads and not statement.is_local and statement.verb not in _BY_ITSELF
+
+    def run(
+        self,
+        connection: Connection,
+        statement: Statement,
+        params: Params,
+        transaction: Transaction,
+        send: Send,
+        commit: Callable[[], None],
+    ) -> Result:
+        """Send the statement, with the transaction and token that it needs.
+
+        After an error nothing was applied, unless the transaction is `in_doubt`.
+        """
+        if transaction.is_open:
+            return self._commit_open(connection, statement, send)
+        self._prepare(connection)
+        if statement.control:
+            return send()
+        try:
+            return self._send_wrapped(connection, statement, params, send, commit)
+        except Error as error:
+            if self.in_doubt is None:
+                self._undo(connection)
+                if self._has_no_row(error, connection):
+                    raise self._without_row(connection) from None
+            raise
+
+    def _send_wrapped(
+        self, connection: Connection, statement: Statement, params: Params, send: Send, commit: Callable[[], None]
+    ) -> Result:
+        """Run the statement in its own transaction. The token comes first, so that changes() reports the statement.
+
+        Use as few requests as possible. If one of several statements in a request fails, those after it are not run.
+        Parameters belong to the first one.
+        """
+        if not (statement.yields_rows or has_open_comment(statement.sql)):
+            try:
+                if not params:
+                    return self._commit(statement, partial(send, f"{self._begin()}; ", then_commit=True))
+                self._exec(connection, self._begin())
+                return self._commit(statement, partial(send, then_commit=True))
+            except ProgrammingError:  # run the statement alone, to get an error message without our additions
+                self._undo(connection)
+        self._exec(connection, self._begin())
+        result = send()  # reads all rows, because nothing may be shown before it is applied
+
+        def committed() -> Result:
+            commit()
+            return result
+
+        return self._commit(statement, committed, result)
+
+    def _begin(self) -> str:
+        return f"BEGIN IMMEDIATE; {self._next().advance}"
+
+    def _commit_open(self, connection: Connection, statement: Statement, send: Send) -> Result:
+        """Commit the user's transaction with a token. A failure of the token ends the transaction."""
+        try:
+            return self._commit(statement, partial(send, f"{self._next().advance}; "), Result(connection.address))
+        except Busy:
+            if not self._has_rows(connection, CommitToken(self._session, self._number).is_free):
+                raise
+            # A transaction that wrote something would not meet another writer, so this one leaves nothing in doubt.
+            return send()
+        except DatabaseError as error:
+            if self.in_doubt is None and self._has_no_row(error, connection):
+                connection.close()
+                raise self._without_row(connection) from None
+            raise
+
+    def _commit(self, statement: Statement, send: Callable[[], Result], result: Result | None = None) -> Result:
+        """Send a COMMIT. `result`: the statement's result, if it is already known."""
+        members = [(member.id, member.address) for member in self._link.members]
+        token = CommitToken(self._session, self._number)
+        self.in_doubt = Doubt(token, statement.sql, self._database, self._link.addresses, members)
+        self._result = result
+        self._counts = result is None and statement.changes_rows
+        try:
+            answer = send()
+        except Error as error:
+            if not isinstance(error, (OutcomeUnknown, TimedOut)):
+                self.in_doubt = None
+            raise
+        self.in_doubt = None
+        return answer
+
+    def _prepare(self, connection: Connection) -> None:
+        """Create the table and the session's row if necessary. Raises NotSent, Busy, Refused."""
+        if self._session:
+            return
+        self.look_back(connection)  # an earlier doubt may have been postponed because the server was busy
+        if not self._has_rows(connection, TABLE_EXISTS):
+            if self._consent is not None:
+                self._consent(f"exactly_once creates a table of its own, {TABLE}, in the database {self._database!r}")
+            self._exec(connection, CREATE)
+        session = os.urandom(16).hex()
+        self._exec(connection, *begin_session(session, _client()))
+        self._session = session
+        self._number = 0
+
+    def _next(self) -> CommitToken:
+        self._number += 1
+        return CommitToken(self._session, self._number)
+
+    def _has_no_row(self, error: Error, connection: Connection) -> bool:
+        """Whether a token failed because the table or the session's row was removed or changed."""
+        if connection.closed or not (isinstance(error, ProgrammingError) or error.code == ADVANCE_FAILED):
+            return False
+        # If the token itself succeeded, its number is taken. So only after a failed one, check whether the number is
+        # free.
+        is_there = CommitToken(self._session, self._number).is_free if error.code == ADVANCE_FAILED else TABLE_EXISTS
+        return not self._has_rows(connection, is_there)
+
+    def _without_row(self, connection: Connection) -> NotApplied:
+        self._session = ""
+        return NotApplied(f"the session's row was removed or changed in {TABLE}", node=connection.address)
+
+    def _undo(self, connection: Connection) -> None:
+        """End the transaction around a failed statement, if it is still open."""
+        if connection.closed:
+            return
+        try:
+            self._exec(connection, ROLLBACK)
+        except ProgrammingError:
+            pass  # it is not open
+        except DatabaseError:
+            connection.close()
+
+    def _has_rows(self, connection: Connection, sql: str) -> bool:
+        with Unsent(connection):
+            return list(connection.query(sql, reply_timeout=ReplyTimeout(self._link))) != []
+
+    def _exec(self, connection: Connection, sql: str, params: Sequence[Value] = ()) -> None:
+        with Unsent(connection):
+            connection.exec(sql, params, reply_timeout=ReplyTimeout(self._link))
+
+    # After a lost connection.
+
+    def settle(self, verdict: DatabaseError, connect: Callable[[], Connection]) -> Result | None:
+        """Settle the transaction in doubt. Returns its result, or None if it was not applied and never will be.
+
+        `connect` makes connections to the leader. Raises `verdict`, the error that caused the doubt, if it stays
+        unknown.
+        """
+        doubt = self.in_doubt
+        assert doubt is not None
+        try:
+            fate = self._doubts.settle(doubt, connect)
+        except Error as reason:
+            link = self._link
+            is_ours = isinstance(reason, Busy) and link.network.lost_locks.explain(reason, link.address, link.database)
+            verdict.message += f"; it could not be settled so far: {reason.message}"
+            verdict.advice = (self.postpone() or verdict.advice) + (f" {reason.advice}" if is_ours else "")
+            raise verdict from None
+        self.in_doubt = None
+        if fate is Fate.UNTOLD:
+            self._session = ""
+            verdict.message += "; nothing can tell any more, because the session's row was removed in the meantime"
+            raise verdict
+        if fate is Fate.NOT_APPLIED:
+            return None
+        count = ", but to how many rows is not known" if self._counts else ""
+        verb = Statement(doubt.statement).verb
+        self._link.listener.notice(f"{verb} was in doubt, and was settled: it was applied{count}")
+        return self._result or Result(self._link.address)
+
+    def postpone(self) -> str | None:
+        """Stop waiting for the transaction in doubt. Returns advice for the user, or None if there is no doubt."""
+        if self.in_doubt is None:
+            return None
+        self._doubts.keep(self.in_doubt)
+        self.in_doubt = None
+        self._session = ""  # its row must not change before the doubt is settled
+        return self._doubts.advice
+
+    def look_back(self, connection: Connection) -> None:
+        """Settle earlier doubts on this new connection."""
+        self._doubts.look_back(connection, self.in_doubt)
+
+    def end(self, connection: Connection, transaction: Transaction) -> None:
+        """Roll back an open transaction and remove the session's row. Failures do not matter."""
+        session, self._session = self._session, ""
+        if session:
+            limit = ReplyTimeout(self._link, min(_GOODBYE, self._link.limits.step), listener=Listener())
+            try:
+                if transaction.is_open:
+                    connection.exec(ROLLBACK, reply_timeout=limit)
+                connection.exec(end_session(session), reply_timeout=limit)
+            except (DatabaseError, KeyboardInterrupt):  # all statements are finished and reported
+                pass
+
+
+def _client() -> str:
+    """The client's name, for people who look at the table."""
+    return f"{os.environ.get('USER', '?')}@{socket.gethostname()}:{os.getpid()}"

@@ -1,0 +1,57 @@
+"""Let our own commands ALTER and DROP without making a database look as if it had been vacuumed.
+
+Such a database can no longer be copied from followers (see servers.shrinking). We know that our own change is no
+VACUUM. So if there was none before, we advance the schema's version to the next one that says so. Setting it back
+instead would make other connections trust a schema that they have cached earlier.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from ...errors import Error, TransactionLost
+from ...sqltext.statement import COMMIT, ROLLBACK
+from ..quirks.releases import CRASHES_ON_DUMP
+from ..quirks.shrinking import SHAPE, Shape, next_unvacuumed_version
+from .session import Session
+
+
+@contextmanager
+def keeping_copies_safe(session: Session) -> Iterator[None]:
+    """Use it around changes of the schema, inside a transaction. Raises Error."""
+    was_safe = _is_at_stake(session)
+    yield
+    if was_safe:
+        [row] = session.run(SHAPE).fetchall()
+        if not Shape.from_row(row).was_never_vacuumed:
+            session.run(f"PRAGMA schema_version={next_unvacuumed_version(row)}")
+
+
+def _is_at_stake(session: Session) -> bool:
+    if not session.kind.may(CRASHES_ON_DUMP):
+        return False
+    return Shape.from_row(session.run(SHAPE).fetchall()[0]).was_never_vacuumed
+
+
+def change_schema(session: Session, sql: str) -> None:
+    """Run one statement: in the open transaction, or in one that is repeated once if it is lost. Raises Error."""
+    if session.transaction.is_open:
+        with keeping_copies_safe(session):
+            session.run(sql)
+        return
+    try:
+        _change_alone(session, sql)
+    except TransactionLost:
+        _change_alone(session, sql)
+
+
+def _change_alone(session: Session, sql: str) -> None:
+    try:
+        session.run("BEGIN IMMEDIATE")
+        change_schema(session, sql)
+        session.run(COMMIT)
+    except Error:
+        if session.transaction.is_open or session.transaction.is_lost:
+            session.run(ROLLBACK)
+        raise

@@ -1,0 +1,379 @@
+"""Run statements on a cluster, whichever node leads it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import partial
+from os import getpid
+from time import monotonic
+from typing import TYPE_CHECKING
+
+from ...errors import DatabaseError, Error, Outdated, Refused, interrupted
+from ...sqltext.statement import BEGIN, Statement, spans
+from ...system.interrupts import sleep
+from ...wire.messages import ServerInfo
+from ...wire.rows import Page
+from ...wire.values import Params, Value
+from ..quirks.refusals import check_database
+from ..quirks.releases import DIES_OF_READERS, KEEPS_TRANSACTIONS, Releases
+from ..routing.cluster_cache import Databases
+from ..routing.link import Link
+from ..routing.network import Limits, Listener, Network
+from ..routing.reply import Result
+from ..routing.stale_reads import VOTER_TIMEOUT, Look
+from .background import Keeper
+from .creation import Creation, is_new
+from .run import BulkWork, Run
+from .state import State, TemporaryObjects
+
+if TYPE_CHECKING:
+    from .exactly_once.journal import Journal
+    from .exactly_once.writes import ExactlyOnce
+    from .snapshot_reads import FrozenReader, Query
+
+
+class Session:
+    """Runs statements on one database of one cluster. Use it from one thread at a time. After a fork, the child
+    connects anew.
+
+    servers            addresses to start with
+    database           its name; without one (None), every statement is refused
+    limits             time limits; see Limits
+    network            how to reach nodes
+    listener           receives notices
+    same_cluster_only  raise an error, instead of a notice, if a later leader belongs to another cluster
+    unsafe             also send statements that are known to crash servers
+    readonly           refuse statements that may change anything; BEGIN takes no write lock
+    exactly_once       writes carry commit tokens, which settle unknown outcomes (see exactly_once): a statement
+                       that was not applied is run again, a transaction that was not applied raises an error
+    journal            opens the file for tokens that could not be settled in time
+    consent            called before the table of tokens is created; raises Refused to prevent it
+    create, databases  see Creation
+    """
+
+    def __init__(
+        self,
+        servers: Sequence[str],
+        database: str | None,
+        *,
+        limits: Limits | None = None,
+        network: Network | None = None,
+        listener: Listener | None = None,
+        same_cluster_only: bool = False,
+        unsafe: bool = False,
+        readonly: bool = False,
+        exactly_once: bool = False,
+        journal: Callable[[], Journal] | None = None,
+        consent: Callable[[str], object] | None = None,
+        create: bool | None = None,
+        databases: Databases | None = None,
+    ) -> None:
+        if database is not None and not unsafe:
+            check_database(database)
+        self._like_this = partial(
+            Session,
+            limits=limits,
+            network=network,
+            listener=listener,
+            same_cluster_only=same_cluster_only,
+            unsafe=unsafe,
+            readonly=readonly,
+            journal=journal,
+            consent=consent,
+            create=create,
+            databases=databases,
+        )
+        self.database = database or ""
+        self.limits = limits or Limits()
+        self.network = network or Network(self.limits.step)
+        self.databases = databases
+        self.unsafe, self.readonly = unsafe, readonly
+        self.journal = journal
+        self._consent = consent
+        link = Link(servers, database, self.limits, self.network, listener or Listener(), same_cluster_only)
+        self._state = state = State(link, unsafe=unsafe, readonly=readonly)
+        self.keeper = Keeper(state)
+        self.creation = Creation(database, state, None if readonly and create else create, databases)
+        self.transaction, self.temporary, self.reads = state.transaction, state.temporary, state.reads
+        self._process = getpid()
+        self._run: Run | None = None  # the latest
+        self._once: ExactlyOnce | None = None
+        self.exactly_once = exactly_once
+
+    def __enter__(self) -> Session:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    @property
+    def node(self) -> str | None:
+        """The address of the connected leader, or None."""
+        return self._state.link.address
+
+    @property
+    def kind(self) -> Releases:
+        """The kind of the server that answered last."""
+        return self._state.link.kind
+
+    @property
+    def was_cut_off(self) -> bool:
+        """Whether the session had a connection and lost it."""
+        return self.node is None and bool(self.members)
+
+    @property
+    def members(self) -> list[ServerInfo]:
+        """The cluster's members as the last leader knew them."""
+        return self._state.link.members
+
+    @property
+    def addresses(self) -> list[str]:
+        """The addresses of all known nodes."""
+        return self._state.link.addresses
+
+    @property
+    def belongings(self) -> TemporaryObjects:
+        """The old name of `temporary`."""
+        return self.temporary
+
+    @property
+    def exactly_once(self) -> bool:
+        """Whether writes carry commit tokens. Setting it inside a transaction raises Refused."""
+        return self._once is not None
+
+    @exactly_once.setter
+    def exactly_once(self, on: bool) -> None:
+        if on == self.exactly_once:
+            return
+        if self.transaction.is_open or self.transaction.is_lost:
+            raise Refused("exactly_once cannot be changed inside a transaction", advice="COMMIT or ROLLBACK first.")
+        self._end_once()
+        self._begin_once(on)
+
+    def _begin_once(self, on: bool) -> None:
+        self._once = self._state.look_back = None
+        if on and not self.readonly:  # a read-only session has nothing to settle
+            from .exactly_once.writes import ExactlyOnce
+
+            journal = self.journal() if self.journal is not None else None
+            self._once = ExactlyOnce(self.database, self._state.link, journal, self._consent)
+            self._state.look_back = self._once.look_back
+
+    def elsewhere(self, database: str, servers: Sequence[str] | None = None) -> Session:
+        """A session with the same settings on another database, of this or another cluster. Raises as the constructor
+        does."""
+        return self._like_this(servers or self.addresses, database, exactly_once=self.exactly_once)
+
+    @property
+    def known_databases(self) -> list[str]:
+        """Names of databases of this cluster that were found earlier or are configured."""
+        return self.databases.names(self.members) if self.databases is not None else []
+
+    def is_missing(self) -> bool:
+        """Connect, and return whether the database does not exist. Raises as `connect` does."""
+        self.connect()
+        return self._state.link.is_bare
+
+    def is_new(self) -> bool:
+        """Whether the database is empty and always was; False if no server can be asked immediately."""
+        link = self._state.link
+        try:
+            with self.keeper:
+                return link.is_bare or (link.connection is not None and is_new(link.connection))
+        except DatabaseError:
+            return False
+
+    def close(self) -> None:
+        """Close the connection. The server rolls back an open transaction."""
+        with self.keeper:
+            self._end_once()
+            self._state.drop("the session was closed", quietly=True)
+            self.transaction.ended(connected=False)
+            self.temporary.forget()
+
+    def _check_process(self) -> None:
+        """In a forked child, leave the connection and the commit tokens to the parent."""
+        if self._process != getpid():
+            self._process = getpid()
+            self._state.leave_to_parent()
+            self._begin_once(self.exactly_once)
+
+    def _end_once(self) -> None:
+        self._check_process()
+        once, connection = self._once, self._state.link.connection
+        if once is not None and connection is not None and connection.is_valid():
+            once.end(connection, self.transaction)
+
+    def check(self, sql: str = "") -> None:
+        """Drop a dead connection, and lose its transaction. Skipped if `sql` was already sent in advance."""
+        self._check_process()
+        with self.keeper:
+            connection = self._state.link.connection
+            if connection is None or not connection.has_sent(sql):
+                self._state.check()
+
+    def look_back(self) -> Look | None:
+        """Start a check whether the rows read on this connection are current. Returns None if there is nothing to
+        check.
+
+        Raises DatabaseError.
+        """
+        self._check_process()
+        link = self._state.link
+        connection, voters = link.connection, link.voters
+        if connection is None or voters is None or link.is_bare or not self.reads.unconfirmed:
+            return None
+        if self.transaction.is_open and link.kind.may(KEEPS_TRANSACTIONS):
+            return None  # it would conflict with the check; what it has read is checked after its end
+        self.reads.unconfirmed = False
+        with self.keeper:
+            return Look(connection, link.kind, voters)
+
+    def doubt(self, seconds: float = VOTER_TIMEOUT) -> str:
+        """Why rows that were read may be out of date; "" if all were current. Call it once, after reading.
+
+        `seconds`: how long to wait for the voters. Raises Cancelled.
+        """
+        if lost := self.reads.take_lost():
+            return lost
+        try:
+            look = self.look_back()
+            if look is None and self.reads.unconfirmed:
+                return "dqlite 1.18.2 cannot confirm them before the transaction ends"
+            if look is None:
+                return ""
+            look.ask(seconds)
+            with self.keeper:
+                return look.doubt()
+        except DatabaseError as error:
+            return f"{error.node}: {error.message}"
+
+    def confirm(self) -> None:
+        """Confirm that all rows read so far were current. Raises Outdated if that fails within `limits.wait`
+        seconds."""
+        begun = monotonic()
+        while doubt := self.doubt():
+            if not self._state.link.is_open or monotonic() - begun > self.limits.wait:
+                raise Outdated(f"results may be out of date: {doubt}")
+            self.reads.unconfirmed = True
+            sleep(0.1)
+
+    def connect(self) -> None:
+        """Connect to the leader if necessary. Raises NoLeader, Refused, TransactionLost."""
+        with self.keeper:
+            self.check()
+            self._state.ready()
+
+    def reconnect(self, reason: str) -> None:
+        """Close the connection, with an open transaction, and find the leader again. Raises as `connect` does."""
+        self._check_process()
+        with self.keeper:
+            self._state.drop(reason)
+            self._state.ready()
+
+    def run(
+        self,
+        sql: str | Statement,
+        params: Params | Mapping[str, Value] | BulkWork = (),
+        behind: Sequence[Statement] = (),
+        *,
+        is_repeated: bool = False,
+        meanwhile: Callable[[], bool] | None = None,
+    ) -> Result:
+        """Run one statement. Returns when it was applied, or when the first rows of a query have arrived.
+
+        `params`: a value for each parameter, or a mapping by name without the sign (:name, @name, $name, ?1). BulkWork
+        replaces them to do more than one statement. Raises an Error whose `outcome` says what became of the statement.
+
+        `behind`: SELECTs without parameters that will be run next, in this order. A query sends them along; running
+        something else instead does no harm. `is_repeated`: the statement is run often, so prepare it only once.
+        `meanwhile`: called until the answer arrives (see Connection.exec).
+        """
+        self._check_process()
+        statement = sql if isinstance(sql, Statement) else Statement(sql)
+        if self.readonly and not (statement.reads or statement.control):
+            raise Refused(
+                "this session is read-only, and the statement may write",
+                advice="It was not sent.",
+                statement=statement.sql,
+            )
+        if self.readonly and statement.control == BEGIN:
+            statement = _without_lock(statement)
+        if statement.deletes_database:
+            self._check_deletion(is_meant=False)
+        run = Run(self._state, self.keeper, self.creation, self._once, statement, behind, is_repeated, meanwhile)
+        return self._result_of(run, params)
+
+    def _result_of(self, run: Run, params: Params | Mapping[str, Value] | BulkWork) -> Result:
+        self._run = run
+        with self.keeper:
+            try:
+                return run.result(params)
+            finally:
+                self.keeper.restart_clock()
+
+    def arrived(self, behind: Iterable[Statement]) -> Iterator[tuple[list[str], Page]]:
+        """The columns and rows of the next queries that were sent along with another, as far as their whole answers are
+        here already. Each that is returned counts as run. `run` handles the first one that is not."""
+        self._check_process()
+        connection = self._state.link.connection
+        if connection is None:
+            return iter(())
+        self.reads.unconfirmed = True
+        with self.keeper:
+            return iter([*connection.arrived(statement.sql for statement in behind)])
+
+    def holds_snapshot(self) -> bool:
+        """Whether an open transaction endangers the node for as long as it lasts."""
+        return self.transaction.is_open and self.transaction.only_reads and self.kind.may(DIES_OF_READERS)
+
+    def freeze(self, plan: Callable[[], Sequence[Query]]) -> FrozenReader | None:
+        """Freeze the results of long queries, if this server needs that (see snapshot_reads.py). Raises as `run` does.
+
+        `plan` returns the queries, and may read the schema for that. None means that the caller must run them itself.
+        """
+        if self.transaction.is_open or self.transaction.is_lost or self.is_missing():
+            return None
+        if not self.kind.may(DIES_OF_READERS):
+            return None
+        from .snapshot_reads import FrozenReader
+
+        [(version,)] = self.run("PRAGMA schema_version").fetchall()
+        queries = plan()
+        return FrozenReader.make(self._state.link, queries, version) if queries else None
+
+    def in_flight(self) -> Error:
+        """The outcome of the running statement if nobody waits for its answer any longer."""
+        return interrupted("") if self._run is None else self._run.if_abandoned()
+
+    def delete_database(self) -> Result:
+        """Delete the database and everything in it, permanently.
+
+        Raises as `run` does, and NotSupportedError if the server is older than 1.18.3.
+        """
+        self._check_process()
+        self._check_deletion(is_meant=True)
+        run = Run(self._state, self.keeper, self.creation, self._once, Statement("PRAGMA delete_database"))
+        return self._result_of(run, ())
+
+    def _check_deletion(self, is_meant: bool) -> None:
+        if self.readonly:
+            reason, advice = "this session is read-only, and keeps the database", "Nothing was deleted."
+        elif self.transaction.is_open:
+            reason = "PRAGMA delete_database is refused inside a transaction: ROLLBACK would not undo it"
+            advice = "Run it outside of a transaction."
+        elif not is_meant:
+            reason = "PRAGMA delete_database deletes the whole database, for good, even after EXPLAIN"
+            advice = "If a program means that, it calls Session.delete_database()."
+        else:
+            return
+        raise Refused(reason, advice=advice, statement="PRAGMA delete_database")
+
+
+def _without_lock(begin: Statement) -> Statement:
+    """BEGIN IMMEDIATE or EXCLUSIVE as a plain BEGIN."""
+    words = [(start, text) for start, text, is_comment in spans(begin.sql) if not is_comment and text != ";"]
+    for start, text in words[1:2]:
+        if text.upper() in ("IMMEDIATE", "EXCLUSIVE"):
+            return Statement(begin.sql[:start] + begin.sql[start + len(text) :])
+    return begin

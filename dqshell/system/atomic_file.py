@@ -1,0 +1,153 @@
+"""Write files that get their name only when they are complete, and temporary ones that never have one."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from typing import BinaryIO
+
+from ..errors import Error, Refused, reason_of
+
+_LARGE_DISK = "/var/tmp"  # /tmp may be in memory
+
+
+class Draft:
+    """A new file for `path`. Until `publish`, it is called PATH.partial, and only its owner can read it.
+
+    If it may `replace` a file, it takes over that file's permissions, or gets the usual ones.
+
+    As a context manager, it removes the file unless it was published. It overwrites what a killed process has left, but
+    does not disturb a running one. Raises Refused if `path` exists and must not be replaced, or if another process is
+    writing it, and Error if it cannot be written.
+    """
+
+    def __init__(self, path: str, replace: bool = False) -> None:
+        self.path = path
+        self._replace = replace
+        self.partial = path + ".partial"
+        self._published = False
+        with ExitStack() as on_failure:
+            with explained("write", self.partial):
+                self.file: BinaryIO = on_failure.enter_context(open(self.partial, "r+b", opener=_private))
+            if not self._lock():
+                raise Refused(f"{self.partial} is being written by another process", advice="Wait until it is done.")
+            on_failure.callback(os.unlink, self.partial)
+            if not replace and os.path.lexists(path):
+                raise Refused(
+                    f"{path} already exists, and is not replaced", advice="Choose another name, or remove it."
+                )
+            self.file.truncate()
+            os.fchmod(self.file.fileno(), 0o600)
+            on_failure.pop_all()
+
+    def _lock(self) -> bool:
+        """Lock the file. Returns False if another process holds it, or has just published it."""
+        with explained("lock", self.partial), suppress(BlockingIOError, FileNotFoundError):
+            lock(self.file.fileno())
+            return os.path.samestat(os.fstat(self.file.fileno()), os.stat(self.partial))
+        return False
+
+    def __enter__(self) -> Draft:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        if not self._published:
+            with suppress(OSError):
+                os.unlink(self.partial)
+        close(self.file)
+
+    def sync(self) -> None:
+        """Write everything to the disk. Afterwards, `publish` can hardly fail."""
+        with explained("write", self.path):
+            self.file.flush()
+            os.fsync(self.file.fileno())
+
+    def publish(self, private: bool = False) -> None:
+        """Sync the file to disk, and give it its name. `private`: it stays so, even if it may replace a file."""
+        with explained("write", self.path):
+            if self._replace and not private:
+                _give_access(self.file.fileno(), self.path)
+            self.sync()
+            os.rename(self.partial, self.path)
+            self._published = True
+            sync_directory(os.path.dirname(self.path))
+
+
+def close(file: BinaryIO) -> None:
+    """Close a file that was flushed or given up. Closing retries failed writes."""
+    with suppress(OSError):  # flushed data is on disk, and a failure was already reported
+        file.close()
+
+
+def _give_access(descriptor: int, path: str) -> None:
+    """Copy owner, group and mode from the file at `path`, if it exists."""
+    try:
+        there = os.stat(path)
+    except FileNotFoundError:
+        os.umask(mask := os.umask(0o077))
+        os.fchmod(descriptor, 0o666 & ~mask)
+        return
+    mode = there.st_mode & 0o777
+    try:
+        os.fchown(descriptor, there.st_uid, there.st_gid)
+    except PermissionError:
+        mode &= 0o707  # our group must not get the rights of its group
+    os.fchmod(descriptor, mode)
+
+
+def _private(path: str, flags: int) -> int:
+    return os.open(path, flags | os.O_CREAT | os.O_NOFOLLOW, 0o600)
+
+
+def lock(descriptor: int) -> None:
+    """Lock a file or directory until it is closed. Raises OSError; BlockingIOError if another process holds it."""
+    fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+
+
+def sync_directory(path: str) -> None:
+    """Make sure that new names in the directory survive a power cut."""
+    descriptor = os.open(path or ".", os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
+
+
+def cannot(do: str, path: str, error: OSError, sudo: bool = False) -> Error:
+    """Turn a system error about a file into one of ours. `sudo`: advise it if permission was denied."""
+    is_denied = isinstance(error, PermissionError)
+    if is_denied and str(error.filename).startswith(os.path.join(path, "")):  # one file of a directory
+        path, sudo = error.filename, True
+    advice = "Try sudo." if sudo and is_denied else None
+    return Error(f"cannot {do} {path}: {reason_of(error)}", advice=advice)
+
+
+@contextmanager
+def explained(do: str, path: str, sudo: bool = False) -> Iterator[None]:
+    """Do the same with any system error inside."""
+    try:
+        yield
+    except OSError as error:
+        raise cannot(do, path, error, sudo) from None
+
+
+def scratch_directory() -> str:
+    """The directory for temporary files, which may be large. TMPDIR chooses another one."""
+    from tempfile import gettempdir
+
+    return _LARGE_DISK if os.access(_LARGE_DISK, os.W_OK) and "TMPDIR" not in os.environ else gettempdir()
+
+
+def scratch_file() -> BinaryIO:
+    """A new file without a name, so nothing remains of it, however this program ends. Raises OSError."""
+    from tempfile import TemporaryFile
+
+    return TemporaryFile(prefix="dqshell-", dir=scratch_directory(), buffering=0)
+
+
+def free_space(file: BinaryIO) -> int:
+    """The bytes that this file can still grow."""
+    disk = os.fstatvfs(file.fileno())
+    return disk.f_bavail * disk.f_frsize

@@ -1,0 +1,220 @@
+"""Hold everything around a run that a test may replace: the streams, whether they are terminals, and their width."""
+
+from __future__ import annotations
+
+import errno
+import os
+import stat
+from collections.abc import Callable, Mapping
+from io import BufferedReader, BufferedWriter, FileIO, TextIOWrapper
+from select import POLLIN, POLLOUT, poll
+from typing import Any, BinaryIO, TextIO
+
+from ..errors import Error, Interrupted
+from .backlog import Backlog
+from .interrupts import sleep, wait
+
+_AT_ONCE = 4096  # bytes that a pipe accepts without blocking, if it accepts any (PIPE_BUF)
+
+
+class Environment:
+    """`stdin` yields bytes, because scripts may contain anything. `stdout` and `stderr` accept text, and write UTF-8.
+
+    Invalid UTF-8 is kept in text as lone surrogates, and written unchanged. `is_ending`: a signal asked the program to
+    end. `has_failed`: something failed besides the actual work, and was reported. `in_flight`: returns the outcome of
+    the running statement if the program ends now. `is_pressed`: returns whether a wait for the reader of the results
+    would endanger a node.
+    """
+
+    def __init__(
+        self,
+        stdin: BinaryIO | None = None,
+        stdout: TextIO | None = None,
+        stderr: TextIO | None = None,
+        variables: Mapping[str, str] | None = None,
+    ) -> None:
+        own = _Input(_target(0))  # created first, because a newly opened file takes the number of a closed stream
+        self.stdin = stdin or BufferedReader(own)
+        self.is_pressed: Callable[[], bool] = bool
+        self.stdout = stdout or _Output(1, "standard output", lambda: self.is_pressed())  # noqa: PLW0108
+        own.environment = self
+        self.stderr = stderr or _Output(2, "standard error")
+        self.is_ending = False
+        self.has_failed = False
+        self.in_flight: Callable[[], Error] = lambda: Interrupted("interrupted")
+        self.variables = os.environ if variables is None else variables
+        self.stdin_is_terminal = self.stdin.isatty()
+        self.stdout_is_terminal = self.stdout.isatty()
+        self.stderr_is_terminal = self.stderr.isatty()
+
+    def deliver(self) -> None:
+        """Flush stdout, and wait for its reader even if that holds the server. Raises OSError, Cancelled."""
+        is_pressed, self.is_pressed = self.is_pressed, bool
+        try:
+            self.stdout.flush()
+        finally:
+            self.is_pressed = is_pressed
+
+    @property
+    def interactive(self) -> bool:
+        """Whether a user can be asked questions."""
+        return self.stdin_is_terminal and self.stderr_is_terminal
+
+    @property
+    def is_dumb(self) -> bool:
+        """Whether the terminal can only show text, according to TERM."""
+        return self.variables.get("TERM", "") in ("", "dumb", "unknown")
+
+    @property
+    def size(self) -> tuple[int, int]:
+        """The terminal's columns and lines."""
+        try:
+            columns, lines = os.get_terminal_size(self.stdout.fileno())
+        except (OSError, ValueError):
+            return 80, 24
+        return columns or 80, lines or 24
+
+    @property
+    def width(self) -> int:
+        return self.size[0]
+
+
+class Reader(FileIO):
+    """A file to read. Interrupts end a wait for a pipe or a terminal. A pipe is opened without waiting for its
+    writer."""
+
+    def __init__(self, target: int | str, closefd: bool = True) -> None:
+        super().__init__(target, closefd=closefd, opener=lambda path, flags: os.open(path, flags | os.O_NONBLOCK))
+        self._may_wait = not stat.S_ISREG(os.fstat(self.fileno()).st_mode)
+
+    def readinto(self, buffer: Any, /) -> int | None:
+        """Raises Cancelled."""
+        while True:
+            if self._may_wait:
+                wait(self.fileno(), POLLIN)
+            read = super().readinto(buffer)
+            if read is not None:
+                return read
+
+
+class Writer(FileIO):
+    """A file to write. Interrupts end only a wait for its reader, so that they do not cut off an error message.
+
+    While `is_pressed` says so, it does not wait. What the reader does not take goes into a temporary file, as long as
+    there is room, and follows later.
+    """
+
+    def __init__(
+        self, target: int | str, mode: str = "w", closefd: bool = True, is_pressed: Callable[[], bool] = bool
+    ) -> None:
+        self._backlog = Backlog()  # first, because `close` is called even if opening fails
+        super().__init__(target, mode, closefd=closefd, opener=_open_to_write)
+        self._is_pressed = is_pressed
+        self._may_wait = not stat.S_ISREG(os.fstat(self.fileno()).st_mode)
+        self._room = poll()
+        self._room.register(self, POLLOUT)
+
+    def write(self, data: Any, /) -> int:
+        """Write some of it, or all. Raises Cancelled."""
+        if not self._may_wait:
+            return super().write(data) or 0
+        self.flush()
+        if (self._backlog or not self._room.poll(0)) and self._is_pressed():
+            try:
+                self._backlog.append(data)
+                return len(data)
+            except OSError:
+                self._catch_up()
+        return self._write_some(data)
+
+    def flush(self) -> None:
+        """Pass on what is in the temporary file: all of it, or if pressed what the reader takes. Raises Cancelled."""
+        while self._backlog and self._room.poll(0):
+            self._backlog.remove(self._write_some(self._backlog.peek(_AT_ONCE)))
+        if self._backlog and not self._is_pressed():
+            self._catch_up()
+
+    def close(self) -> None:
+        """Wait until the reader has everything, and close. Raises OSError, Cancelled."""
+        self._is_pressed = bool
+        try:
+            super().close()  # flushes first
+        finally:
+            self._backlog = Backlog()
+
+    def _catch_up(self) -> None:
+        while self._backlog:
+            self._backlog.remove(self._write_some(self._backlog.peek(_AT_ONCE)))
+
+    def _write_some(self, data: Any) -> int:
+        while True:
+            if not self._room.poll(0):
+                wait(self.fileno(), POLLOUT)
+            written = super().write(memoryview(data)[:_AT_ONCE])
+            if written is not None:
+                return written
+
+
+def _open_to_write(path: str, flags: int) -> int:
+    """Open, and wait until a pipe has a reader. Raises OSError, Cancelled."""
+    while True:
+        try:
+            return os.open(path, flags | os.O_NONBLOCK, 0o666)
+        except OSError as error:
+            if error.errno != errno.ENXIO or not stat.S_ISFIFO(os.stat(path).st_mode):
+                raise
+        sleep(0.02)
+
+
+class _Input(Reader):
+    """Standard input. Flushes our output before it waits, because another program may wait for that before it writes
+    more."""
+
+    environment: Environment
+
+    def __init__(self, target: int | str) -> None:
+        super().__init__(target, closefd=target is os.devnull)
+
+    def readinto(self, buffer: Any, /) -> int | None:
+        self.environment.stdout.flush()
+        if not wait(self.fileno(), POLLIN, 0.0):
+            self.environment.deliver()
+        return super().readinto(buffer)
+
+
+class _Output(TextIOWrapper):
+    """A standard stream with its own buffer, regardless of Python's settings.
+
+    Its errors name the stream, so they are not mistaken for those of another file. They are raised here, not where
+    bytes are written: an interrupt between the write and the buffer's update would write the bytes twice.
+    """
+
+    def __init__(self, descriptor: int, called: str, is_pressed: Callable[[], bool] = bool) -> None:
+        target = _target(descriptor)
+        self._raw = Writer(target, closefd=target is os.devnull, is_pressed=is_pressed)
+        super().__init__(BufferedWriter(self._raw, 1 << 16), "utf-8", "surrogateescape", "\n")
+        self._called = called
+
+    def write(self, text: str, /) -> int:
+        try:
+            return super().write(text)
+        except OSError as error:
+            error.filename = self._called
+            raise
+
+    def flush(self) -> None:
+        try:
+            super().flush()
+            self._raw.flush()
+        except OSError as error:
+            error.filename = self._called
+            raise
+
+
+def _target(descriptor: int) -> int | str:
+    """The descriptor, or a replacement if it is closed."""
+    try:
+        os.fstat(descriptor)
+        return descriptor
+    except OSError:
+        return os.devnull

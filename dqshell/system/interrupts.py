@@ -1,0 +1,164 @@
+"""Handle Ctrl-C, SIGTERM and SIGHUP in one place: a signal is noted, and whoever waits next raises an error.
+
+The signal handler never raises, so it never cuts off other work. It makes a note and wakes a file descriptor. The
+program does all its waiting in one function, `wait`: for a node, for input, for another thread, for a child process, or
+for time to pass. Only there does the note become an error, `Cancelled`. Long work that does not wait calls `look` once
+for each page or batch.
+
+The effect of an interrupt depends on what the program is doing:
+
+    before a statement is sent         Interrupted; not applied
+    a statement that commits nothing   Interrupted; not applied. The connection is closed, and an open transaction lost
+    a statement that commits           `wait` gives the answer MOMENT more seconds. If it comes: applied, and the next
+                                       statement is Interrupted. If not: Abandoned; the outcome is unknown
+    a result is being shown            Interrupted; the result is incomplete
+    its rest is being discarded        the first interrupt waits for the end; the second names the node to restart
+    a change of the cluster            an error that tells which steps were done
+    an error is being reported         nothing: the error and its exit code stay. With --keep-going, the run ends
+    a pager or another program runs    nothing: it got the signal, too
+    everything is done                 nothing: the exit code stays 0
+    the user types at the prompt       prompt_toolkit discards the line
+    the program starts                 it ends with exit code 130
+    the program neither waits          a second Ctrl-C, at least LATE seconds after the first, ends the program and
+      nor calls `look`                 reports what became of the running statement
+
+Programs that use `dqshell.driver` have their own signal handlers. Python's raises KeyboardInterrupt. `Session.run` and
+the pages of a result turn it into the same errors; other functions let it pass.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import select
+import signal
+from collections.abc import Callable
+from threading import Thread, get_ident
+from time import monotonic
+from time import sleep as _sleep
+from types import FrameType
+from typing import TYPE_CHECKING
+
+from ..errors import Cancelled
+
+if TYPE_CHECKING:
+    from subprocess import Popen
+
+
+MOMENT = 0.5  # seconds for the answer to a statement that commits
+LATE = 2.0  # seconds after which a second Ctrl-C ends the program
+ONCE = 0.05  # seconds; a second signal within this time was forwarded by another program, and counts as the same
+
+_LONGEST = 0.5  # seconds between two checks, in case another library replaced the descriptor that signals wake
+
+
+class _Signals:
+    """The noted interrupt, and the thread that handles it. There is one for the process."""
+
+    def __init__(self) -> None:
+        self.noted = 0.0  # time of the interrupt that is not handled yet; 0.0 for none
+        self.pressed = 0.0  # time of the last Ctrl-C
+        self.thread = -1  # the thread that handles interrupts
+        self.woken, self.waker = -1, -1  # a pipe; signals write to its second end
+        self.end: Callable[[], int] = lambda: 130
+
+
+_ear = _Signals()
+
+
+def listen(end: Callable[[], int] | None = None) -> None:
+    """Let signals wake this thread, which must be the main one. Call it again after another library has changed that.
+
+    `end` is called if the program must end immediately. It reports the outcome of the running statement, and returns
+    the exit code.
+    """
+    if _ear.woken < 0:
+        _ear.woken, _ear.waker = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+    signal.set_wakeup_fd(_ear.waker, warn_on_full_buffer=False)
+    _ear.thread = get_ident()
+    _ear.end = end or _ear.end
+
+
+def on_signal(_number: int = 0, _frame: FrameType | None = None) -> None:
+    """Handle SIGINT: note it."""
+    now = monotonic()
+    if now - _ear.pressed < ONCE:
+        return
+    _ear.pressed = now
+    if _ear.noted:
+        Thread(target=_end_if_ignored, args=(_ear.noted,), daemon=True).start()
+    else:
+        note()
+
+
+def note() -> None:
+    _ear.noted = _ear.noted or monotonic()
+
+
+def forget() -> bool:
+    """Discard the noted interrupt. Returns whether there was one."""
+    noted, _ear.noted = _ear.noted, 0.0
+    return noted > 0.0
+
+
+def look() -> None:
+    """Raise Cancelled if an interrupt was noted."""
+    if _ear.noted and get_ident() == _ear.thread and forget():
+        raise Cancelled("interrupted")
+
+
+def wait(file: int | None, events: int, seconds: float | None = None, moment: float = 0.0) -> bool:
+    """Wait until a file descriptor is ready for `events` (of select.poll), or until time runs out. Returns whether it
+    is ready.
+
+    Raises Cancelled when an interrupt arrives, or `moment` seconds later.
+    """
+    if file is not None and file < 0:  # another thread has closed it
+        raise OSError(errno.EBADF, os.strerror(errno.EBADF))
+    poll = select.poll()
+    if file is not None:
+        poll.register(file, events)
+    hears = get_ident() == _ear.thread
+    if hears:
+        poll.register(_ear.woken, select.POLLIN)
+    end = None if seconds is None else monotonic() + seconds
+    while True:
+        left = _LONGEST if end is None else min(end - monotonic(), _LONGEST)
+        if hears and _ear.noted:
+            put_off = _ear.noted + moment - monotonic()
+            if put_off <= 0:
+                look()
+            left = min(left, put_off)
+        found = [ready for ready, _ in poll.poll(max(left, 0.0) * 1000)]
+        if hears and _ear.woken in found:
+            os.read(_ear.woken, 1024)  # a signal, perhaps an interrupt
+        elif found:
+            if not moment:
+                look()  # it may have come at the same time
+            return True
+        elif end is not None and monotonic() >= end:
+            return False
+
+
+def sleep(seconds: float) -> None:
+    wait(None, 0, seconds)
+
+
+def wait_for_end(process: Popen[bytes], has_terminal: bool = False) -> int:
+    """Wait for a child process to end, and return its exit code. Raises Cancelled, unless the process has the terminal:
+    then Ctrl-C is meant for it."""
+    pause = 0.001
+    while (code := process.poll()) is None:
+        try:
+            sleep(pause)
+        except Cancelled:
+            if not has_terminal:
+                raise
+        pause = min(pause * 2, 0.05)
+    return code
+
+
+def _end_if_ignored(noted: float) -> None:
+    _sleep(max(noted + LATE - monotonic(), 0.0))
+    if _ear.noted == noted:
+        os._exit(_ear.end())

@@ -1,0 +1,89 @@
+"""Start threads, and wait for them with a timeout."""
+
+from __future__ import annotations
+
+import os
+from collections import deque
+from collections.abc import Callable, Collection, Iterator
+from select import POLLIN
+from threading import Thread
+from time import monotonic
+from typing import Any
+
+from ..errors import OperationalError
+from .interrupts import wait
+
+
+def start_thread(function: Callable[..., object], arguments: tuple[Any, ...]) -> None:
+    """Run the function in a new thread. Raises OperationalError if the system has no threads left."""
+    try:
+        Thread(target=function, args=arguments, daemon=True).start()
+    except RuntimeError:
+        raise OperationalError(
+            "the system allows no more threads", advice="Raise the limit of processes (ulimit -u), or end some."
+        ) from None
+
+
+class _Bell:
+    """A file descriptor that stays open as long as any thread may ring it."""
+
+    descriptor = -1
+
+    def __init__(self) -> None:
+        self.descriptor = os.eventfd(0, os.EFD_CLOEXEC | os.EFD_NONBLOCK)
+
+    def __del__(self) -> None:
+        if self.descriptor >= 0:
+            os.close(self.descriptor)
+
+
+class Inbox:
+    """Receives what other threads find out, such as the answers of nodes that are asked at the same time. `most`: keep
+    only this many items.
+
+    A wait uses a file descriptor, so that interrupts end it. The inbox keeps none: errors hold hundreds of inboxes
+    until the garbage collector runs.
+    """
+
+    def __init__(self, most: int | None = None) -> None:
+        self._items: deque[Any] = deque(maxlen=most)
+        self._bells: list[_Bell] = []
+
+    def put(self, item: object) -> None:
+        self._items.append(item)
+        for bell in self._bells[:]:
+            os.eventfd_write(bell.descriptor, 1)
+
+    def ask(self, question: Callable[..., object], *arguments: object) -> None:
+        """Run the function in a thread of its own, and put its result, which is not None. Raises OperationalError."""
+        start_thread(lambda: self.put(question(*arguments)), ())
+
+    def take(self, seconds: float = 0.0) -> Any:
+        """The next item; None if none comes within `seconds`. Raises Cancelled."""
+        end = monotonic() + seconds
+        while True:
+            try:
+                return self._items.popleft()
+            except IndexError:
+                left = end - monotonic()
+            if left <= 0:
+                return None
+            bell = _Bell()
+            self._bells.append(bell)  # before looking at the items again, so that no `put` is missed
+            try:
+                if not self._items:
+                    wait(bell.descriptor, POLLIN, left)
+            finally:
+                self._bells.remove(bell)
+
+
+def ask_all(question: Callable[[str], object], addresses: Collection[str], seconds: float) -> Iterator[Any]:
+    """Ask all these nodes at the same time. Returns the answers as they come, for at most `seconds`."""
+    inbox = Inbox()
+    for address in addresses:
+        inbox.ask(question, address)
+    end = monotonic() + seconds
+    for _ in addresses:
+        if (answer := inbox.take(end - monotonic())) is None:
+            return
+        yield answer
