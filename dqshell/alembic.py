@@ -18,7 +18,8 @@ from sqlalchemy.dialects.sqlite.base import SQLiteDialect
 
 from .driver.sessions.foreign_keys import turns_on
 from .errors import ProgrammingError
-from .sqltext.statement import Statement, quoted
+from .sqltext.quoting import quoted
+from .sqltext.statement import Statement
 from .wording import counted
 
 _MIGRATED = "dqshell_migrated"

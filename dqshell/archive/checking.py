@@ -11,14 +11,14 @@ from ..datadir.inspect import read_and_check
 from ..datadir.packed import SUFFIX, PackedFolder
 from ..datadir.page_file import Copies
 from ..storage.damage import entries
-from ..storage.names import Closed
-from ..system.progress import Progress
+from ..storage.names import ClosedSegment
+from ..system.progress import ReportProgress
 from .accepted_gaps import accepted_among
 from .survey import part_of
 
 
 def check_archive(
-    files: PackedFolder, problems: list[str], progress: Progress
+    files: PackedFolder, problems: list[str], progress: ReportProgress
 ) -> Iterator[tuple[int, int, float, float]]:
     """Read everything, and let SQLite check the databases at the end of each part.
 
@@ -50,7 +50,7 @@ def check_archive(
         yield min(max(bases[0], first), last), last, part.since, part.until
 
 
-def _check_files(files: PackedFolder, run: Sequence[Closed], base: int) -> Iterator[str]:
+def _check_files(files: PackedFolder, run: Sequence[ClosedSegment], base: int) -> Iterator[str]:
     """Yield what is wrong with what no moment needs: the segments before the snapshot `base`, and the marks."""
     for segment in filter(lambda one: one.file, run):
         try:

@@ -38,7 +38,7 @@ class _Parted(Exception):
 
 
 @dataclass
-class Copied:
+class ArchiveRun:
     """What a run has done: the number of `new` entries, and what the user should know: `lacks` of the archive, and
     `notes`. `gap`: the first entry of a gap that `lacks` explains."""
 
@@ -48,7 +48,7 @@ class Copied:
     notes: list[str] = field(default_factory=list)
 
 
-def copy_new(directory: DataPlace, store: Store, copied: Copied, oldest: float = 0.0) -> None:
+def copy_new(directory: DataPlace, store: Store, copied: ArchiveRun, oldest: float = 0.0) -> None:
     """Copy what is new, and what the archive has lost. Describe it in `copied`. `oldest`: the time from which on the
     archive keeps everything. Raises Error; the archive is whole nevertheless."""
     try:
@@ -64,7 +64,7 @@ def copy_new(directory: DataPlace, store: Store, copied: Copied, oldest: float =
 
 class _Copier:
     def __init__(
-        self, shown: str, files: Folder, store: Store, copied: Copied, oldest: float, is_compared: bool = False
+        self, shown: str, files: Folder, store: Store, copied: ArchiveRun, oldest: float, is_compared: bool = False
     ) -> None:
         self.oldest = oldest
         self.is_compared = is_compared  # entry by entry, which is better than by the sum in a mark
@@ -262,7 +262,7 @@ class _Copier:
             self.store.last = mark
 
 
-def _take_back(shown: str, files: Folder, store: Store, copied: Copied) -> bool:
+def _take_back(shown: str, files: Folder, store: Store, copied: ArchiveRun) -> bool:
     """Remove entries that were never committed, if the node has later ones instead. Returns whether its log
     continues the archive now. Raises Error."""
     theirs, ours = _entries(files, store)

@@ -16,7 +16,7 @@ from ..datadir.packed_file import Mark, pack
 from ..errors import Error
 from ..past.outline import Outline
 from ..storage.metadata import RaftMetadata, encode_metadata
-from ..storage.names import META, Closed, SnapshotName, closed_segments, snapshot_names
+from ..storage.names import META, ClosedSegment, SnapshotName, closed_segments, snapshot_names
 from ..storage.segments import COMMAND, FIRST_BATCH, Entry, encode_head, read_batches, read_command
 from ..storage.source import ByteSource, checksum
 from ..system.atomic_file import Draft, explained, lock
@@ -145,7 +145,7 @@ class Store:
 
     def tidy(self) -> None:
         """Merge small segments, and remove those that were merged a while ago."""
-        small: list[Closed] = []
+        small: list[ClosedSegment] = []
         size = 0
         segments = self.files.segments()
         for segment in reversed(segments):
@@ -165,11 +165,11 @@ class Store:
             if now() - os.stat(self._path_of(one.file)).st_mtime > _LEFT_FOR_READERS:
                 os.unlink(self._path_of(one.file))
 
-    def _all_segments(self) -> list[Closed]:
+    def _all_segments(self) -> list[ClosedSegment]:
         """Also those that were merged into others."""
         return closed_segments([name.removesuffix(SUFFIX) for name in os.listdir(self.path)])
 
-    def _joined(self, segments: Iterable[Closed]) -> Iterator[bytes]:
+    def _joined(self, segments: Iterable[ClosedSegment]) -> Iterator[bytes]:
         """The batches of all these segments as one."""
         at = 0
         for segment in segments:
@@ -177,7 +177,7 @@ class Store:
                 yield from source.pieces(at, source.size)
             at = FIRST_BATCH
 
-    def _outline(self, segments: Iterable[Closed]) -> bytes:
+    def _outline(self, segments: Iterable[ClosedSegment]) -> bytes:
         """The outline of these segments when they are joined."""
         outline, shift = Outline(), 0
         for segment in segments:
@@ -224,7 +224,7 @@ class Store:
             os.unlink(self._path_of(segment.file))
         self.last = self._last()
 
-    def _shorten(self, segment: Closed, last: int) -> None:
+    def _shorten(self, segment: ClosedSegment, last: int) -> None:
         """Write the first entries of a segment as another one."""
         marks = self.files.marks(segment.file)
         time = next(mark.time for mark in marks if mark.entry >= last)

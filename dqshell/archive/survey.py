@@ -10,14 +10,14 @@ from itertools import pairwise
 from time import time as now
 
 from ..datadir.packed import SUFFIX, PackedFolder
-from ..storage.names import Closed
+from ..storage.names import ClosedSegment
 from .accepted_gaps import accepted_among
 
 _AT_EACH_END = 8  # segments whose times are read; enough to outvote a wrong one
 
 
 @dataclass(frozen=True)
-class Part:
+class EntryRange:
     """The entries from `first` to `last`, without a gap. Times are in seconds since 1970.
 
     base   the first entry after which the databases can be rebuilt; None if there is no snapshot to begin with
@@ -41,7 +41,7 @@ class Survey:
     `accepted`: those of its gaps that the user has accepted.
     """
 
-    parts: Sequence[Part]
+    parts: Sequence[EntryRange]
     size: int
     checked: float
     accepted: Sequence[tuple[int, int]] = ()
@@ -71,7 +71,7 @@ def survey(files: PackedFolder) -> Survey:
     return replace(found, accepted=accepted_among(files.path, found.gaps))
 
 
-def part_of(files: PackedFolder, run: Sequence[Closed]) -> Part:
+def part_of(files: PackedFolder, run: Sequence[ClosedSegment]) -> EntryRange:
     """Describe a run of segments. Raises OSError."""
     first, last = run[0].first, run[-1].last
     bases = files.bases(run)
@@ -80,8 +80,8 @@ def part_of(files: PackedFolder, run: Sequence[Closed]) -> Part:
     times = times or [min(files.modified(one.file), now()) for one in bases] or [0.0]
     begun, until = times[0], times[-1]
     if first == 1:
-        return Part(first, last, 1, begun, begun, until)
+        return EntryRange(first, last, 1, begun, begun, until)
     if not bases:
-        return Part(first, last, None, begun, until, until)
+        return EntryRange(first, last, None, begun, until, until)
     since = min(files.modified(bases[0].file), until)
-    return Part(first, last, bases[0].index, min(begun, since), since, until)
+    return EntryRange(first, last, bases[0].index, min(begun, since), since, until)

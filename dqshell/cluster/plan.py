@@ -12,13 +12,10 @@ from itertools import chain, combinations
 from typing import TYPE_CHECKING
 
 from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER
-from ..errors import Cancelled, Error, ExitCode, Interrupted, PartlyDone
+from ..errors import NOTHING_CHANGED, Cancelled, Error, Interrupted, PartlyDone
 from .quorum import Member, Standing
 
 Members = Sequence[Member]
-
-NOTHING_CHANGED = (ExitCode.USAGE, ExitCode.NOT_APPLIED, ExitCode.REFUSED)
-"""The exit codes that tell scripts that nothing was changed."""
 
 _NEAR = 5.0  # milliseconds that make no difference
 

@@ -37,7 +37,7 @@ from ..storage.pages import read_wal
 from ..storage.source import ByteSource
 from ..system.atomic_file import scratch_file
 from ..system.interrupts import sleep
-from ..system.progress import Progress
+from ..system.progress import ReportProgress
 from .lag import Signs, wait_for_mark
 
 SAME, DIFFERS, BEHIND, UNKNOWN = "same", "differs", "behind", "unknown"
@@ -83,7 +83,7 @@ class _NodeCopy(Pages):
         self,
         connection: Connection,
         database: str,
-        progress: Progress,
+        progress: ReportProgress,
         leader_of: Target | None = None,
         begun: Callable[[], object] = bool,
         followers: Followers | None = None,
@@ -121,7 +121,7 @@ class Comparison:
         target: Target,
         database: str,
         connect: Callable[[], Connection],
-        progress: Progress,
+        progress: ReportProgress,
         listener: Listener | None = None,
         readonly: bool = False,
     ) -> None:
@@ -333,7 +333,9 @@ def _describe(result: Compared, numbers: Sequence[int], own: Pages, other: RowCh
             result.changes = other.take({number: page for number, page in pages.items() if page})
 
 
-def compare_directories(places: Sequence[DataPlace], database: str | None, progress: Progress) -> Iterator[Compared]:
+def compare_directories(
+    places: Sequence[DataPlace], database: str | None, progress: ReportProgress
+) -> Iterator[Compared]:
     """Compare the databases of stopped nodes as of the last entry that both have. Yields the result for each directory
     except the newest, with which they are compared. Raises Error."""
     with ExitStack() as stack:

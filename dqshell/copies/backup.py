@@ -21,12 +21,12 @@ from ..datadir.page_file import PageFile, check, check_integrity
 from ..driver import Connection
 from ..errors import Error, Interrupted, ProgrammingError, Refused
 from ..storage.header import SCHEMA_VERSION
-from ..storage.pages import Sizes
+from ..storage.pages import SizeCollector
 from ..storage.source import PIECE
 from ..system import small_files
 from ..system.atomic_file import Draft, close, explained
 from ..system.interrupts import look
-from ..system.progress import Progress
+from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
 from .dump import fetch, no_database
 from .followers import Followers
@@ -58,7 +58,9 @@ class Manifest:
     dqshell: str
 
 
-def publish(main: Draft, note: Draft, progress: Progress, database: str, node: str, role: str, at: float) -> Manifest:
+def publish(
+    main: Draft, note: Draft, progress: ReportProgress, database: str, node: str, role: str, at: float
+) -> Manifest:
     """Give a backup and its manifest, which is written into `note`, their names. `at`: its time, in seconds since 1970.
 
     Raises Error; then neither has a name.
@@ -79,7 +81,7 @@ def back_up(
     path: str,
     *,
     role: str,
-    progress: Progress,
+    progress: ReportProgress,
     leader_of: Target | None = None,
     followers: Followers | None = None,
 ) -> Manifest:
@@ -121,7 +123,7 @@ def _private(path: str) -> BinaryIO:
         return open(path, "x+b", opener=lambda path, flags: os.open(path, flags, 0o600))
 
 
-def _merge(path: str, progress: Progress) -> None:
+def _merge(path: str, progress: ReportProgress) -> None:
     """Merge the WAL into the main file, and remove it. Raises Error."""
     try:
         with closing(sqlite3.connect(path, isolation_level=None)) as connection:
@@ -136,7 +138,7 @@ def _merge(path: str, progress: Progress) -> None:
         raise Error(f"the copy cannot be used: {error}", advice="`dump` takes the files as they are.") from None
 
 
-class _Extraction(Sizes):
+class _Extraction(SizeCollector):
     """Writes the pages of one database to a file."""
 
     def __init__(self, database: str, file: BinaryIO) -> None:
@@ -157,7 +159,7 @@ class _Extraction(Sizes):
             self.copy.write(number, page)
 
 
-def extract(place: DataPlace, database: str, path: str, progress: Progress) -> tuple[Manifest, DataDirectory]:
+def extract(place: DataPlace, database: str, path: str, progress: ReportProgress) -> tuple[Manifest, DataDirectory]:
     """Copy a database from a data directory to the file `path`, with a manifest. The node may run.
 
     Returns also what was found in the directory. Raises Refused if a file exists, and Error if the directory does not
@@ -220,7 +222,7 @@ def has_manifest(path: str) -> bool:
     return True
 
 
-def verify(path: str, progress: Progress) -> Manifest:
+def verify(path: str, progress: ReportProgress) -> Manifest:
     """Compare a backup with its manifest, and let SQLite check it. Returns the manifest. Raises Error if anything is
     wrong."""
     manifest = read_manifest(path)
@@ -237,7 +239,7 @@ def verify(path: str, progress: Progress) -> Manifest:
     return manifest
 
 
-def _measured(path: str, progress: Progress) -> tuple[int, str]:
+def _measured(path: str, progress: ReportProgress) -> tuple[int, str]:
     """The size of a file in bytes, and its SHA-256 in hex. Raises Error."""
     digest = sha256()
     size = 0

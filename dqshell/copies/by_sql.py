@@ -13,9 +13,9 @@ from typing import Any, BinaryIO
 
 from ..driver import Connection
 from ..driver.quirks.shrinking import when_unlocked
-from ..driver.sessions.snapshot_reads import Frozen, Query
+from ..driver.sessions.snapshot_reads import Frozen, SnapshotQuery
 from ..errors import Error, ProgrammingError
-from ..sqltext.statement import fold, quoted
+from ..sqltext.quoting import fold, quoted
 from ..system.interrupts import look
 from ..wire.rows import Rows
 from ..wire.values import Params
@@ -25,11 +25,11 @@ _AT_ONCE = 8 * _WIDE  # pages in a result; an interrupt waits for its end
 _PAGES = "WITH RECURSIVE s(n) AS (SELECT ?1 UNION ALL SELECT n + {0} FROM s WHERE n + {0} <= ?2) SELECT {1} FROM s"
 _PAGE = "(SELECT data FROM sqlite_dbpage WHERE pgno = n + {number}) AS _"
 _FROZEN_PAGE = "(SELECT c0 FROM {table} WHERE rowid = n + {number}) AS _"
-_ALL_PAGES = Query("SELECT data FROM sqlite_dbpage", 1)
-_SIZE = Query("SELECT * FROM pragma_page_count, pragma_page_size", 2)
+_ALL_PAGES = SnapshotQuery("SELECT data FROM sqlite_dbpage", 1)
+_SIZE = SnapshotQuery("SELECT * FROM pragma_page_count, pragma_page_size", 2)
 
 _SETTINGS = ("encoding", "page_size", "auto_vacuum", "user_version", "application_id", "schema_version")
-_ALL_SETTINGS = Query("SELECT * FROM " + ", ".join(f"pragma_{name}" for name in _SETTINGS), len(_SETTINGS))
+_ALL_SETTINGS = SnapshotQuery("SELECT * FROM " + ", ".join(f"pragma_{name}" for name in _SETTINGS), len(_SETTINGS))
 _OBJECTS = "SELECT type, name, tbl_name, rootpage, sql FROM sqlite_master ORDER BY rowid"
 _ROWIDS = ("_rowid_", "rowid", "oid")
 
@@ -38,7 +38,7 @@ _ROWIDS = ("_rowid_", "rowid", "oid")
 _SELECTED = "CASE typeof({0}) WHEN 'text' THEN hex({0}) ELSE {0} END AS _"
 _INSERTED = "CASE typeof(?{0}) WHEN 'text' THEN CAST(from_hex(?{0}) AS TEXT) ELSE ?{0} END"
 
-Freeze = Callable[[Sequence[Query], object], Frozen | None]
+Freeze = Callable[[Sequence[SnapshotQuery], object], Frozen | None]
 """`driver.frozen.freeze` for the leader and the database at hand."""
 
 
@@ -135,14 +135,14 @@ class _RowCopy:
                 objects, columns, queries = self._plan()
                 self._make(leader, objects, columns, [query.sql for query in queries])
 
-    def _plan(self) -> tuple[list[Any], dict[str, list[str]], list[Query]]:
+    def _plan(self) -> tuple[list[Any], dict[str, list[str]], list[SnapshotQuery]]:
         """The rows of the schema, the columns of each table, and the queries: for the settings, and for each table."""
         objects = _ask(self._leader, _OBJECTS)
         names = [name for kind, name, _, root, _ in objects if kind == "table" and root]
         names.sort(key=lambda name: name == "sqlite_sequence")  # other INSERTs change it
         columns = {name: self._columns(name) for name in names}
         queries = [
-            Query(f"SELECT {', '.join(map(_SELECTED.format, own))} FROM main.{quoted(name)}", len(own))
+            SnapshotQuery(f"SELECT {', '.join(map(_SELECTED.format, own))} FROM main.{quoted(name)}", len(own))
             for name, own in columns.items()
         ]
         return objects, columns, [_ALL_SETTINGS, *queries]

@@ -46,7 +46,7 @@ from ..errors import (
 from ..storage.header import MAGIC
 from ..system.atomic_file import Draft, cannot, explained
 from ..system.interrupts import sleep
-from ..system.progress import PREPARING, Progress
+from ..system.progress import PREPARING, ReportProgress
 from ..wire.messages import Failure, QuerySql
 from .by_sql import copy_pages, copy_rows, sends_pages
 from .followers import Followers
@@ -61,7 +61,7 @@ def dump(
     connection: Connection,
     database: str,
     directory: str,
-    progress: Progress,
+    progress: ReportProgress,
     leader_of: Target | None = None,
     replace: bool = False,
     unsafe: bool = False,
@@ -95,7 +95,7 @@ def fetch(
     database: str,
     main: BinaryIO,
     wal: BinaryIO,
-    progress: Progress,
+    progress: ReportProgress,
     leader_of: Target | None = None,
     begun: Callable[[], object] = bool,
     *,
@@ -135,7 +135,7 @@ def fetch(
     return sizes
 
 
-def _confirm_leader(connection: Connection, cluster: Target, progress: Progress) -> None:
+def _confirm_leader(connection: Connection, cluster: Target, progress: ReportProgress) -> None:
     """Make sure that the node leads, so that its log has everything committed before.
 
     Voters may need a moment to answer. Raises NotLeader after `cluster.wait` seconds, or when the leadership is lost.
@@ -193,7 +193,7 @@ class _Copy:
         connection: Connection,
         database: str,
         files: tuple[BinaryIO, BinaryIO],
-        progress: Progress,
+        progress: ReportProgress,
         begun: Callable[[], object],
         followers: Followers | None,
     ) -> None:

@@ -37,8 +37,9 @@ from ..errors import (
     Refused,
     TransactionLost,
 )
-from ..sqltext.statement import Statement, quoted
-from ..system.progress import Progress
+from ..sqltext.quoting import quoted
+from ..sqltext.statement import Statement
+from ..system.progress import ReportProgress
 from .sqlite_file import SqliteFile, StoredTable
 from .trial import not_made, try_schema
 
@@ -130,7 +131,7 @@ class Restore:
         self.in_batches = source.size > LARGEST
         self._plain = session
         self._session = _WithoutForeignKeys(session)
-        self._progress: Progress = str
+        self._progress: ReportProgress = str
         self._told = 0.0
         self._done = 0  # rows that were read
         self._applied = self._doubtful = 0  # rows in batches: committed, and possibly committed
@@ -166,7 +167,7 @@ class Restore:
             try_schema(leader, tables + [sql for _, sql in self.source.indexes], self.source.path, self.database)
         return True
 
-    def carry_out(self, progress: Progress) -> int:
+    def carry_out(self, progress: ReportProgress) -> int:
         """Restore the file. Returns the number of rows. Raises Error; for a single transaction, its outcome is that of
         the whole restore."""
         self._progress = progress

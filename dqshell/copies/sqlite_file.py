@@ -13,10 +13,10 @@ from ..driver.bulk.insert import MAX_PARAMS
 from ..driver.quirks.typed_values import Fitted, needs_fitting
 from ..driver.sessions.exactly_once.token import TABLE
 from ..errors import DataError, Error
-from ..sqltext.statement import fold, quoted
+from ..sqltext.quoting import fold, quoted
 from ..storage.header import JOURNAL_MODE, MAGIC
 from ..system.atomic_file import explained
-from ..system.progress import Progress
+from ..system.progress import ReportProgress
 
 Result = TypeVar("Result")
 
@@ -54,7 +54,7 @@ class SqliteFile:
     It is read as of one moment, and never written. Use it as a context manager. Raises Error.
     """
 
-    def __init__(self, path: str, progress: Progress) -> None:
+    def __init__(self, path: str, progress: ReportProgress) -> None:
         self.path = path
         self._connection = _open(path)
         self.size = 0
@@ -92,7 +92,7 @@ class SqliteFile:
                 ]
             yield rows
 
-    def check_values(self, progress: Progress) -> None:
+    def check_values(self, progress: ReportProgress) -> None:
         """Raise DataError, which names the row, for a value that cannot be restored.
 
         The protocol cannot transfer a text with a NUL, and some columns accept only some values (see typed_values.py).

@@ -11,7 +11,7 @@ from time import gmtime, strftime
 from ..cluster.node import View
 from ..products import Product
 from ..storage.names import METADATA
-from ..system.progress import Progress
+from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
 from .data_owner import CLUSTER, INFO, owner_of, product_of, why_running
 from .data_places import DataPlace
@@ -22,7 +22,7 @@ _LOG = r".*/\(open\|snapshot\|[0-9]+\)-[^/]*"  # the files of a log, for find(1)
 
 
 def causes(
-    place: DataPlace, asked: View | None, named: Product | None, library: Callable[[], str], progress: Progress
+    place: DataPlace, asked: View | None, named: Product | None, library: Callable[[], str], progress: ReportProgress
 ) -> Iterator[str]:
     """Yield a text for each cause, with its cure; none if the directory's node answers. Raises OSError.
 

@@ -14,9 +14,9 @@ from ..storage.damage import Finding
 from ..storage.directory import DataDirectory, Position, read_directory
 from ..storage.files import Folder
 from ..storage.names import LOCK
-from ..storage.pages import Sizes
+from ..storage.pages import SizeCollector
 from ..storage.start import Start
-from ..system.progress import Progress
+from ..system.progress import ReportProgress
 from .app_files import check_app_files, check_both_missing, unknown_files
 from .data_owner import Owner, owner_of, product_of, steady, why_running
 from .data_places import DataPlace
@@ -58,7 +58,7 @@ class Inspection:
 
 
 def inspect(
-    place: DataPlace, library: Callable[[], str] = str, progress: Progress = str, cluster: str | None = None
+    place: DataPlace, library: Callable[[], str] = str, progress: ReportProgress = str, cluster: str | None = None
 ) -> Inspection:
     """Inspect a directory. `library`: returns the version of libdqlite on this machine, or "". `cluster`: the product
     that the user named.
@@ -68,7 +68,7 @@ def inspect(
     owner = owner_of(place.files)
     with steady(place.files) as (files, reason), closing(Copies()) as copies:
         # The databases of a running node are not copied for SQLite, because that could slow it.
-        sizes = Sizes() if reason else copies
+        sizes = SizeCollector() if reason else copies
         found = read_directory(files, sizes) if reason else read_and_check(files, copies, progress)
         member = own_member(found, owner)
         explain = Diagnostician(found, member, place.shown)
@@ -104,7 +104,7 @@ def inspect(
     return Inspection(place, found, member, running, reason, sizes.bytes, damage, notes, start, owner.names)
 
 
-def read_and_check(files: Folder, copies: Copies, progress: Progress) -> DataDirectory:
+def read_and_check(files: Folder, copies: Copies, progress: ReportProgress) -> DataDirectory:
     """Read a directory, and let SQLite check `copies` of its databases. Adds a finding for each damaged one.
 
     Checksums do not show if a node wrote wrong data. libdqlite 1.17.0 to 1.18.1 does that if there are several

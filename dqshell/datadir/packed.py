@@ -11,11 +11,11 @@ from typing import BinaryIO
 from ..errors import Error, reason_of
 from ..storage.damage import entries
 from ..storage.files import Folder
-from ..storage.names import META, Closed, SnapshotName, closed_segments, complete_snapshots, runs, snapshot_names
+from ..storage.names import META, ClosedSegment, SnapshotName, closed_segments, complete_snapshots, runs, snapshot_names
 from ..storage.source import ByteSource
 from ..system.shell_command import shell_command
 from .file_times import plausible
-from .packed_file import Head, Mark, read_head, unpack, unpack_as_needed
+from .packed_file import FileHeader, Mark, read_head, unpack, unpack_as_needed
 
 SUFFIX = ".packed"
 
@@ -70,7 +70,7 @@ class PackedFolder(Folder):
         """Whether there are entries before this one, without a gap between them."""
         return any(run[0].first < first <= run[-1].last + 1 for run in self.runs())
 
-    def _choose(self, runs: list[list[Closed]]) -> int:
+    def _choose(self, runs: list[list[ClosedSegment]]) -> int:
         """Which run has the entries."""
         return max([at for at, run in enumerate(runs) if run[0].first <= self._range[1]], default=0)
 
@@ -118,7 +118,7 @@ class PackedFolder(Folder):
         """The bytes of a file's content."""
         return self.head(name).size
 
-    def head(self, name: str) -> Head:
+    def head(self, name: str) -> FileHeader:
         """Raises OSError, also if it is damaged."""
         with super().open(name + SUFFIX) as file:
             try:
@@ -126,22 +126,22 @@ class PackedFolder(Folder):
             except OSError as error:
                 raise OSError(f"{name}{SUFFIX}: {reason_of(error)}") from None
 
-    def segments(self) -> list[Closed]:
+    def segments(self) -> list[ClosedSegment]:
         """All segments, without those whose entries a longer one has, too."""
-        found: list[Closed] = []
+        found: list[ClosedSegment] = []
         for one in sorted(closed_segments(self._packed()), key=lambda one: (one.first, -one.last)):
             if not found or one.last > found[-1].last:
                 found.append(one)
         return found
 
-    def runs(self) -> list[list[Closed]]:
+    def runs(self) -> list[list[ClosedSegment]]:
         """The segments, without a gap between those of each run.
 
         If a node had only a snapshot, the last run is a segment without entries and without a file.
         """
         segments, snapshots = self.segments(), self.snapshots()
         if snapshots and snapshots[-1].index > (segments[-1].last if segments else 0):
-            segments.append(Closed(snapshots[-1].index + 1, snapshots[-1].index, ""))
+            segments.append(ClosedSegment(snapshots[-1].index + 1, snapshots[-1].index, ""))
         return runs(segments)
 
     def snapshots(self) -> list[SnapshotName]:
@@ -163,7 +163,7 @@ class PackedFolder(Folder):
         at = bisect_left(list(times.values()), time)
         return list(times)[at] if at < len(times) else LAST
 
-    def times(self, segments: Iterable[Closed]) -> dict[int, float]:
+    def times(self, segments: Iterable[ClosedSegment]) -> dict[int, float]:
         """The times by which some entries of these segments were written, without those of a wrong clock."""
         found = {}
         for segment in segments:
@@ -171,6 +171,6 @@ class PackedFolder(Folder):
                 found.update({mark.entry: mark.time for mark in self.marks(segment.file)})
         return dict(zip(found, plausible(list(found.values())), strict=True))
 
-    def bases(self, run: Sequence[Closed]) -> list[SnapshotName]:
+    def bases(self, run: Sequence[ClosedSegment]) -> list[SnapshotName]:
         """The snapshots that this run continues."""
         return [one for one in self.snapshots() if run[0].first - 1 <= one.index <= run[-1].last]

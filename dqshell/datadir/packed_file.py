@@ -62,7 +62,7 @@ class Mark:
 
 
 @dataclass(frozen=True)
-class Head:
+class FileHeader:
     """The first lines of a file. `size`: the bytes of its content. `outline` and `parts` may be empty."""
 
     version: int
@@ -157,7 +157,7 @@ def _decompressed(file: BinaryIO) -> Iterator[bytes]:
 class _Unpacking(RawIOBase):
     """The content of a file with checksums for its parts."""
 
-    def __init__(self, file: BinaryIO, head: Head) -> None:
+    def __init__(self, file: BinaryIO, head: FileHeader) -> None:
         self._head = head
         self._parts = _decompressed(file)
         self._content = scratch_file() if head.size > _IN_MEMORY else BytesIO()
@@ -191,7 +191,7 @@ class _Unpacking(RawIOBase):
         return len(data)
 
 
-def read_head(file: BinaryIO) -> Head:
+def read_head(file: BinaryIO) -> FileHeader:
     """Read the first lines. Raises OSError, also if they are damaged."""
     first = file.readline(100)
     try:
@@ -206,7 +206,7 @@ def read_head(file: BinaryIO) -> Head:
         marks = [Mark(int(entry), float(time), *map(int, rest)) for entry, time, *rest in map(bytes.split, lines)]
     except (ValueError, TypeError):
         raise OSError("it is damaged: its first lines are wrong") from None
-    return Head(version, size, marks, outline, parts)
+    return FileHeader(version, size, marks, outline, parts)
 
 
 def _take(lines: list[bytes], word: bytes) -> bytes:

@@ -11,10 +11,10 @@ from urllib.parse import quote
 
 from ..errors import Error, Interrupted
 from ..storage.header import JOURNAL_MODE, database_size
-from ..storage.pages import Sizes
+from ..storage.pages import SizeCollector
 from ..system.atomic_file import free_space, scratch_directory
 from ..system.interrupts import forget
-from ..system.progress import Progress
+from ..system.progress import ReportProgress
 
 _MOST_PAGES = 0xFFFFFFFE
 _MOST_FILES = 200
@@ -70,7 +70,7 @@ class PageFile:
         os.pwrite(self.file.fileno(), b"\1\1", JOURNAL_MODE)
 
 
-class Copies(Sizes):
+class Copies(SizeCollector):
     """Collects all databases in temporary files, so that SQLite can check them.
 
     Uses at most half of the free disk space. `complete`: that was enough.
@@ -112,7 +112,7 @@ class Copies(Sizes):
             self.budget -= one.end - before
             self.complete = self.budget > 0
 
-    def find_flaws(self, progress: Progress) -> dict[str, str]:
+    def find_flaws(self, progress: ReportProgress) -> dict[str, str]:
         """SQLite's first finding for each damaged database. Raises Interrupted."""
         found = {}
         for database, one in self.files.items():
@@ -140,7 +140,7 @@ class Copies(Sizes):
             one.file.close()
 
 
-def check(path: str, progress: Progress) -> None:
+def check(path: str, progress: ReportProgress) -> None:
     """Let SQLite check a file that nothing writes to. Raises Error."""
     try:
         with closing(open_database(path, "mode=ro&immutable=1")) as connection:
@@ -149,13 +149,13 @@ def check(path: str, progress: Progress) -> None:
         raise Error(f"{path}: {error}") from None
 
 
-def check_integrity(connection: sqlite3.Connection, path: str, progress: Progress) -> None:
+def check_integrity(connection: sqlite3.Connection, path: str, progress: ReportProgress) -> None:
     """Let SQLite check the file. Raises Error with its findings, Interrupted, sqlite3.Error."""
     if found := find_flaws(connection, progress, "integrity_check(10)"):
         raise Error(f"{path} fails SQLite's integrity check: {'; '.join(found)}")
 
 
-def find_flaws(connection: sqlite3.Connection, progress: Progress, check: str) -> list[str]:
+def find_flaws(connection: sqlite3.Connection, progress: ReportProgress, check: str) -> list[str]:
     """SQLite's findings. `check`: the PRAGMA that does the check. Raises Interrupted, sqlite3.Error."""
 
     def tell() -> bool:

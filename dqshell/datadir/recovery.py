@@ -18,7 +18,7 @@ from ..storage.configuration import StoredMember
 from ..storage.directory import DataDirectory
 from ..storage.recovery import recover_log
 from ..system.atomic_file import explained
-from ..system.progress import Progress
+from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
 from . import recover_directory
 from .app_files import JOIN, address_line, belongs_to_app, new_app_files
@@ -121,7 +121,7 @@ class Recovery:
             return new_app_files(target.found.files, self.after) if belongs_to_app(target.found, target.owner) else {}
 
 
-def read_home(place: DataPlace, progress: Progress = str) -> Home:
+def read_home(place: DataPlace, progress: ReportProgress = str) -> Home:
     """Read a data directory. Raises Error."""
     owner = owner_of(place.files)
     with explained("read", place.shown, sudo=True), closing(Copies()) as copies:

@@ -11,15 +11,14 @@ from typing import NamedTuple
 
 from ..driver import Session
 from ..driver.sessions.exactly_once.token import TABLE
-from ..driver.sessions.snapshot_reads import FrozenReader, Query
+from ..driver.sessions.snapshot_reads import FrozenReader, SnapshotQuery
 from ..errors import InterfaceError, ProgrammingError
 from ..output.console import Console, safe
 from ..render.literals import Insert
 from ..render.settings import Settings
-from ..render.values import text_literal
 from ..sql.reading import one_moment
 from ..sql.schema import closed
-from ..sqltext.statement import quoted
+from ..sqltext.quoting import quoted, text_literal
 from .nul_texts import WholeTexts
 
 
@@ -61,9 +60,9 @@ class SqlDump:
             with one_moment(self._session):
                 self._write_all(self._parts(), None)
 
-    def _plan(self) -> list[Query]:
+    def _plan(self) -> list[SnapshotQuery]:
         self._planned = list(self._parts())
-        return [Query(part.sql, len(part.columns)) for part in self._planned if isinstance(part, _Rows)]
+        return [SnapshotQuery(part.sql, len(part.columns)) for part in self._planned if isinstance(part, _Rows)]
 
     def _write_all(self, parts: Iterable[_Part], frozen: FrozenReader | None) -> None:
         queries = iter(frozen.queries if frozen else ())

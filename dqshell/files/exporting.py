@@ -10,12 +10,13 @@ from io import BufferedWriter, TextIOWrapper
 from typing import IO
 
 from ..driver import Session
-from ..driver.sessions.snapshot_reads import Query
+from ..driver.sessions.snapshot_reads import SnapshotQuery
 from ..errors import Cancelled, InterfaceError, Interrupted
 from ..output.output_file import packer
 from ..render.renderer import Page, Write, open_renderer
 from ..render.settings import Settings
-from ..sqltext.statement import Statement, quoted
+from ..sqltext.quoting import quoted
+from ..sqltext.statement import Statement
 from ..system.atomic_file import Draft, explained
 from ..system.environment import Writer
 from ..system.interrupts import look
@@ -71,7 +72,7 @@ def export(
     if not (statement.reads and statement.yields_rows):
         raise InterfaceError("only a query that changes nothing can be exported")
     names = (session.run(f"SELECT * FROM ({statement.sql}\n) LIMIT 0").columns or []) if is_table else []
-    frozen = session.freeze(lambda: [Query(statement.sql, len(names))]) if may_freeze else None
+    frozen = session.freeze(lambda: [SnapshotQuery(statement.sql, len(names))]) if may_freeze else None
     with frozen or nullcontext():
         whole = WholeTexts(frozen or session, frozen.queries[0] if frozen else statement.sql, names)
         _write_rows(whole, settings, write, tell)

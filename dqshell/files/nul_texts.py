@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ..driver import Result, Session, Value
-from ..sqltext.statement import quoted
+from ..sqltext.quoting import quoted
 
 if TYPE_CHECKING:
     from ..driver.sessions.snapshot_reads import FrozenReader

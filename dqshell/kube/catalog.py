@@ -10,9 +10,9 @@ from difflib import get_close_matches
 from functools import cached_property
 
 from ..errors import InterfaceError, ProgrammingError
-from .kine import END, Head, Kine
+from .kine import END, Kine, NewestRow
 from .protobuf import Object, Undecodable
-from .resources import BUILT_IN, DEFINITIONS, INTERNAL, ROOT, Key, Resource, resource_at, split
+from .resources import BUILT_IN, DEFINITIONS, INTERNAL, ROOT, ObjectKey, Resource, resource_at, split
 from .values import LARGEST, decode, dig, peek, records, too_large
 
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
@@ -24,14 +24,14 @@ _VERSION = re.compile(r"v(\d{1,9})(?:(alpha|beta)(\d{1,9}))?")
 class Stored:
     """An object in the table. If it cannot be read, `object` is empty, and `problem` says why. `lacks`: see Decoded."""
 
-    key: Key
-    head: Head
+    key: ObjectKey
+    head: NewestRow
     object: Object
     lacks: str = ""
     problem: Undecodable | None = None
 
 
-class Catalog:
+class ObjectCatalog:
     """Everything raises Error."""
 
     def __init__(self, kine: Kine) -> None:
@@ -91,7 +91,7 @@ class Catalog:
         elif resource and namespace:
             prefix += f"{namespace}/"
 
-        def is_wanted(head: Head) -> bool:
+        def is_wanted(head: NewestRow) -> bool:
             key = split(head.name)
             return key is not None and namespace in (None, key.namespace) and bool(resource or key.path not in INTERNAL)
 
@@ -103,9 +103,9 @@ class Catalog:
         if row is None or split(key) is None:
             return None
         size = len(row.value)
-        return self._stored(Head(key, row.id, False, row.lease, size, 1, size), row.value)
+        return self._stored(NewestRow(key, row.id, False, row.lease, size, 1, size), row.value)
 
-    def _stored(self, head: Head, value: bytes) -> Stored:
+    def _stored(self, head: NewestRow, value: bytes) -> Stored:
         key = split(head.name)
         assert key is not None
         try:

@@ -10,11 +10,11 @@ from itertools import islice
 from typing import Any
 
 from .catalog import HIDDEN, is_secret, is_sensitive
-from .clock import Clock
+from .clock import RevisionClock
 from .kine import Kine, Row
 from .protobuf import Object, Undecodable
-from .resources import FLEETING, INTERNAL, Key, Resource, split
-from .values import Reader, dig, records, seconds
+from .resources import FLEETING, INTERNAL, ObjectKey, Resource, split
+from .values import ValueDecoder, dig, records, seconds
 
 CREATED, CHANGED, DELETED = "created", "changed", "deleted"
 
@@ -47,7 +47,7 @@ class ObjectChange:
     revision: int
     time: float | None
     change: str
-    key: Key
+    key: ObjectKey
     by: str
     differences: list[Difference]
     note: str
@@ -140,7 +140,7 @@ class Choice:
         if self.resources:
             is_there = self.namespace in (None, key.namespace) or not key.namespace
             return is_there and any(key.path == one.path for one in self.resources)
-        is_there = self.namespace in (None, key.namespace) or key == Key("namespaces", "", self.namespace or "")
+        is_there = self.namespace in (None, key.namespace) or key == ObjectKey("namespaces", "", self.namespace or "")
         return is_there and (self.everything or key.path not in FLEETING | INTERNAL)
 
     def rows(self, kine: Kine, last: int | None) -> Iterator[Row]:
@@ -155,7 +155,7 @@ class Choice:
 
 def changes(kine: Kine, rows: Iterable[Row], shows_secrets: bool) -> Iterator[ObjectChange]:
     """Yield what these rows did. Raises Error."""
-    clock, reader = Clock(kine), Reader()
+    clock, reader = RevisionClock(kine), ValueDecoder()
     for row in rows:
         key = split(row.name)
         assert key is not None

@@ -41,7 +41,7 @@ def nearest_tick(kine: Kine, revision: int, step: int) -> Tick | None:
     return None
 
 
-class Clock:
+class RevisionClock:
     """Estimates times. It is fastest for revisions that are close to each other."""
 
     def __init__(self, kine: Kine) -> None:

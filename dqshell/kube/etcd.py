@@ -23,7 +23,7 @@ from ..errors import (
     reason_of,
 )
 from ..system.interrupts import look
-from .kine import Head, Kine
+from .kine import Kine, NewestRow
 from .values import LARGEST, dig, too_large
 
 _KEYS, _BYTES = 100, 700_000  # in one transaction; by default, etcd takes 128 operations and 1.5 MiB
@@ -37,7 +37,7 @@ class _Rejected(Error):
 
 
 @dataclass
-class Copied:
+class EtcdCopy:
     """`revision`: etcd's after the copy."""
 
     keys: int = 0
@@ -98,7 +98,7 @@ class Etcd:
         answer = self._ask("kv/range", {"key": _encoded(b"\0"), "range_end": _encoded(b"\0"), "count_only": True})
         return int(answer.get("count", 0)), int(dig(answer, "header", "revision") or 0)
 
-    def copy(self, kine: Kine, progress: Callable[[str], None]) -> Copied:
+    def copy(self, kine: Kine, progress: Callable[[str], None]) -> EtcdCopy:
         """Raises an Error that says how many keys were copied."""
         try:
             present, _ = self._count()
@@ -106,7 +106,7 @@ class Etcd:
             raise NodeUnreachable(f"cannot reach etcd: {error.message}") from None
         if present:
             raise Refused(f"etcd at {self.url} is not empty: it has {present:,} keys", advice=_START_OVER)
-        copied = Copied()
+        copied = EtcdCopy()
         try:
             leases = {0: "0"}
             for batch in _batches(kine):
@@ -125,7 +125,7 @@ class Etcd:
             raise PartlyDone(f"{copied.keys:,} keys were copied, but etcd has {present:,}", advice=_START_OVER)
         return copied
 
-    def _put(self, batch: list[tuple[Head, bytes]], leases: dict[int, str]) -> None:
+    def _put(self, batch: list[tuple[NewestRow, bytes]], leases: dict[int, str]) -> None:
         puts = [
             {"key": _encoded(head.name.encode("utf-8", "surrogateescape")), "value": _encoded(value)}
             | {"lease": leases[head.lease]}
@@ -137,8 +137,8 @@ class Etcd:
             raise _Rejected(f"another program writes to etcd at {self.url}")
 
 
-def _batches(kine: Kine) -> Iterator[list[tuple[Head, bytes]]]:
-    batch: list[tuple[Head, bytes]] = []
+def _batches(kine: Kine) -> Iterator[list[tuple[NewestRow, bytes]]]:
+    batch: list[tuple[NewestRow, bytes]] = []
     size = 0
     for head, value in kine.with_values(head for head in kine.heads("/") if head.name != _HEALTH):
         if head.size > LARGEST:
@@ -152,7 +152,7 @@ def _batches(kine: Kine) -> Iterator[list[tuple[Head, bytes]]]:
         yield batch
 
 
-def _unfinished(error: Cancelled | Error, copied: Copied) -> Error:
+def _unfinished(error: Cancelled | Error, copied: EtcdCopy) -> Error:
     done = f"etcd is incomplete, with {copied.keys:,} keys"
     if isinstance(error, OutcomeUnknown):
         return OutcomeUnknown(f"{error.message}; {done} or more", advice=_START_OVER)

@@ -7,7 +7,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from ..errors import Refused
-from ..sqltext.statement import Statement, fold, unquoted
+from ..sqltext.quoting import fold, unquoted
+from ..sqltext.statement import Statement
 from ..sqltext.tokens import read_tokens
 from .kine import is_kine
 

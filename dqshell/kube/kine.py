@@ -23,7 +23,7 @@ END = "\U0010ffff"  # after the last key with any prefix
 _Item = TypeVar("_Item")
 
 
-class Head(NamedTuple):
+class NewestRow(NamedTuple):
     """The newest row of a key, without its value of `size` bytes; and the number and bytes of all rows of the key."""
 
     name: str
@@ -104,21 +104,23 @@ class Kine:
         found: str | None = self.query("SELECT min(name) FROM kine WHERE name >= ? AND name < ?", least, below)[0][0]
         return found
 
-    def heads(self, prefix: str = "") -> Iterator[Head]:
+    def heads(self, prefix: str = "") -> Iterator[NewestRow]:
         """Yield each key with this prefix, in order, also the deleted ones."""
         after, comparison, end = prefix, ">=", prefix + END
         while True:
             among = f"FROM kine WHERE name {comparison} ? AND name < ?"
             beyond = self.query(f"SELECT name {among} ORDER BY name LIMIT 1 OFFSET {_ROWS}", after, end)
             edge = beyond[0][0] if beyond else end
-            yield from map(Head._make, self.query(f"SELECT {_HEAD} {among} GROUP BY name ORDER BY name", after, edge))
+            yield from map(
+                NewestRow._make, self.query(f"SELECT {_HEAD} {among} GROUP BY name ORDER BY name", after, edge)
+            )
             if not beyond:
                 return
             if head := self.head(edge):  # it may have any number of rows
                 yield head
             after, comparison = edge, ">"
 
-    def head(self, name: str) -> Head | None:
+    def head(self, name: str) -> NewestRow | None:
         newest, rows, size, below = None, 0, 0, 2**63 - 1
         while True:
             ids = "FROM kine WHERE name = ? AND id < ?"
@@ -126,7 +128,7 @@ class Kine:
             least = beyond[0][0] if beyond else 0
             [row] = self.query(f"SELECT {_HEAD} {ids} AND id >= ?", name, below, least)
             if row[5]:
-                newest, rows, size = newest or Head(*row), rows + row[5], size + row[6]
+                newest, rows, size = newest or NewestRow(*row), rows + row[5], size + row[6]
             if not beyond:
                 return newest and newest._replace(rows=rows, bytes=size)
             below = least
@@ -141,7 +143,7 @@ class Kine:
         found = self.latest(name)
         return None if found is None or found.deleted else found
 
-    def with_values(self, heads: Iterable[Head]) -> Iterator[tuple[Head, bytes]]:
+    def with_values(self, heads: Iterable[NewestRow]) -> Iterator[tuple[NewestRow, bytes]]:
         """Yield the keys that are not deleted, with their values."""
         for some in _batches((head, head.size) for head in heads if not head.deleted):
             values = dict(map(tuple, self._by_ids(f"id, {_value('value')}", [head.id for head in some])))

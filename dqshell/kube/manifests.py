@@ -15,7 +15,7 @@ from ..errors import Error, Refused, reason_of
 from .catalog import LAST_APPLIED, Stored
 from .printing import as_yaml
 from .protobuf import Object
-from .resources import DEFINITIONS, FLEETING, Key
+from .resources import DEFINITIONS, FLEETING, ObjectKey
 from .values import dig, is_being_deleted, records
 
 DEFINITIONS_FILE = f"1-{DEFINITIONS.plural}.yaml"
@@ -72,7 +72,7 @@ class Exported:
     problems: list[str] = field(default_factory=list)
 
 
-def why_left_out(key: Key, found: Object, selecting: set[tuple[str, str]]) -> str:
+def why_left_out(key: ObjectKey, found: Object, selecting: set[tuple[str, str]]) -> str:
     """Why a new cluster must not get this object; "" if it should. `selecting`: the Services that have a selector."""
     labels, annotations = (dig(found, "metadata", name, of=dict) for name in ("labels", "annotations"))
     is_controlled = any(one.get("controller") for one in records(found, "metadata", "ownerReferences"))
@@ -134,7 +134,7 @@ def _remove(holder: Object, *names: str) -> None:
         holder.pop(name, None)
 
 
-def _file_name(key: Key) -> str:
+def _file_name(key: ObjectKey) -> str:
     stage = _STAGE_OF.get(key.resource.name, 4)
     return quote(f"{stage}-{key.namespace}{'_' * bool(key.namespace)}{key.resource.name}"[:240], safe="") + ".yaml"
 

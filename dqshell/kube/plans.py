@@ -12,14 +12,14 @@ from operator import itemgetter
 from ..errors import Error, Refused
 from ..system.shell_command import shell_command
 from ..wording import counted
-from .catalog import Catalog
-from .kine import Head, Kine, Row
+from .catalog import ObjectCatalog
+from .kine import Kine, NewestRow, Row
 from .protobuf import Object, Undecodable
-from .resources import BUILT_IN, DEFINITIONS, FLEETING, NAMESPACES, ROOT, SERVICES, Key, split
+from .resources import BUILT_IN, DEFINITIONS, FLEETING, NAMESPACES, ROOT, SERVICES, ObjectKey, split
 from .values import Encrypted, decode, dig, encryption, is_being_deleted, peek, records, without_deletion
-from .writing import CHANGE, CREATE, DELETE, Step
+from .writing import CHANGE, CREATE, DELETE, Write
 
-_Side = tuple[Head | None, bytes]
+_Side = tuple[NewestRow | None, bytes]
 
 _WORKLOADS = frozenset("pods controllers daemonsets deployments replicasets statefulsets cronjobs jobs".split())
 _OWN_NAMESPACE = NAMESPACES.key("", "kube-system")  # its uid stands for the cluster
@@ -35,25 +35,27 @@ class PartlyThere(Refused):
 
 
 @dataclass
-class Plan:
+class WritePlan:
     """`warnings`: what else will happen, or will not. `is_partial`: something that was asked for cannot be written."""
 
-    steps: list[Step] = field(default_factory=list)
+    steps: list[Write] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
     is_partial: bool = False
 
 
-def _key(name: str) -> Key:
+def _key(name: str) -> ObjectKey:
     key = split(name)
     assert key is not None
     return key
 
 
-def _lasting(heads: Iterable[Head], namespace: str | None) -> Iterator[Head]:
+def _lasting(heads: Iterable[NewestRow], namespace: str | None) -> Iterator[NewestRow]:
     """The keys of objects other than leases and events; with a namespace, those of it and in it."""
     for head in heads:
         key = split(head.name)
-        is_there = key and (namespace in (None, key.namespace) or key == Key(NAMESPACES.path, "", namespace or ""))
+        is_there = key and (
+            namespace in (None, key.namespace) or key == ObjectKey(NAMESPACES.path, "", namespace or "")
+        )
         if key and is_there and key.path not in FLEETING:
             yield head
 
@@ -63,19 +65,19 @@ class _Order:
     owner would replace a missing one."""
 
     def __init__(self) -> None:
-        self._steps: list[tuple[Step, str]] = []
+        self._steps: list[tuple[Write, str]] = []
         self._owners: dict[str, str] = {}  # by uid
 
-    def add(self, step: Step, found: Object) -> None:
+    def add(self, step: Write, found: Object) -> None:
         uid = dig(found, "metadata", "uid", of=str)
         self._steps.append((step, uid))
         for owner in records(found, "metadata", "ownerReferences"):
             self._owners[uid] = dig(owner, "uid", of=str)
 
-    def steps(self) -> list[Step]:
+    def steps(self) -> list[Write]:
         return [step for step, _ in sorted(self._steps, key=lambda one: self._rank(*one))]
 
-    def _rank(self, step: Step, uid: str) -> tuple[bool, bool, int, bool]:
+    def _rank(self, step: Write, uid: str) -> tuple[bool, bool, int, bool]:
         depth = 0
         while uid in self._owners and depth < 10:  # owners may form a circle
             uid, depth = self._owners[uid], depth + 1
@@ -86,12 +88,12 @@ class _Order:
 # Delete.
 
 
-def deletion(kine: Kine, name: str) -> Plan:
+def deletion(kine: Kine, name: str) -> WritePlan:
     """Raises Error."""
     key, row = _key(name), kine.living(name)
     if row is None:
         raise Error(f"{key} not found")
-    plan = Plan([Step(DELETE, name, len(row.value), row.id)])
+    plan = WritePlan([Write(DELETE, name, len(row.value), row.id)])
     found = peek(row.value)
     if finalizers := [*dig(found, "metadata", "finalizers", of=list), *dig(found, "spec", "finalizers", of=list)]:
         plan.warnings.append(f"these finalizers will not run: {', '.join(map(str, finalizers))}")
@@ -141,7 +143,7 @@ def _former(source: Kine, name: str, is_elsewhere: bool) -> _Former | None:
     return _Former(name, row.value, row.lease) if row and _is_active(row) else _before_deletion(source, name)
 
 
-def undeletion(kine: Kine, source: Kine, name: str, complete_after: Callable[[], int]) -> Plan:
+def undeletion(kine: Kine, source: Kine, name: str, complete_after: Callable[[], int]) -> WritePlan:
     """Bring back an object from `source`, which may be `kine` itself. A namespace brings what was deleted with it.
 
     `complete_after`: returns the revision after which the source has all rows. Raises Error.
@@ -195,9 +197,9 @@ def _contents(source: Kine, namespace: str, since: int) -> Iterator[_Former]:
             yield _Former(head.name, value, row.lease)
 
 
-def _creation(kine: Kine, formers: Iterable[_Former]) -> Plan:
-    plan, order = Plan(), _Order()
-    objects: dict[Key, Object] = {}
+def _creation(kine: Kine, formers: Iterable[_Former]) -> WritePlan:
+    plan, order = WritePlan(), _Order()
+    objects: dict[ObjectKey, Object] = {}
     for former in formers:
         key, value = _key(former.name), former.value
         if kine.living(former.name):
@@ -207,13 +209,13 @@ def _creation(kine: Kine, formers: Iterable[_Former]) -> Plan:
             if is_being_deleted(found):
                 value = without_deletion(value)
                 plan.warnings.append(f"{key} is known only from during its deletion, and may lack finalizers")
-            order.add(Step(CREATE, former.name, len(value), load=partial(bytes, value), lease=former.lease), found)
+            order.add(Write(CREATE, former.name, len(value), load=partial(bytes, value), lease=former.lease), found)
     plan.steps = order.steps()
-    plan.warnings += _obstacles(Catalog(kine), objects)
+    plan.warnings += _obstacles(ObjectCatalog(kine), objects)
     return plan
 
 
-def _is_sound(plan: Plan, key: Key, value: bytes) -> bool:
+def _is_sound(plan: WritePlan, key: ObjectKey, value: bytes) -> bool:
     """Whether the value may be written. A damaged one would make every list of its resource fail."""
     try:
         decode(value)
@@ -227,10 +229,10 @@ def _is_sound(plan: Plan, key: Key, value: bytes) -> bool:
     return True
 
 
-def _obstacles(catalog: Catalog, objects: dict[Key, Object]) -> Iterator[str]:
+def _obstacles(catalog: ObjectCatalog, objects: dict[ObjectKey, Object]) -> Iterator[str]:
     """Yield what admission would have noticed about these new objects, and what controllers will do to them."""
     uids = {dig(found, "metadata", "uid", of=str) for found in objects.values()}
-    taken: dict[str, Key] = {}
+    taken: dict[str, ObjectKey] = {}
     if any(key.path == SERVICES.path for key in objects):
         taken = {one: other.key for other in catalog.objects(SERVICES) for one in _addresses(other.object)}
     for key, found in objects.items():
@@ -249,7 +251,7 @@ def _obstacles(catalog: Catalog, objects: dict[Key, Object]) -> Iterator[str]:
             yield f"the objects of {key.name} do not come back with it; `dqshell kube restore` brings them"
 
 
-def _exists(catalog: Catalog, key: Key, owner: Object) -> bool:
+def _exists(catalog: ObjectCatalog, key: ObjectKey, owner: Object) -> bool:
     resource = catalog.of_kind(dig(owner, "apiVersion", of=str), dig(owner, "kind", of=str))
     if resource is None:
         return True  # the garbage collector leaves alone what it cannot look up
@@ -266,9 +268,9 @@ def _addresses(service: Object) -> list[str]:
 # Restore.
 
 
-def restoration(kine: Kine, source: Kine, namespace: str | None) -> Plan:
+def restoration(kine: Kine, source: Kine, namespace: str | None) -> WritePlan:
     """Make all objects, or one namespace, as they are in `source`. Raises Error."""
-    plan, order = Plan(), _Order()
+    plan, order = WritePlan(), _Order()
     wanted = 0
     for name, (now, old), (then, new) in _side_by_side(kine, source, namespace):
         wanted += then is not None
@@ -277,12 +279,12 @@ def restoration(kine: Kine, source: Kine, namespace: str | None) -> Plan:
         before, after = peek(old), peek(new)
         is_replaced = before and after and dig(before, "metadata", "uid") != dig(after, "metadata", "uid")
         if now and (is_replaced or not then):  # a uid never changes, so another object is deleted first
-            order.add(Step(DELETE, name, now.size, now.id), before)
+            order.add(Write(DELETE, name, now.size, now.id), before)
             now = None
         if then:
             size, seen = then.size + (now.size if now else 0), now.id if now else 0
             order.add(
-                Step(CHANGE if now else CREATE, name, size, seen, partial(_load, source, then), then.lease), after
+                Write(CHANGE if now else CREATE, name, size, seen, partial(_load, source, then), then.lease), after
             )
     if not wanted:
         what = f"no namespace {namespace}" if namespace else "no objects"
@@ -304,12 +306,12 @@ def _side_by_side(kine: Kine, source: Kine, namespace: str | None) -> Iterator[t
         yield name, found.get(kine, (None, b"")), found.get(source, (None, b""))
 
 
-def _load(source: Kine, head: Head) -> bytes:
+def _load(source: Kine, head: NewestRow) -> bytes:
     [(_, value)] = source.with_values([head])
     return value
 
 
-def _risks(kine: Kine, source: Kine, steps: list[Step]) -> Iterator[str]:
+def _risks(kine: Kine, source: Kine, steps: list[Write]) -> Iterator[str]:
     rows = [one.living(_OWN_NAMESPACE) for one in (kine, source)]
     if len({dig(peek(row.value), "metadata", "uid") for row in rows if row}) > 1:
         yield "the backup is from another cluster: its kube-system has another uid"

@@ -117,7 +117,7 @@ def resource_at(path: str) -> Resource:
     return BUILT_IN.get(path) or Resource(path, plural, group=group)
 
 
-class Key(NamedTuple):
+class ObjectKey(NamedTuple):
     """The parts of a key. `namespace` is "" for an object of the whole cluster."""
 
     path: str
@@ -137,7 +137,7 @@ class Key(NamedTuple):
         return f"{self.resource.name} {self.namespace}{'/' * bool(self.namespace)}{self.name}"
 
 
-def split(key: str) -> Key | None:
+def split(key: str) -> ObjectKey | None:
     """The parts of an object's key; None for other rows, such as the mark of compaction."""
     if not key.startswith(ROOT):
         return None
@@ -146,4 +146,4 @@ def split(key: str) -> Key | None:
         plural, _, rest = rest.partition("/")
         path = f"{path}/{plural}"
     namespace, _, name = rest.partition("/") if "/" in rest else ("", "", rest)
-    return Key(path, namespace, name) if name else None
+    return ObjectKey(path, namespace, name) if name else None

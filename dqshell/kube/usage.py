@@ -14,11 +14,11 @@ from ..system.interrupts import sleep
 from .changes import writer
 from .clock import nearest_tick
 from .compaction import Compaction, compaction_of
-from .kine import Head, Kine, Row
+from .kine import Kine, NewestRow, Row
 from .protobuf import Undecodable
-from .resources import Key, split
+from .resources import ObjectKey, split
 from .soundness import Soundness
-from .values import LARGEST, Encrypted, Reader, decode, too_large
+from .values import LARGEST, Encrypted, ValueDecoder, decode, too_large
 
 SHOWN = 10  # keys, by rows and by bytes
 UNNAMED, DELETIONS = "(not recorded)", "(deletions)"
@@ -37,7 +37,7 @@ class Share:
     rows: int = 0
     bytes: int = 0
 
-    def add(self, head: Head) -> None:
+    def add(self, head: NewestRow) -> None:
         self.objects += not head.deleted
         self.rows += head.rows
         self.bytes += head.bytes
@@ -51,7 +51,7 @@ class Activity:
     keys: Counter[str] = field(default_factory=Counter)
 
     def add(self, rows: Iterable[Row]) -> None:
-        reader = Reader()
+        reader = ValueDecoder()
         for row in rows:
             if key := split(row.name):
                 by = DELETIONS if row.deleted else writer(reader.peek(row.old_value), reader.peek(row.value))
@@ -73,10 +73,10 @@ class Usage:
     rate: float | None = None
     resources: dict[str, Share] = field(default_factory=lambda: defaultdict(Share))
     namespaces: dict[str, Share] = field(default_factory=lambda: defaultdict(Share))
-    busiest: list[Head] = field(default_factory=list)
-    largest: list[Head] = field(default_factory=list)
+    busiest: list[NewestRow] = field(default_factory=list)
+    largest: list[NewestRow] = field(default_factory=list)
     activity: Activity = field(default_factory=Activity)
-    undecodable: dict[Key, str] = field(default_factory=dict)
+    undecodable: dict[ObjectKey, str] = field(default_factory=dict)
     encrypted: Counter[str] = field(default_factory=Counter)
     unknown: Counter[str] = field(default_factory=Counter)
 
@@ -110,9 +110,9 @@ def survey(kine: Kine, is_running: bool, progress: Callable[[str], None], has_re
     return usage
 
 
-def _counted(usage: Usage, heads: Iterable[Head]) -> Iterator[Head]:
+def _counted(usage: Usage, heads: Iterable[NewestRow]) -> Iterator[NewestRow]:
     """Add all keys to the usage, and yield those of objects."""
-    some: list[Head] = []
+    some: list[NewestRow] = []
     for head in heads:
         key = split(head.name)
         usage.total.add(head if key else head._replace(deleted=True))
@@ -131,12 +131,12 @@ def _counted(usage: Usage, heads: Iterable[Head]) -> Iterator[Head]:
     _rank(usage, some)
 
 
-def _rank(usage: Usage, heads: list[Head]) -> None:
+def _rank(usage: Usage, heads: list[NewestRow]) -> None:
     usage.busiest = heapq.nlargest(SHOWN, usage.busiest + heads, key=attrgetter("rows", "bytes"))
     usage.largest = heapq.nlargest(SHOWN, usage.largest + heads, key=attrgetter("bytes"))
 
 
-def _check(usage: Usage, head: Head, value: bytes) -> None:
+def _check(usage: Usage, head: NewestRow, value: bytes) -> None:
     try:
         if head.size > LARGEST:
             raise too_large(head.size)

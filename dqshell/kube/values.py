@@ -73,7 +73,7 @@ def decode(value: bytes, seen: dict[tuple[str, bytes], Any] | None = None) -> De
     return Decoded(found, lacks)
 
 
-class Reader:
+class ValueDecoder:
     """Decodes many values for a look at them. Objects share equal parts, so they must not be changed."""
 
     def __init__(self) -> None:
@@ -99,7 +99,7 @@ class Reader:
 
 def peek(value: bytes | None) -> Object:
     """The object; {} if there is none, or it cannot be decoded."""
-    return Reader().peek(value)
+    return ValueDecoder().peek(value)
 
 
 def _envelope(value: bytes) -> tuple[str, str, bytes]:

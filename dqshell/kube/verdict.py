@@ -21,67 +21,67 @@ _MANY_GAPS = 1_000
 
 
 @dataclass(frozen=True)
-class Finding:
+class Cause:
     what: str
     advice: str = ""
 
 
-def verdict(usage: Usage) -> list[Finding]:
+def verdict(usage: Usage) -> list[Cause]:
     """The findings, the most urgent one first. There is at least one."""
     found = [*_damage(usage), *_compaction(usage), *_load(usage), *_size(usage)]
-    return found or [Finding("Nothing stands out: the database is neither large nor busy, and compaction keeps up.")]
+    return found or [Cause("Nothing stands out: the database is neither large nor busy, and compaction keeps up.")]
 
 
 def _kube(*words: str) -> str:
     return shell_command("dqshell", "kube", *words)
 
 
-def _damage(usage: Usage) -> Iterator[Finding]:
+def _damage(usage: Usage) -> Iterator[Cause]:
     for key, why in islice(usage.undecodable.items(), NAMED):
-        yield Finding(
+        yield Cause(
             f"{key} cannot be decoded: {why}. One damaged value makes every list of {key.resource.name} fail.",
             f"If kubectl cannot read it either: {_kube('delete', *key.words)}",
         )
     if len(usage.undecodable) > NAMED:
-        yield Finding(f"{len(usage.undecodable):,} values cannot be decoded in all.")
+        yield Cause(f"{len(usage.undecodable):,} values cannot be decoded in all.")
 
 
-def _compaction(usage: Usage) -> Iterator[Finding]:
+def _compaction(usage: Usage) -> Iterator[Cause]:
     if usage.compaction.is_behind:
-        yield Finding(
+        yield Cause(
             f"The {usage.compaction}, so every list reads replaced rows, too.",
             "The leader's k8s-dqlite should compact every 5 minutes. Check that it runs there, and "
             "kine-compact-interval in its tuning.yaml. It logs a failure only with --log-level=trace.",
         )
     if usage.gap_rows >= _MANY_GAPS:
-        yield Finding(
+        yield Cause(
             f"There are {counted(usage.gap_rows, 'gap row')}, with which old releases fill missing revisions.",
             "They hold no data. MicroK8s 1.32 and later write none.",
         )
 
 
-def _load(usage: Usage) -> Iterator[Finding]:
+def _load(usage: Usage) -> Iterator[Cause]:
     writers = usage.activity.writers
     if usage.rate is not None and usage.rate >= _BUSY:
         what = f"Kubernetes is busy, with {usage.rate:,.0f} writes a second."
         named = [(name, count) for name, count in writers.most_common() if name not in (UNNAMED, DELETIONS)]
         if named and named[0][1] * 3 >= writers.total():
             name, count = named[0]
-            yield Finding(f"{what} {name} makes {count / writers.total():.0%} of them.", "Slow it down, or stop it.")
+            yield Cause(f"{what} {name} makes {count / writers.total():.0%} of them.", "Slow it down, or stop it.")
         else:
-            yield Finding(what, f"To see what changes: {_kube('history', '--all', '--last', '50')}")
+            yield Cause(what, f"To see what changes: {_kube('history', '--all', '--last', '50')}")
     for head in usage.busiest[:3]:
         key = split(head.name)
         if key and head.rows >= _HOT_ROWS and head.rows * 5 >= usage.total.rows:
-            yield Finding(
+            yield Cause(
                 f"{key} has {head.rows / usage.total.rows:.0%} of all rows ({head.rows:,}, {in_bytes(head.bytes)}).",
                 f"To see who rewrites it, and what changes: {_kube('history', *key.words, '--last', '10')}",
             )
 
 
-def _size(usage: Usage) -> Iterator[Finding]:
+def _size(usage: Usage) -> Iterator[Cause]:
     if usage.free * 2 >= usage.size and usage.free >= _LARGE / 5:
-        yield Finding(
+        yield Cause(
             f"{in_bytes(usage.free)} of {in_bytes(usage.size)} are free pages. New rows use them, but until then each "
             "node holds them in memory and writes them with each snapshot.",
             "VACUUM gives them back, but blocks Kubernetes' writes while it runs. "
@@ -94,6 +94,6 @@ def _size(usage: Usage) -> Iterator[Finding]:
             f"{in_bytes(usage.total.bytes)}, with {counted(share.objects, 'object')} in {counted(share.rows, 'row')}."
         )
         if usage.current * 4 < usage.total.bytes:
-            yield Finding(what, f"Current values are only {in_bytes(usage.current)}; compaction removes most others.")
+            yield Cause(what, f"Current values are only {in_bytes(usage.current)}; compaction removes most others.")
         else:
-            yield Finding(what, f"Delete with kubectl what you do not need. To list them: {_kube('get', name, '-A')}")
+            yield Cause(what, f"Delete with kubectl what you do not need. To list them: {_kube('get', name, '-A')}")

@@ -37,7 +37,7 @@ ORDER BY place"""
 
 
 @dataclass(frozen=True)
-class Step:
+class Write:
     """One new row. CREATE takes place only if the key is absent; the others only if `seen` is its newest row.
 
     `size`: bytes of the old and the new value. `load` returns the new one.
@@ -55,12 +55,12 @@ class Step:
 class Written:
     """`skipped`: the steps whose key had changed in the meantime. `longest`: the seconds of the slowest statement."""
 
-    done: list[Step] = field(default_factory=list)
-    skipped: list[Step] = field(default_factory=list)
+    done: list[Write] = field(default_factory=list)
+    skipped: list[Write] = field(default_factory=list)
     longest: float = 0.0
 
 
-def write(kine: Kine, steps: Sequence[Step], progress: Callable[[str], None]) -> Written:
+def write(kine: Kine, steps: Sequence[Write], progress: Callable[[str], None]) -> Written:
     """Write the steps in their order. Raises an Error that says how many were written."""
     written, waiting, limit = Written(), deque(steps), _LEAST * 2
     try:
@@ -80,9 +80,9 @@ def write(kine: Kine, steps: Sequence[Step], progress: Callable[[str], None]) ->
     return written
 
 
-def _next_batch(waiting: deque[Step], limit: int) -> list[Step]:
+def _next_batch(waiting: deque[Write], limit: int) -> list[Write]:
     """Take the next steps. A statement does not see its own rows, so it has each key at most once."""
-    batch: dict[str, Step] = {}
+    batch: dict[str, Write] = {}
     while waiting and waiting[0].name not in batch:
         limit -= waiting[0].size + _PER_ROW
         if batch and limit < 0:
@@ -92,7 +92,7 @@ def _next_batch(waiting: deque[Step], limit: int) -> list[Step]:
     return list(batch.values())
 
 
-def _insert(kine: Kine, batch: Sequence[Step], written: Written) -> float:
+def _insert(kine: Kine, batch: Sequence[Write], written: Written) -> float:
     """Returns the seconds that the statement took."""
     rows = [f"({place}, '{step.action}', {step.seen:d}, {step.lease:d}, ?, ?)" for place, step in enumerate(batch)]
     params: list[Value] = [one for step in batch for one in (step.name, step.load() if step.load else None)]

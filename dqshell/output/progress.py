@@ -12,7 +12,7 @@ _FIRST = 1.0  # seconds; shorter work shows no progress
 _AGAIN = 0.2
 
 
-class Progress:
+class ProgressLine:
     """`name`: the input or output. `unit`: what is counted. `total`: its size in bytes, 0 if unknown.
 
     `passed`: bytes to add to those of `update`.

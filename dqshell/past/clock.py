@@ -23,7 +23,7 @@ _ISO = re.compile(r"(\d{4}-\d\d-\d\d)[ T](\d\d:\d\d(?::\d\d)?)(\.\d{1,9})? ?(?:Z
 _UNITS = (1e18, 1e9), (1e15, 1e6), (1e12, 1e3), (1e9, 1.0)  # nanoseconds, ..., seconds since 1970
 
 
-class Clock:
+class EntryClock:
     """Estimates the time of each entry, in order.
 
     A column of times counts as a clock as long as its new values lie between the times of the segments, and never run

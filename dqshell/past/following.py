@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from contextlib import suppress
 
-from ..sqltext.statement import fold
+from ..sqltext.quoting import fold
 from .btree import Cell, cells, chain, child_with, is_inner
 from .changes import Change, RowChanges
 from .log import LogEvent

@@ -11,12 +11,12 @@ from struct import error as struct_error
 
 from ..datadir.packed import PackedFolder
 from ..driver import ROLE_NAMES, Value
-from ..sqltext.statement import fold
+from ..sqltext.quoting import fold
 from ..storage.configuration import StoredMember
 from ..storage.damage import entries
 from ..system.interrupts import look
 from .changes import UNKNOWN, UNREADABLE, Change, RowChanges, rows_at
-from .clock import Clock
+from .clock import EntryClock
 from .following import Follower
 from .log import Log, LogEvent
 from .moment import DamagedSegment, Moment
@@ -31,7 +31,7 @@ _VAGUE = 600.0  # seconds between two known times
 
 
 @dataclass(frozen=True)
-class Step:
+class HistoryEntry:
     """The changes of one entry, which was written at about this `time`. `database` is "" if it concerns the cluster.
 
     `is_exact`: the time was read from a row or a file. `tables`: the names of all tables in the database.
@@ -47,7 +47,7 @@ class Step:
 
 def history(
     log: Log, first: int, last: int, database: str | None = None, table: str | None = None, key: str | None = None
-) -> Iterator[Step]:
+) -> Iterator[HistoryEntry]:
     """Yield what the entries from `first` to `last` have changed, in one database or in all.
 
     `table`: only its changes, and those that may be its. `key`: other rows of it may be left out.
@@ -62,13 +62,13 @@ def history(
             first = reader.index
             end = min([last, *(one.index for one in log.snapshots if one.index >= max(error.last, first))])
             change = Change("", UNREADABLE, None, None, None, why=f"{entries(first, end)} need {error.message}")
-            yield Step(LogEvent(first, log.term), log.bounds(first)[1], database or "", [change])
+            yield HistoryEntry(LogEvent(first, log.term), log.bounds(first)[1], database or "", [change])
             first = end + 1
 
 
-def _in_order(steps: Iterator[Step]) -> Iterator[Step]:
+def _in_order(steps: Iterator[HistoryEntry]) -> Iterator[HistoryEntry]:
     """Hold a few steps with estimated times back, so that none is later than the next one whose time is known."""
-    held: deque[Step] = deque()
+    held: deque[HistoryEntry] = deque()
     for step in steps:
         if step.is_exact:
             held = deque(replace(one, time=step.time) if one.time > step.time else one for one in held)
@@ -87,13 +87,13 @@ class _Reader:
         self._database = database
         self._table = table
         self._key = key
-        self._clock = Clock(log)
+        self._clock = EntryClock(log)
         self._rows: dict[str, RowChanges | Follower] = {}
         self._unreadable: set[str] = set()  # databases
         self._follow_from = _timed_from(log) if table is not None else last + 1
         self.index = 0
 
-    def steps(self, first: int) -> Iterator[Step]:
+    def steps(self, first: int) -> Iterator[HistoryEntry]:
         """Raises DamagedSegment."""
         self.index = first
         events = self._log.events
@@ -118,7 +118,7 @@ class _Reader:
                 while self._rows:
                     self._rows.popitem()[1].close()
 
-    def _step(self, moment: Moment, event: LogEvent, name: str) -> Step | None:
+    def _step(self, moment: Moment, event: LogEvent, name: str) -> HistoryEntry | None:
         try:
             rows = self._rows_of(moment, event.index, name)
             changes = rows.take(event) if isinstance(rows, Follower) else rows.take(moment.new_pages(event))
@@ -138,7 +138,7 @@ class _Reader:
             table = fold(self._table)
             anywhere = UNKNOWN, UNREADABLE
             changes = [one for one in changes if fold(one.table) == table or (one.change in anywhere and not one.table)]
-        return Step(event, time, name, changes, self._clock.is_exact, tables)
+        return HistoryEntry(event, time, name, changes, self._clock.is_exact, tables)
 
     def _rows_of(self, moment: Moment, index: int, name: str) -> RowChanges | Follower:
         """What finds the changes of this entry."""
@@ -174,22 +174,22 @@ def _timed_from(log: Log) -> int:
     return max([index + 1 for index, begin, time in spans if index < end and time - begin > _VAGUE], default=0)
 
 
-def cluster_history(log: Log) -> Iterator[Step]:
+def cluster_history(log: Log) -> Iterator[HistoryEntry]:
     """Yield all elections and changes of the members. This reads no database."""
-    clock = Clock(log)
+    clock = EntryClock(log)
     members = log.members
     for event in log.events:
         yield from _of_cluster(event, members, clock)
         members = event.members if event.members is not None else members
 
 
-def _of_cluster(event: LogEvent, members: Sequence[StoredMember] | None, clock: Clock) -> Iterator[Step]:
+def _of_cluster(event: LogEvent, members: Sequence[StoredMember] | None, clock: EntryClock) -> Iterator[HistoryEntry]:
     """What an entry has changed in the cluster, which had these members before."""
     if event.elected:
         change = Change("", ELECTION, None, {"term": event.term - 1}, {"term": event.term})
-        yield Step(event, clock.time(event), "", [change], clock.is_exact)
+        yield HistoryEntry(event, clock.time(event), "", [change], clock.is_exact)
     if event.members is not None and members is not None:
-        yield Step(event, clock.time(event), "", list(_changed_members(members, event.members)))
+        yield HistoryEntry(event, clock.time(event), "", list(_changed_members(members, event.members)))
 
 
 def _changed_members(old: Sequence[StoredMember], new: Sequence[StoredMember]) -> Iterator[Change]:

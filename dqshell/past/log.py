@@ -20,8 +20,8 @@ from ..storage.damage import Damaged, Finding
 from ..storage.files import Folder
 from ..storage.log import LogReader, Segment
 from ..storage.metadata import decode_metadata
-from ..storage.names import META, Closed, complete_snapshots, is_read_by_nodes, segment_in
-from ..storage.pages import Sizes, read_snapshot
+from ..storage.names import META, ClosedSegment, complete_snapshots, is_read_by_nodes, segment_in
+from ..storage.pages import SizeCollector, read_snapshot
 from ..storage.segments import Entry, Frames
 from ..storage.source import ByteSource
 from ..storage.stale import StaleWatch
@@ -57,7 +57,7 @@ class _OutlineReader(LogReader):
 
     take_effect: Callable[[int, int, Effect], None]
 
-    def read_closed(self, segment: Closed) -> None:
+    def read_closed(self, segment: ClosedSegment) -> None:
         outline = b""
         if isinstance(self.files, PackedFolder) and not self.ended:
             with suppress(OSError):  # it is reported below
@@ -237,7 +237,7 @@ class Log:
         snapshot has, which takes longer."""
         changed = dict.fromkeys(event.frames.database for event in self.events if event.frames)
         yield from changed
-        sizes = Sizes()
+        sizes = SizeCollector()
         for snapshot in self.snapshots[-1:]:
             with suppress(Damaged, OSError), self.files.source(snapshot.file) as source:
                 read_snapshot(source, sizes)

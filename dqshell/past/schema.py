@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from ..datadir.page_file import scratch_database
 from ..driver import Value
 from ..errors import Error
-from ..sqltext.statement import quoted
+from ..sqltext.quoting import quoted
 from ..storage.header import COUNTER, SCHEMA_VERSION, page_count
 from ..system.interrupts import look
 from .btree import Cell, Read, cells, chain, leaf, next_page

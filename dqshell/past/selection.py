@@ -16,12 +16,11 @@ from .. import products
 from ..datadir.data_places import DataPlace
 from ..datadir.packed import LAST, PackedFolder
 from ..errors import Error, InterfaceError
-from ..render.values import text_literal
 from ..sqltext.patterns import CLOSED_STRING
-from ..sqltext.statement import fold
+from ..sqltext.quoting import fold, text_literal
 from ..storage.segments import Frames
 from .changes import DELETE, INSERT, UNKNOWN, UNREADABLE, UPDATE, Change, Key, RowChanges, changed_columns
-from .history import Step, history
+from .history import HistoryEntry, history
 from .log import Log, open_newest
 from .moment import Moment
 from .times import SECONDS, read_time
@@ -34,7 +33,7 @@ ESTIMATE = "that entry is an estimate: `dqshell history` shows what came before 
 
 
 @dataclass
-class LeftOut:
+class HiddenEntries:
     """The entries that a list does not show, although they may matter.
 
     noise     have changes that only say that a member of the `product` is alive
@@ -80,7 +79,7 @@ class Selection:
     hides_noise: bool = False
 
     @contextmanager
-    def open(self, places: Sequence[DataPlace]) -> Iterator[tuple[Log, Iterator[Step], LeftOut]]:
+    def open(self, places: Sequence[DataPlace]) -> Iterator[tuple[Log, Iterator[HistoryEntry], HiddenEntries]]:
         """Open the newest log, and yield it with the selected changes. Of an archive, only what is needed is read.
 
         What was left out is known when the last change was read. Raises InterfaceError, also if the log does not have
@@ -89,7 +88,7 @@ class Selection:
         count = self.last if self.since is None else None
         while True:
             with open_newest(during(places, self.since, self.until, count), is_lazy=True) as log:
-                found = self._steps(log) if log.last >= log.first else (iter(()), LeftOut())
+                found = self._steps(log) if log.last >= log.first else (iter(()), HiddenEntries())
                 if found is not None:
                     yield log, *found
                     return
@@ -104,10 +103,10 @@ class Selection:
             return int(self.since or 0) < log.first
         return not log.ends or _read(self.since, now())[0] <= log.times[log.segment_of(log.first)]
 
-    def _steps(self, log: Log) -> tuple[Iterator[Step], LeftOut] | None:
+    def _steps(self, log: Log) -> tuple[Iterator[HistoryEntry], HiddenEntries] | None:
         """The selected changes; None if an archive has earlier entries that may be among them."""
         first, last = self._range(log)
-        left_out = LeftOut()
+        left_out = HiddenEntries()
         if self.last is None:
             return self._between(log, first, last, left_out), left_out
         goes_back = self.since is None and isinstance(log.files, PackedFolder) and log.files.has_before(log.first)
@@ -126,7 +125,7 @@ class Selection:
         count = self.last
         while True:
             begin = transactions[-count] if count < len(transactions) else first
-            left_out = LeftOut()
+            left_out = HiddenEntries()
             steps = self._between(log, begin, last, left_out)
             if shows_all and count == self.last:
                 begun = list(islice(steps, 1))
@@ -156,7 +155,7 @@ class Selection:
         begin = -inf if since is None or since.isdecimal() else _read(since, now())[0]
         return begin, inf if until is None or until.isdecimal() or _is_now(until) else _end(since, until)
 
-    def _between(self, log: Log, first: int, last: int, left_out: LeftOut) -> Iterator[Step]:
+    def _between(self, log: Log, first: int, last: int, left_out: HiddenEntries) -> Iterator[HistoryEntry]:
         begin, end = self._span()
         for step in history(log, first, last, self.database, self.table, self.key):
             if step.is_exact and step.time > end:
@@ -165,13 +164,13 @@ class Selection:
                 left_out.near.clear()
                 continue
             is_inside = begin <= step.time <= end
-            changes = self._filtered(step, left_out if is_inside else LeftOut())
+            changes = self._filtered(step, left_out if is_inside else HiddenEntries())
             if changes and (is_inside or any(one.change == UNREADABLE for one in changes)):
                 yield step if changes is step.changes else replace(step, changes=changes)
             elif changes:
                 left_out.near.append(step.event.index)
 
-    def _filtered(self, step: Step, left_out: LeftOut) -> Sequence[Change]:
+    def _filtered(self, step: HistoryEntry, left_out: HiddenEntries) -> Sequence[Change]:
         changes, index = step.changes, step.event.index
         left_out.has_table |= any(one.table for one in changes)
         if self.without:
@@ -240,7 +239,7 @@ def tables_at_end(log: Log, database: str | None) -> list[frozenset[str]]:
     return found
 
 
-def is_noise(step: Step) -> bool:
+def is_noise(step: HistoryEntry) -> bool:
     """Whether a transaction only says that a member of a product is alive."""
     product = product_of(step.tables)
     return product is not None and bool(step.changes) and all(_is_noise(product, one) for one in step.changes)

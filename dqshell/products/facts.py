@@ -13,7 +13,7 @@ Tables = Mapping[str, Collection[str]]
 
 
 @dataclass(frozen=True)
-class Upgrade:
+class UpgradeRequest:
     """How an HTTPS server in front of dqlite hands a connection over.
 
     paths        where to ask for it; the first one that is not answered with 404 is used

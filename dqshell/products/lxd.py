@@ -20,7 +20,7 @@ from ..config.profiles import Absent, demand, exists, member_pair
 from ..config.schema import Setting
 from ..storage.files import Folder
 from ..system.shell_command import shell_command
-from .facts import Listed, Recovered, Service, Tables, Upgrade
+from .facts import Listed, Recovered, Service, Tables, UpgradeRequest
 from .product import Product, has_columns
 
 if TYPE_CHECKING:
@@ -41,7 +41,7 @@ _CERTIFICATES = (
 
 class _Family(Product):
     database = "db.bin"
-    upgrade = Upgrade(("/internal/database",), tls_1_3=True)
+    upgrade = UpgradeRequest(("/internal/database",), tls_1_3=True)
     data = "database/global"
     beside = f"../{_LOCAL}"
     signs = (frozenset(["nodes", "nodes_roles"]),)

@@ -21,7 +21,7 @@ from ..config.schema import Setting
 from ..storage.files import Folder
 from ..system import small_files
 from ..system.shell_command import shell_command
-from .facts import Listed, Recovered, Service, Tables, Upgrade
+from .facts import Listed, Recovered, Service, Tables, UpgradeRequest
 from .kubernetes import K8S_DQLITE
 from .product import Product, has_columns, sql_text
 
@@ -33,7 +33,7 @@ _PATCH = "patch.global.sql"  # the daemon runs it at its start, and deletes it
 
 class Microcluster(Product):
     database = "db.bin"
-    upgrade = Upgrade(("/core/internal/database", "/cluster/internal/database"), checks_host=True)
+    upgrade = UpgradeRequest(("/core/internal/database", "/cluster/internal/database"), checks_host=True)
     data = "database"
     beside = f"../{_DAEMON}"
     signs = (frozenset([_MEMBERS]), frozenset([_OLD_MEMBERS]))

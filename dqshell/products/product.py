@@ -12,7 +12,7 @@ from ..config.profiles import Absent, Denied, exists, root
 from ..config.schema import Setting
 from ..storage.files import Folder
 from ..system.shell_command import shell_command
-from .facts import Listed, Recovered, Service, Tables, Upgrade
+from .facts import Listed, Recovered, Service, Tables, UpgradeRequest
 
 # Names of columns and of settings whose values are secret, in every product.
 _SECRET = re.compile(r"password|passphrase|secret|token|private.?key|keyring|credential|(?<=[._-])key$", re.IGNORECASE)
@@ -42,7 +42,7 @@ class Product:
     home: str = ""
 
     database: ClassVar[str] = ""
-    upgrade: ClassVar[Upgrade | None] = None
+    upgrade: ClassVar[UpgradeRequest | None] = None
     data: ClassVar[str] = ""  # dqlite's directory, relative to the product's
     beside: ClassVar[str] = ""  # a file of the family, relative to dqlite's directory
     compresses: ClassVar[bool] = True  # its dqlite compresses snapshots

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from .renderer import Page, Renderer, Write
 from .settings import Settings
-from .table import Table
+from .table import TableRenderer
 
 
 def _template(names: Sequence[str], sizes: Sequence[int], width: int, rest: str) -> str:
@@ -51,7 +51,7 @@ class Vertical(Renderer):
         return super()._texts(column)
 
 
-class Auto(Table):
+class Auto(TableRenderer):
     """auto: a table if its first rows fit into the terminal, and otherwise vertical."""
 
     def __init__(self, settings: Settings, write: Write) -> None:

@@ -8,9 +8,10 @@ from decimal import Decimal
 from itertools import chain, count
 from math import isfinite, ulp
 
+from ..sqltext.quoting import text_literal
 from .delimited import List
 from .renderer import Form, Page, Renderer
-from .values import Value, blob_literal, real_text, text_literal
+from .values import Value, blob_literal, real_text
 
 _SURROGATES = re.compile("[\ud800-\udfff]")  # invalid UTF-8
 _MOST_NULS = 100  # each makes an expression deeper by 2, and SQLite allows 1,000

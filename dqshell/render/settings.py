@@ -12,7 +12,7 @@ from .values import cell_width
 # In the order in which sqlite3 tries them: an abbreviation selects the first match. The modes after json are our own.
 MODES: dict[str, tuple[str, str | None, str | None]] = {
     "line": ("lines.Line", None, "\n"),
-    "column": ("table.Column", None, "\n"),
+    "column": ("table.ColumnRenderer", None, "\n"),
     "list": ("delimited.List", "|", "\n"),
     "html": ("delimited.Html", None, None),
     "tcl": ("delimited.Tcl", " ", "\n"),
@@ -21,10 +21,10 @@ MODES: dict[str, tuple[str, str | None, str | None]] = {
     "insert": ("literals.Insert", None, None),
     "quote": ("literals.Quote", ",", "\n"),
     "ascii": ("delimited.List", "\x1f", "\x1e"),
-    "markdown": ("table.Markdown", None, None),
-    "table": ("table.Table", None, None),
-    "box": ("table.Box", None, None),
-    "qbox": ("table.Box", None, None),
+    "markdown": ("table.MarkdownRenderer", None, None),
+    "table": ("table.TableRenderer", None, None),
+    "box": ("table.BoxRenderer", None, None),
+    "qbox": ("table.BoxRenderer", None, None),
     "json": ("json_text.Json", None, None),
     "jsonl": ("json_text.JsonLines", None, None),
     "tsv": ("delimited.Tsv", None, None),

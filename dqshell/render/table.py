@@ -13,10 +13,11 @@ from collections.abc import Callable, Sequence
 from time import monotonic
 from typing import IO
 
+from ..sqltext.quoting import text_literal
 from .cell_lines import lines
 from .renderer import Page, Renderer, Write
 from .settings import Settings
-from .values import is_narrow, markdown_cell, text_literal
+from .values import is_narrow, markdown_cell
 
 Row = Sequence[str]
 
@@ -30,7 +31,7 @@ _NUMBERS = {int, float}
 _CONTROLS = re.compile("[\x00-\x1f]")
 
 
-class Column(Renderer):
+class ColumnRenderer(Renderer):
     """column: blanks between columns, dashes under the names; also the base of the other three formats.
 
     `rows` without rows only checks the clock, so that a caller who waits for more rows can have the sample written.
@@ -239,7 +240,7 @@ class Column(Renderer):
         return ["NULL"] * len(column) if self._settings.quote else super()._nulls(column)
 
 
-class Table(Column):
+class TableRenderer(ColumnRenderer):
     """table: a frame of ASCII characters."""
 
     _start, _separator, _end = "| ", " | ", " |\n"
@@ -270,14 +271,14 @@ class Table(Column):
         return self._drawn(self._bottom)
 
 
-class Box(Table):
+class BoxRenderer(TableRenderer):
     """box: a frame of Unicode characters."""
 
     _start, _separator, _end = "│ ", " │ ", " │\n"
     _top, _middle, _bottom = "┌─┬┐", "├─┼┤", "└─┴┘"
 
 
-class Markdown(Table):
+class MarkdownRenderer(TableRenderer):
     """markdown: a GitHub Markdown table, in which each row takes exactly one line."""
 
     _shortens_blobs = False

@@ -28,10 +28,6 @@ def reals(column: Sequence[float]) -> list[str]:
     return list(map(real_text, column)) if "e" in together or "n" in together else texts
 
 
-def text_literal(text: str) -> str:
-    return "'" + text.replace("'", "''") + "'"
-
-
 def blob_literal(blob: bytes) -> str:
     return "X'" + blob.hex() + "'"
 

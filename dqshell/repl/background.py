@@ -21,7 +21,7 @@ from ..output.report import explain
 from ..sql.executor import outdated
 from ..system.interrupts import look
 from ..system.threads import Inbox, start_thread
-from .catalog import Catalog, fetch
+from .catalog import SchemaNames, fetch
 from .console import PromptConsole
 
 PERIOD = 3.0  # seconds between two looks
@@ -36,7 +36,7 @@ class Background:
         assert isinstance(interpreter.console, PromptConsole)
         self.console = interpreter.console
         self.keeper = SessionKeeper(lambda: interpreter.session, self.console.announce)
-        self.catalog = Catalog()
+        self.catalog = SchemaNames()
         self.interpreter = interpreter
         self._names_from: object = None  # the connection on which the catalog was read
         self._wake = Inbox(most=1)

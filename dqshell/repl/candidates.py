@@ -8,9 +8,9 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from ..render.literals import identifier
-from ..sqltext.statement import quoted
-from .catalog import Catalog, Names, matching
-from .context import Context, Source, expects_relation
+from ..sqltext.quoting import quoted
+from .catalog import Names, SchemaNames, matching
+from .context import Context, FromItem, expects_relation
 from .keywords import COLLATIONS, FUNCTIONS, KEYWORDS, PRAGMAS, TABLE_FUNCTIONS, VERBS, followers
 
 _MOST = 200  # maximum number of candidates
@@ -24,7 +24,7 @@ class Candidate(NamedTuple):
     begin: int
 
 
-def candidates(text: str, cursor: int, catalog: Catalog, requested: bool = True) -> list[Candidate]:
+def candidates(text: str, cursor: int, catalog: SchemaNames, requested: bool = True) -> list[Candidate]:
     """The completions for SQL, best first. Unless they were `requested`, only where the context is clear."""
     context = Context(text, cursor)
     if context.quiet:
@@ -81,7 +81,7 @@ class _Offers:
             yield text, kind
 
 
-def _qualified(offers: _Offers, context: Context, catalog: Catalog) -> None:
+def _qualified(offers: _Offers, context: Context, catalog: SchemaNames) -> None:
     qualifier = context.qualifier.lower()
     for source in context.sources(catalog.columns_of):
         if qualifier in (source.alias.lower(), source.name.lower(), "excluded"):
@@ -95,7 +95,7 @@ def _qualified(offers: _Offers, context: Context, catalog: Catalog) -> None:
             offers.sorted_names(catalog.columns, 1, "column", inside=False)
 
 
-def _by_position(offers: _Offers, context: Context, catalog: Catalog) -> None:
+def _by_position(offers: _Offers, context: Context, catalog: SchemaNames) -> None:
     before = context.before
     last = before[-1] if before else ""
     if not before:
@@ -123,7 +123,7 @@ def _by_position(offers: _Offers, context: Context, catalog: Catalog) -> None:
 _OF_INDEXES = (["INDEX_INFO", "("], ["INDEX_XINFO", "("])  # after PRAGMA
 
 
-def _relations(offers: _Offers, context: Context, catalog: Catalog) -> None:
+def _relations(offers: _Offers, context: Context, catalog: SchemaNames) -> None:
     before = context.before
     common = [name for name, word in pairwise(before) if word == "AS" and name != ")"]
     if "WITH" in before:
@@ -134,12 +134,12 @@ def _relations(offers: _Offers, context: Context, catalog: Catalog) -> None:
     offers.words(KEYWORDS, 500)
 
 
-def _columns(offers: _Offers, sources: list[Source]) -> None:
+def _columns(offers: _Offers, sources: list[FromItem]) -> None:
     for source in sources:
         offers.names(source.columns, 0, "column")
 
 
-def _expression(offers: _Offers, context: Context, catalog: Catalog) -> None:
+def _expression(offers: _Offers, context: Context, catalog: SchemaNames) -> None:
     sources = context.sources(catalog.columns_of)
     if context.before[-2:] == ["USING", "("]:  # columns that the last two relations have in common
         first, second = [source.columns for source in sources[-2:]] if len(sources) > 1 else ([], [])

@@ -20,7 +20,7 @@ _OWN = ("sqlite_schema", ("type", "name", "tbl_name", "rootpage", "sql"))
 Names = list[tuple[str, str]]  # sorted pairs: folded, and as written
 
 
-class Catalog:
+class SchemaNames:
     """The names in one database. Immutable: a changed schema makes a new catalog.
 
     `rows`: (type, name, None) for each object, and (None, table, column) for each column.
@@ -56,7 +56,7 @@ def matching(names: Names, prefix: str, exact: bool = False) -> Names:
     return names[begin : bisect_left(names, (prefix + ("\0" if exact else "\U0010ffff"),), begin)]
 
 
-def fetch(session: Session) -> Catalog:
+def fetch(session: Session) -> SchemaNames:
     """Read the catalog of a session's database on a new connection. Raises Error."""
     limits = Limits(session.limits.step, session.limits.step, statement=30.0)
     with Session(
@@ -68,5 +68,5 @@ def fetch(session: Session) -> Catalog:
     ) as another:
         for kinds in ("'table', 'view'", "'table'"):  # a broken view makes the whole query fail
             with suppress(ProgrammingError):
-                return Catalog(another.run(_OBJECTS + _COLUMNS.format(kinds)).fetchall())
-        return Catalog(another.run(_OBJECTS).fetchall())
+                return SchemaNames(another.run(_OBJECTS + _COLUMNS.format(kinds)).fetchall())
+        return SchemaNames(another.run(_OBJECTS).fetchall())

@@ -8,7 +8,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import TypeAlias
 
-from ..sqltext.statement import spans, unquoted
+from ..sqltext.quoting import unquoted
+from ..sqltext.tokens import spans
 
 ColumnsOf = Callable[[str], list[str]]
 Level: TypeAlias = "list[InputToken | Level]"  # the tokens of a query; a list is what stands in parentheses
@@ -87,7 +88,7 @@ scanner = Scanner()
 
 
 @dataclass
-class Source:
+class FromItem:
     """An item of a FROM clause: a relation by `name`, or a subquery. `alias`: how the statement refers to it."""
 
     name: str
@@ -135,7 +136,7 @@ class Context:
         """The columns of a table or common table expression, anywhere in the statement."""
         return _Queries(self._tokens, self._here, columns_of).columns(name)
 
-    def sources(self, columns_of: ColumnsOf) -> list[Source]:
+    def sources(self, columns_of: ColumnsOf) -> list[FromItem]:
         """The relations in the FROM clause around the cursor, then those of the enclosing queries."""
         queries = _Queries(self._tokens, self._here, columns_of)
         return [source for level in queries.around for source in queries.sources(level)]
@@ -198,12 +199,12 @@ class _Queries:
     def columns(self, name: str) -> list[str]:
         return self._common.get(name.lower(), self._columns_of(name))
 
-    def sources(self, level: Level) -> list[Source]:
+    def sources(self, level: Level) -> list[FromItem]:
         """The relations in the FROM clause of one query."""
-        found: list[Source] = []
+        found: list[FromItem] = []
         listing = False  # inside FROM
         expected = False  # whether a relation or subquery must follow
-        pending: Source | None = None  # an item whose alias may follow
+        pending: FromItem | None = None  # an item whose alias may follow
         for item in level:
             upper = _upper(item)
             if upper in _BEFORE_RELATION or (upper == "ON" and (expected or not found)):  # of an index or a trigger
@@ -215,12 +216,12 @@ class _Queries:
             elif upper == "," and listing:
                 expected, pending = True, None
             elif expected and isinstance(item, list):
-                found.append(pending := Source("", "", self._output(item)))
+                found.append(pending := FromItem("", "", self._output(item)))
                 expected = False
             elif isinstance(item, list):
                 pending = None
             elif expected and item.is_name:
-                found.append(pending := Source(item.name, item.name, self.columns(item.name)))
+                found.append(pending := FromItem(item.name, item.name, self.columns(item.name)))
                 expected = False
             elif upper == "." and pending is not None:  # it was the name of a schema
                 found.pop()

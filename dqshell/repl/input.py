@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 from ..sql.script import is_complete as is_complete_sql
 from ..sqltext.splitter import Splitter
-from ..sqltext.statement import tokens
+from ..sqltext.tokens import tokens
 from .keywords import VERBS
 
 _LEAVE = frozenset(("exit", "quit", "\\q", ":q"))

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from ..driver import Session
 from ..output.console import Console
-from ..sqltext.statement import Statement, quoted, unquoted
+from ..sqltext.quoting import quoted, unquoted
+from ..sqltext.statement import Statement
 from ..sqltext.tokens import read_tokens
 from ..wording import counted
 from .schema import ask

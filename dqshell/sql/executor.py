@@ -17,7 +17,8 @@ from ..output.console import Console, SeenEnough
 from ..output.recent import KEPT, Recent, RecentStatement
 from ..output.report import Place
 from ..render.renderer import Page, Renderer
-from ..sqltext.statement import Statement, names
+from ..sqltext.parameters import parameter_names
+from ..sqltext.statement import Statement
 from ..system.interrupts import note
 from .script import DotCommand, Item
 
@@ -121,7 +122,7 @@ class Executor:
             statement = _checked(sql)
             if params is None:
                 along = self._along(statement, behind)
-        if statement.lasts and not statement.control and self.session.holds_snapshot():
+        if statement.writes and self.session.holds_snapshot():
             self.console.environment.deliver()  # change nothing if the reader has left before it had all rows
         was_asked = not statement.reads and self.guard(statement, is_typed)
         if self.whole is not None and self.whole.skips(statement):
@@ -133,7 +134,7 @@ class Executor:
         if self.options.echo:
             self.console.line(f"{sql};")
         if params is None:
-            has_some = not was_sent and (self._parameters or names(sql))
+            has_some = not was_sent and (self._parameters or parameter_names(sql))
             params = self.parameters.of(sql) if has_some else ()
         if self.options.plans and (statement.reads or statement.changes_rows) and statement.verb != "EXPLAIN":
             from .query_plan import explained
@@ -336,7 +337,7 @@ def _checked(sql: str) -> Statement:
 
 
 def _is_plain_query(statement: Statement) -> bool:
-    return statement.reads and statement.verb in ("SELECT", "VALUES") and not names(statement.sql)
+    return statement.reads and statement.verb in ("SELECT", "VALUES") and not parameter_names(statement.sql)
 
 
 def check_reads(session: Session, console: Console) -> None:

@@ -7,7 +7,8 @@ from difflib import get_close_matches
 
 from ..driver import Session
 from ..render.literals import identifier
-from ..sqltext.statement import fold, tokens, unquoted
+from ..sqltext.quoting import fold, unquoted
+from ..sqltext.tokens import tokens
 from .schema import ask
 
 _MISSING = re.compile(

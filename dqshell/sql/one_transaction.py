@@ -10,7 +10,8 @@ from ..driver.sessions.foreign_keys import turns_on
 from ..errors import Error, InterfaceError, TransactionLost
 from ..output.console import Console
 from ..output.report import Place
-from ..sqltext.statement import BEGIN, COMMIT, ROLLBACK, WRITING_PRAGMAS, Statement
+from ..sqltext.pragmas import WRITING_PRAGMAS
+from ..sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement
 
 Run = tuple[Statement, Sequence[Value] | OneRequest, Place | None]
 

@@ -11,10 +11,11 @@ from math import isinf
 
 from ..driver import Session, Value
 from ..errors import InterfaceError, NoValue, ProgrammingError
-from ..render.values import real_text, text_literal
+from ..render.values import real_text
+from ..sqltext.parameters import parameter_names
 from ..sqltext.patterns import CLOSED_STRING
+from ..sqltext.quoting import text_literal
 from ..sqltext.splitter import IncompleteStatement
-from ..sqltext.statement import names
 from .script import DotCommand, Script
 
 _NUMBER = re.compile(r"[+-]?(?:(?:0|[1-9][0-9]*)(\.[0-9]*)?|(\.[0-9]+))([eE][+-]?[0-9]+)?")
@@ -116,7 +117,7 @@ def _statements(texts: Iterable[str]) -> Iterator[str]:
 
 def _numbered(sql: str) -> list[str]:
     """The parameters of a statement, with numbers for those without a name."""
-    return [f"?{number}" if name == "?" else name for number, name in enumerate(names(sql), 1)]
+    return [f"?{number}" if name == "?" else name for number, name in enumerate(parameter_names(sql), 1)]
 
 
 def _with_sign(name: str) -> str:

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 
 from ..driver import Session, Value
-from ..sqltext.statement import quoted
+from ..sqltext.quoting import quoted
 from .schema import ask
 
 _LARGE = 100_000  # rows; while an old server scans them, it answers nobody, and may lose the leadership

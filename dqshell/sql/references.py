@@ -10,8 +10,7 @@ from typing import Any
 
 from ..driver import Session
 from ..errors import InterfaceError, ProgrammingError
-from ..render.values import text_literal
-from ..sqltext.statement import fold, quoted
+from ..sqltext.quoting import fold, quoted, text_literal
 from .reading import one_moment
 
 _AT_ONCE = 400  # rows whose references are looked for in one query
@@ -52,7 +51,7 @@ class ForeignKey:
 
 
 @dataclass(frozen=True)
-class Reference:
+class ReferringRows:
     """So many `rows` use this foreign key to refer to the row itself, or else to rows that refer to it."""
 
     key: ForeignKey
@@ -60,7 +59,7 @@ class Reference:
     rows: int
 
 
-def references(session: Session, table: str, key: Sequence[str]) -> list[Reference]:
+def references(session: Session, table: str, key: Sequence[str]) -> list[ReferringRows]:
     """Count the references to the row with this `key`: the values of its primary key, or words like COLUMN=VALUE.
 
     References to a referring row are followed, too, unless that row would outlive a DELETE. Raises Error.
@@ -102,7 +101,7 @@ class _Search:
                 keys[parent.name].append(ForeignKey(table, columns, parent.name, to, action))
         return keys
 
-    def run(self, name: str, key: Sequence[str]) -> list[Reference]:
+    def run(self, name: str, key: Sequence[str]) -> list[ReferringRows]:
         table = self._tables.get(fold(name.removeprefix("main.")))
         if table is None:
             raise ProgrammingError(f"there is no table {name}")
@@ -121,7 +120,7 @@ class _Search:
                 if new := [row for row in found if row not in seen[child.name]]:
                     seen[child.name].update(new)
                     waiting.append((child, new, False))
-        return [Reference(foreign, is_direct, rows) for (foreign, is_direct), rows in counts.items() if rows]
+        return [ReferringRows(foreign, is_direct, rows) for (foreign, is_direct), rows in counts.items() if rows]
 
     def _referring(self, key: ForeignKey, parent: _Table, child: _Table, rows: list[str]) -> tuple[int, list[str]]:
         """How many rows refer to these, and which, if they are to be followed."""

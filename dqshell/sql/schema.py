@@ -11,8 +11,8 @@ from itertools import groupby
 from ..driver import Session, Value
 from ..errors import DatabaseError, ProgrammingError
 from ..render.literals import identifier
-from ..sqltext.statement import fold, spans, unquoted
-from ..sqltext.tokens import Token, read_tokens
+from ..sqltext.quoting import fold, unquoted
+from ..sqltext.tokens import Token, read_tokens, spans
 from .script import is_complete
 
 _WIDTH = 80  # characters, regardless of the terminal

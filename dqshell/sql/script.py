@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, TypeAlias
 
-from ..render.values import text_literal
 from ..sqltext.patterns import CLOSED_STRING, NO_CODE
+from ..sqltext.quoting import text_literal
 from ..sqltext.splitter import IncompleteStatement, SplitStatement, Splitter, UnreadableScript
 from ..sqltext.statement import Statement
 from ..system.interrupts import look

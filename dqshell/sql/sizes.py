@@ -8,8 +8,8 @@ from itertools import chain
 from math import ceil
 from typing import Any
 
-from ..driver.sessions.snapshot_reads import Query
-from ..render.values import text_literal
+from ..driver.sessions.snapshot_reads import SnapshotQuery
+from ..sqltext.quoting import text_literal
 
 Ask = Callable[[str], list[Any]]  # returns the rows of a query
 
@@ -27,7 +27,7 @@ _PAGES = """SELECT count(*), total(pagetype = 'leaf'), total(pagetype = 'interna
 
 
 @dataclass(frozen=True)
-class Part:
+class TableSize:
     """A table, or an index of `table`."""
 
     name: str
@@ -45,7 +45,7 @@ class Sizes:
     pages: int
     free: int
     page_size: int
-    parts: list[Part]
+    parts: list[TableSize]
     gain: int
 
 
@@ -60,13 +60,13 @@ def measure(ask: Ask) -> Sizes:
     return sizes_from([ask(query.sql) for query in plan(ask)])
 
 
-def plan(ask: Ask) -> list[Query]:
+def plan(ask: Ask) -> list[SnapshotQuery]:
     """The queries that read all pages."""
     names = [name for name, *_ in ask(_OBJECTS)]
-    queries = [Query(_FILE, 3), Query(_OBJECTS, 4)]
+    queries = [SnapshotQuery(_FILE, 3), SnapshotQuery(_OBJECTS, 4)]
     for begin in range(0, len(names), _AT_ONCE):
         some = names[begin : begin + _AT_ONCE]
-        queries.append(Query(" UNION ALL ".join(_PAGES.format(_names(name)) for name in some), 6))
+        queries.append(SnapshotQuery(" UNION ALL ".join(_PAGES.format(_names(name)) for name in some), 6))
     return queries
 
 
@@ -81,7 +81,7 @@ def sizes_from(results: Sequence[list[Any]]) -> Sizes:
         saved = max(leaves - needed, 0)
         gain += saved + inner * saved // max(leaves, 1)
         # The inner pages of an index have entries, too. A table WITHOUT ROWID is stored as an index.
-        parts.append(Part(name, kind, table, cells if is_index else in_leaves, used))
+        parts.append(TableSize(name, kind, table, cells if is_index else in_leaves, used))
     return Sizes(pages, free, page_size, sorted(parts, key=lambda part: (-part.pages, part.name)), gain)
 
 

@@ -1,8 +1,43 @@
-"""Read a statement as tokens that know where they stand."""
+"""Cut the text of a statement into tokens."""
 
 from __future__ import annotations
 
-from .statement import spans
+import re
+from collections.abc import Iterator
+
+from .patterns import COMMENT, QUOTED_NAME, STRING
+
+# One token of SQL, as in SQLite's src/tokenize.c. Any character beyond ASCII may be part of a name. The pattern lists
+# the characters that a name cannot contain: that compiles in 1 ms, and the opposite in 8 ms. It is compiled on first
+# use.
+_TOKEN = rf"""(?xsa)
+        (?P<skip>[ \t\n\f\r][ \t-\r]*|\ufeff|{COMMENT})
+      | (?P<word>[^\x00-@\[-^`{{-\x7f][^\x00-\#%-/:-@\[-^`{{-\x7f]*)
+      | {STRING} | {QUOTED_NAME}
+      | \.?\d[\w.]* | [?:@\#$][^\x00-\#%-/:-@\[-^`{{-\x7f]*
+      | ."""
+
+
+def tokens(sql: str, at: int = 0) -> Iterator[str]:
+    """The tokens of a statement from `at` on, words in capitals, without blanks, comments and semicolons."""
+    for token in re.compile(_TOKEN).finditer(sql, at):
+        text = token.group()
+        if token.lastgroup == "word":
+            yield text.upper() if text.isascii() else text
+        elif token.lastgroup != "skip" and text != ";":
+            yield text
+
+
+def spans(sql: str, begin: int = 0) -> Iterator[tuple[int, str, bool]]:
+    """All tokens except blanks, unchanged: the start of each, its text, and whether it is a comment.
+
+    `begin`: where the first one may start. A token depends only on its own text and the next character.
+    """
+    for token in re.compile(_TOKEN).finditer(sql, begin):
+        text = token.group()
+        is_skipped = token.lastgroup == "skip"
+        if not is_skipped or text[0] in "-/":
+            yield token.start(), text, is_skipped
 
 
 class Token(str):
@@ -26,3 +61,27 @@ def read_tokens(sql: str) -> list[Token]:
             depth += text == "("
             found.append(token)
     return found
+
+
+def outside_parentheses(words: Iterator[str]) -> Iterator[str]:
+    """These words without those in parentheses, which stay."""
+    depth = 0
+    for word in words:
+        depth -= word == ")"
+        if depth == 0:
+            yield word
+        depth += word == "("
+
+
+def has_open_comment(sql: str) -> bool:
+    """Whether the statement ends inside a comment, which would swallow any SQL that we add."""
+    if "/*" not in sql:
+        return False
+    *_, (_, last, is_comment) = spans(sql)
+    return is_comment and last.startswith("/*") and (len(last) < 4 or not last.endswith("*/"))
+
+
+def terminated(sql: str) -> str:
+    """The statement with a semicolon, so that more SQL can follow, even if it ends with a comment."""
+    closer = "*/" if has_open_comment(sql) else ""
+    return f"{sql}{closer}\n; "

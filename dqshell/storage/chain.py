@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from .contents import Item, read_contents
 from .damage import Damaged
 from .files import Folder
-from .names import Closed, closed_name, closed_segments, complete_snapshots, open_segments, runs
+from .names import ClosedSegment, closed_name, closed_segments, complete_snapshots, open_segments, runs
 from .pages import Collector, read_snapshot
 from .segments import read_command
 
@@ -32,11 +32,11 @@ class Chain:
     """
 
     covered: int
-    used: Sequence[Closed] = ()
-    older: Sequence[Closed] = ()
-    cut_off: Sequence[Closed] = ()
+    used: Sequence[ClosedSegment] = ()
+    older: Sequence[ClosedSegment] = ()
+    cut_off: Sequence[ClosedSegment] = ()
     opened: Sequence[str] = ()
-    strays: Sequence[Closed] = ()
+    strays: Sequence[ClosedSegment] = ()
     adrift: Sequence[str] = ()
 
     @property
@@ -51,9 +51,9 @@ def chain(files: Folder, snapshot: int) -> Chain:
     segments = closed_segments(names)
     chosen = _disjoint(files, [one for one in segments if _is_segment(files, one)], snapshot)
     strays = sorted(set(segments) - set(chosen))
-    older: list[Closed] = []
-    used: list[Closed] = []
-    cut_off: list[Closed] = []
+    older: list[ClosedSegment] = []
+    used: list[ClosedSegment] = []
+    cut_off: list[ClosedSegment] = []
     for run in runs(chosen):
         if run[0].first <= snapshot + 1:  # the last one of these connects to the snapshot
             older, used = older + used, run
@@ -69,23 +69,23 @@ def chain(files: Folder, snapshot: int) -> Chain:
     return Chain(snapshot, used, older, cut_off, opened, strays, adrift)
 
 
-def _is_segment(files: Folder, segment: Closed) -> bool:
+def _is_segment(files: Folder, segment: ClosedSegment) -> bool:
     """Whether a file is a segment. Nodes also take one for it that is called 2026-01."""
     if not 0 < segment.first <= segment.last:
         return False
     return segment.file == closed_name(segment.first, segment.last) or bool(read_contents(files, segment.file).items)
 
 
-def _disjoint(files: Folder, segments: Sequence[Closed], covered: int) -> list[Closed]:
+def _disjoint(files: Folder, segments: Sequence[ClosedSegment], covered: int) -> list[ClosedSegment]:
     """Segments, or parts of them, that do not overlap."""
-    groups: list[list[Closed]] = []
+    groups: list[list[ClosedSegment]] = []
     end = 0
     for segment in segments:
         if segment.first > end:
             groups.append([])
         groups[-1].append(segment)
         end = max(end, segment.last)
-    chosen: list[Closed] = []
+    chosen: list[ClosedSegment] = []
     for group in groups:
         chosen += _best_of(files, group, covered, goes_on=group is not groups[-1]) if group[1:] else group
     return chosen
@@ -98,7 +98,7 @@ class _Path:
     It ends with sound entries of `segment`, after the path `before`. `items`: all entries of that segment.
     """
 
-    segment: Closed
+    segment: ClosedSegment
     items: Sequence[Item | None]
     is_sound: bool
     first: int
@@ -138,7 +138,7 @@ class _Path:
         return 0
 
 
-def _paths_in(files: Folder, segment: Closed, covered: int) -> Iterator[_Path]:
+def _paths_in(files: Folder, segment: ClosedSegment, covered: int) -> Iterator[_Path]:
     """Yield a path for each run of sound entries; the first one may be empty. Damage that a snapshot covers is none."""
     contents = read_contents(files, segment.file)
     count = segment.last - segment.first + 1
@@ -151,7 +151,7 @@ def _paths_in(files: Folder, segment: Closed, covered: int) -> Iterator[_Path]:
             first = index + 1
 
 
-def _best_of(files: Folder, group: Sequence[Closed], covered: int, *, goes_on: bool) -> list[Closed]:
+def _best_of(files: Folder, group: Sequence[ClosedSegment], covered: int, *, goes_on: bool) -> list[ClosedSegment]:
     """The best log that overlapping segments form. `goes_on`: other segments follow them.
 
     It has no gap, and then the most committed transactions. Among equals, the later term wins, as in an election.

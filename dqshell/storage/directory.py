@@ -12,7 +12,7 @@ from .contents import Fingerprint, fingerprint
 from .damage import CutOff, Damaged, Finding, LeftOut, Loss, entries, finding
 from .files import Folder, HeldFolder
 from .header import is_older
-from .left_out import Comparison
+from .left_out import LogComparison
 from .log import LogReader, Segment
 from .metadata import RaftMetadata, decode_metadata
 from .names import (
@@ -21,7 +21,7 @@ from .names import (
     META,
     METADATA,
     PUT_ASIDE,
-    Closed,
+    ClosedSegment,
     SnapshotName,
     is_read_by_nodes,
     segment_in,
@@ -301,7 +301,7 @@ class _DirectoryReader:
             sound = False
         return Snapshot(name.file, size, name.term, name.index, configuration, compressed, wal, sound, has_meta)
 
-    def read_log(self) -> Sequence[Closed]:
+    def read_log(self) -> Sequence[ClosedSegment]:
         """Read the log. Returns the segments that overlap it."""
         snapshot = self.found.snapshot
         if snapshot:
@@ -329,10 +329,10 @@ class _DirectoryReader:
             end = newest.index
         found.lost = self.reader.loss(found.last.index, end)
 
-    def compare_other_files(self, strays: Sequence[Closed]) -> None:
+    def compare_other_files(self, strays: Sequence[ClosedSegment]) -> None:
         """Name the files that are no part of the log, and find the transactions that only they have."""
         found = self.found
-        comparison = Comparison(found.entries, self.covered)
+        comparison = LogComparison(found.entries, self.covered)
         suspects = [one.file for one in found.damage if not one.last and _is_segment(one.file)]
         for name in self.names:
             if name.startswith(PUT_ASIDE):
@@ -361,7 +361,7 @@ class _DirectoryReader:
         differing = {one.file for one in found.left_out}
         found.damage += [_stray(one, found, differs=one.file in differing) for one in strays]
 
-    def lose_packed(self, segment: Closed) -> None:
+    def lose_packed(self, segment: ClosedSegment) -> None:
         """Count the entries of a segment that was compressed, for example to make room on a full disk."""
         found = self.found
         what = f"it has {entries(segment.first, segment.last)}, but no node reads a compressed segment"
@@ -391,7 +391,7 @@ class _DirectoryReader:
             found.last = Position(entry.term, entry.index)
 
 
-def _stray(segment: Closed, found: DataDirectory, *, differs: bool) -> Finding:
+def _stray(segment: ClosedSegment, found: DataDirectory, *, differs: bool) -> Finding:
     """The finding for a file that is named like a segment, but is no part of the log, or not as a whole."""
     others = (one for one in found.segments if one.file != segment.file)
     other = next((one.file for one in others if one.first <= segment.last and segment.first <= one.last), "")

@@ -10,7 +10,7 @@ from .damage import LeftOut
 from .files import Folder
 
 
-class Comparison:
+class LogComparison:
     """Compares files with a log: its `entries` by index, and the index up to which its snapshot has `covered` all."""
 
     def __init__(self, entries: Mapping[int, Fingerprint], covered: int) -> None:

@@ -12,7 +12,7 @@ from .chain import Chain
 from .contents import MOST_DAMAGED
 from .damage import CutOff, Damaged, Finding, Loss, entries, finding
 from .files import Folder
-from .names import Closed
+from .names import ClosedSegment
 from .repeats import Repeats
 from .segments import (
     COMMAND,
@@ -101,7 +101,7 @@ class LogReader:
         if last > self.covered:
             self.ended = True
 
-    def read_closed(self, segment: Closed) -> None:
+    def read_closed(self, segment: ClosedSegment) -> None:
         """Read a closed segment. It has no free space, and as many entries as its name says."""
         self.file, self.next = segment.file, segment.first - segment.skipped
         # If the last one has more entries than its name says, open segments follow those.

@@ -28,7 +28,7 @@ _SNAPSHOT = re.compile(r"snapshot-([0-9]{1,19})-([0-9]{1,19})-([0-9]{1,19})", re
 
 
 @dataclass(frozen=True, order=True)
-class Closed:
+class ClosedSegment:
     """A closed segment with the entries from `first` to `last`, inclusive.
 
     If only a part of the file is meant, `skipped` entries come before these, and `is_cut` says that others follow.
@@ -40,8 +40,8 @@ class Closed:
     skipped: int = 0
     is_cut: bool = False
 
-    def part(self, first: int, last: int) -> Closed:
-        return Closed(first, last, self.file, first - self.first, last < self.last)
+    def part(self, first: int, last: int) -> ClosedSegment:
+        return ClosedSegment(first, last, self.file, first - self.first, last < self.last)
 
 
 @dataclass(frozen=True, order=True)
@@ -65,10 +65,10 @@ def is_read_by_nodes(name: str) -> bool:
     return name in METADATA or any(pattern.fullmatch(text) for pattern, text in patterns)
 
 
-def segment_in(name: str) -> Closed | None:
+def segment_in(name: str) -> ClosedSegment | None:
     """The closed segment that a file is, or was before something was added to its name."""
     match = _CLOSED.fullmatch(name) or _PADDED.search(name.split("-", 2)[-1] if name.startswith(PUT_ASIDE) else name)
-    return Closed(int(match[1]), int(match[2]), name) if match else None
+    return ClosedSegment(int(match[1]), int(match[2]), name) if match else None
 
 
 def snapshot_in(name: str) -> SnapshotName | None:
@@ -77,10 +77,10 @@ def snapshot_in(name: str) -> SnapshotName | None:
     return SnapshotName(int(match[1]), int(match[2]), int(match[3]), name) if match else None
 
 
-def closed_segments(names: Iterable[str]) -> list[Closed]:
+def closed_segments(names: Iterable[str]) -> list[ClosedSegment]:
     """The closed segments, in the order of their entries."""
     found = [(match, name) for name in names if (match := _CLOSED.fullmatch(name))]
-    return sorted(Closed(int(match[1]), int(match[2]), name) for match, name in found)
+    return sorted(ClosedSegment(int(match[1]), int(match[2]), name) for match, name in found)
 
 
 def open_segments(names: Iterable[str]) -> list[str]:
@@ -100,9 +100,9 @@ def complete_snapshots(names: Collection[str]) -> list[SnapshotName]:
     return [one for one in snapshot_names(names) if one.file + META in names]
 
 
-def runs(segments: Iterable[Closed]) -> list[list[Closed]]:
+def runs(segments: Iterable[ClosedSegment]) -> list[list[ClosedSegment]]:
     """The segments, without missing entries between those of each run."""
-    found: list[list[Closed]] = []
+    found: list[list[ClosedSegment]] = []
     for segment in segments:
         if found and found[-1][-1].last + 1 == segment.first:
             found[-1].append(segment)

@@ -44,7 +44,7 @@ class Collector:
         """Called for each page that it wants."""
 
 
-class Sizes(Collector):
+class SizeCollector(Collector):
     """Records the size of each database in `bytes`, by name; 0 if it was deleted or always empty."""
 
     def __init__(self) -> None:

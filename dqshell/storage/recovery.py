@@ -16,7 +16,7 @@ from .configuration import Configuration, StoredMember, encode_configuration
 from .contents import read_contents
 from .directory import DataDirectory, Position
 from .files import Folder
-from .left_out import Comparison
+from .left_out import LogComparison
 from .log import Segment
 from .metadata import RaftMetadata, encode_metadata
 from .names import INCOMPLETE, META, closed_name, segment_in
@@ -127,7 +127,7 @@ def find_flaw(log: RecoveredLog, new: DataDirectory) -> str:
 
 def _unannounced_loss(old: DataDirectory, new: DataDirectory, covered: int) -> str:
     """Read each old file by itself, however the log was chosen. The new log must lack just what was announced."""
-    comparison = Comparison({index: one for index, one in new.entries.items() if index <= old.last.index}, covered)
+    comparison = LogComparison({index: one for index, one in new.entries.items() if index <= old.last.index}, covered)
     announced = {one.file: one.transactions for one in old.left_out}
     placed = {one.file: one.first - one.skipped for one in old.segments if not one.closed}
     allowed = sum(old.lost.transactions.values()) + old.lost.unknown if old.lost else 0  # in all other files together

@@ -11,14 +11,14 @@ from dataclasses import dataclass, field
 from .contents import Contents, Fingerprint, Item, read_contents
 from .damage import CutOff
 from .directory import DataDirectory
-from .names import METADATA, Closed, closed_name, closed_segments, open_segments
+from .names import METADATA, ClosedSegment, closed_name, closed_segments, open_segments
 from .segments import CONFIGURATION, FIRST_BATCH
 
 BOOTSTRAP_ID = 0x2DC171858C3155BE
 FIRST_IDS = 1, BOOTSTRAP_ID
 """The first node of every cluster has one of these. Without metadata, it takes itself for new."""
 
-_OPEN = Closed(1 << 64, 1 << 64, "")  # stands for an open segment in a list of closed ones
+_OPEN = ClosedSegment(1 << 64, 1 << 64, "")  # stands for an open segment in a list of closed ones
 
 
 @dataclass(frozen=True)
@@ -90,7 +90,7 @@ class _Node:
 
     found: DataDirectory
     snapshot: int
-    closed: list[Closed]
+    closed: list[ClosedSegment]
     opened: list[str]
     extended: Collection[str]
     renamed: dict[str, list[Item]] = field(default_factory=dict)  # the open segments that it has closed
@@ -115,7 +115,7 @@ class _Node:
             raise _Fails(file, corrupt=True)
         return {index: item.fingerprint for index, item in enumerate(items, first)}
 
-    def select(self, closed: list[Closed]) -> list[Closed]:
+    def select(self, closed: list[ClosedSegment]) -> list[ClosedSegment]:
         """With a snapshot, only the segments after the last gap count."""
         if not self.snapshot or not closed:
             return closed
@@ -128,7 +128,7 @@ class _Node:
             raise _Fails(closed[at].file, corrupt=True)
         return closed[at:]
 
-    def load_closed(self, segment: Closed, *, is_last: bool) -> list[Item]:
+    def load_closed(self, segment: ClosedSegment, *, is_last: bool) -> list[Item]:
         if segment.file in self.renamed:
             return self.renamed[segment.file]
         contents = read_contents(self.found.files, segment.file)
@@ -153,7 +153,7 @@ class _Node:
         if items := contents.sound:
             last = first + len(items) - 1
             name = closed_name(first, last)
-            self.closed = [*(one for one in self.closed if one.file != name), Closed(first, last, name)]
+            self.closed = [*(one for one in self.closed if one.file != name), ClosedSegment(first, last, name)]
             self.renamed[name] = items
         return items
 
@@ -163,7 +163,7 @@ def _is_short(contents: Contents) -> bool:
     return isinstance(contents.error, OSError) or (isinstance(contents.error, CutOff) and contents.size > 0)
 
 
-def sort_as_a_node(closed: Collection[Closed], opened: int) -> list[Closed]:
+def sort_as_a_node(closed: Collection[ClosedSegment], opened: int) -> list[ClosedSegment]:
     """Sort closed segments as a node does, together with so many open ones.
 
     It takes a segment for the later one unless the other begins after its end. If segments overlap, their order then
@@ -173,7 +173,7 @@ def sort_as_a_node(closed: Collection[Closed], opened: int) -> list[Closed]:
     return _sort(listed)[: len(closed)]
 
 
-def _sort(segments: list[Closed]) -> list[Closed]:
+def _sort(segments: list[ClosedSegment]) -> list[ClosedSegment]:
     if len(segments) < 2:
         return segments
     left, right = _sort(segments[: len(segments) // 2])[::-1], _sort(segments[len(segments) // 2 :])[::-1]

@@ -3,6 +3,6 @@
 from collections.abc import Callable
 
 # Called repeatedly with a description of the progress. The next output replaces it.
-Progress = Callable[[str], object]
+ReportProgress = Callable[[str], object]
 
 PREPARING = 120.0  # seconds for a node to send the first byte, because it copies the whole database first

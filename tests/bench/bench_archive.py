@@ -11,7 +11,7 @@ from pathlib import Path
 from time import process_time
 from typing import TYPE_CHECKING
 
-from dqshell.archive.copying import Copied, copy_new
+from dqshell.archive.copying import ArchiveRun, copy_new
 from dqshell.archive.store import Store
 from dqshell.datadir.data_places import DataPlace
 from dqshell.storage.segments import COMMAND
@@ -84,7 +84,7 @@ def measure(
             (home.path / "open-1").write_bytes(segment(waiting) + bytes(SIZE))
             started = process_time()
             with Store(str(to)) as store:
-                copy_new(DataPlace(str(path), "node"), store, Copied())
+                copy_new(DataPlace(str(path), "node"), store, ArchiveRun())
                 store.tidy()
                 size = sum(store.size_of(one.file) for one in store.files.segments())  # without what was merged
             if run:

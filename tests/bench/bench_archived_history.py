@@ -15,7 +15,7 @@ from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 from time import monotonic
 
-from dqshell.archive.copying import Copied, copy_new
+from dqshell.archive.copying import ArchiveRun, copy_new
 from dqshell.archive.store import Store
 from dqshell.datadir.data_places import DataPlace
 from tests.bench.big import PROGRAM, Run
@@ -50,7 +50,7 @@ def build(path: Path, count: int) -> None:
     for first in range(2, count, _EACH):
         home.write(first, [database.run(statement(at)) or b"" for at in range(first, first + _EACH)])
         with Store(str(path / "archive")) as store:
-            copy_new(DataPlace(str(home), "node"), store, Copied())
+            copy_new(DataPlace(str(home), "node"), store, ArchiveRun())
         for old in [*sorted(home.path.glob("0*"))[:-1], *home.path.glob("snapshot*")]:
             old.unlink()
         home.snapshot(1).rename(snapshot := home.path / f"snapshot-1-{first + _EACH - 1}-77")

@@ -6,7 +6,7 @@ import sys
 import time
 
 from dqshell.repl.candidates import candidates
-from dqshell.repl.catalog import Catalog
+from dqshell.repl.catalog import SchemaNames
 
 TABLES, COLUMNS = 5000, 10
 
@@ -24,13 +24,13 @@ CASES = {
 }
 
 
-def catalog() -> Catalog:
+def catalog() -> SchemaNames:
     rows: list[tuple[str | None, str, str | None]] = []
     for table in range(TABLES):
         name = f"table_number_{table}"
         rows.append(("table", name, None))
         rows += [(None, name, f"column_{column}_{table}") for column in range(COLUMNS)]
-    return Catalog(rows)
+    return SchemaNames(rows)
 
 
 def measure(runs: int = 30) -> dict[str, tuple[float, float]]:

@@ -192,7 +192,7 @@ def test_a_node_that_cannot_write_a_file_freezes_in_memory(launcher, database) -
     limited = ["sh", "-c", 'trap "" XFSZ; ulimit -f 16384; exec "$@"', "sh", *launcher]
     with running_sandbox(1, STEADY_LATENCY_MS, limited) as node:
         assert run(node, database, "CREATE TABLE t (a)").code == 0
-        large = snapshot_reads.Query("SELECT zeroblob(12000000)", 1)
+        large = snapshot_reads.SnapshotQuery("SELECT zeroblob(12000000)", 1)
         made = snapshot_reads.freeze(lambda: Connection.connect(node.addresses[0]), database, [large])
         assert made is not None
         with made.connection as connection:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.commands.framework.dot_command import Command, named
+from dqshell.commands.framework.dot_command import DotCommandSpec, named
 from dqshell.commands.prompt.catalog import COMMANDS
 
 # As the releases themselves resolve them. Any part of what is in brackets may be left out. Only ever add to this.
@@ -30,7 +30,7 @@ def meanings() -> dict[str, str]:
 def test_abbreviations_keep_their_meaning_when_commands_are_added(has_more: bool) -> None:
     commands = dict(COMMANDS)
     if has_more:
-        commands.update({f"{name}-new": Command(f"{name}-new", "Also", print) for name in COMMANDS})
+        commands.update({f"{name}-new": DotCommandSpec(f"{name}-new", "Also", print) for name in COMMANDS})
     assert {short: named(commands, short).name for short in meanings()} == meanings()
 
 

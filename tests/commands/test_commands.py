@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.commands.framework.call import Quit
-from dqshell.commands.framework.dot_command import Command, find
+from dqshell.commands.framework.dot_command import DotCommandSpec, find
 from dqshell.commands.prompt.catalog import COMMANDS
 from dqshell.errors import ExitCode
 from tests.render.oracle import needs_sqlite3
@@ -127,13 +127,13 @@ def test_every_example_is_of_its_command_and_could_be_typed(shell: Shell) -> Non
 
 
 def test_arguments_are_declared_in_the_words_of_the_usage() -> None:
-    command = Command("x on|off NODE [FILE...]", "", lambda shell, arguments: None)
+    command = DotCommandSpec("x on|off NODE [FILE...]", "", lambda shell, arguments: None)
     assert command.kinds == ["on|off", "NODE", "FILE"]
     assert command.most == 100
 
 
 def test_a_statement_at_the_end_is_taken_as_it_was_typed() -> None:
-    command = Command("watch SECONDS STATEMENT", "", lambda shell, arguments: None)
+    command = DotCommandSpec("watch SECONDS STATEMENT", "", lambda shell, arguments: None)
     assert command.words("  2   SELECT 'a  b',  \"c\\n\"; ") == ["2", "SELECT 'a  b',  \"c\\n\";"]
     assert command.words("2") == ["2"]
 

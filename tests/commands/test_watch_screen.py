@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from dqshell.cluster.node import Node, View
-from dqshell.commands.cluster.watch import Picture, sparkline
+from dqshell.commands.cluster.watch import ClusterScreen, sparkline
 from dqshell.driver import SPARE, VOTER
 from dqshell.errors import NodeUnreachable
 
@@ -25,8 +25,8 @@ def view(leader: int, *latencies: float | None) -> View:
     return View(nodes, nodes[0])
 
 
-def picture(colour: bool = False) -> Picture:
-    drawn = Picture("the title", colour)
+def picture(colour: bool = False) -> ClusterScreen:
+    drawn = ClusterScreen("the title", colour)
     drawn.add(view(1, 0.2, 0.4, 3.0), "green: fine", ["first", "second"], NOON)
     drawn.add(view(0, 0.2, 0.4, None), "degraded: not fine", ["third\x1b[1m"], NOON + 1)
     drawn.add(view(2, 0.2, 8.0, None), "degraded: better", [], NOON + 2)

@@ -14,8 +14,9 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from dqshell.driver import Session
+from dqshell.driver.sessions.binding import bound
 from dqshell.errors import Outcome, ProgrammingError
-from dqshell.sqltext.statement import bound, names
+from dqshell.sqltext.parameters import parameter_names
 from tests.facts import Facts
 
 if TYPE_CHECKING:
@@ -95,17 +96,17 @@ def test_names_have_their_values(cluster: Sandbox, database: str) -> None:
 
 
 def test_signs_in_texts_are_no_parameters() -> None:
-    assert names("SELECT " + "1" * 100_000) == ()
-    assert names("SELECT 'it''s " + ":" * 100_000 + "'") == ()
-    assert names("SELECT 'it''s ', ?, \":'\", ':'") == ["?"]
+    assert parameter_names("SELECT " + "1" * 100_000) == ()
+    assert parameter_names("SELECT 'it''s " + ":" * 100_000 + "'") == ()
+    assert parameter_names("SELECT 'it''s ', ?, \":'\", ':'") == ["?"]
 
 
 @pytest.mark.parametrize("part", ["$a(", ":", "::a", "$::", "@::", "/*", "[", "a$", "'"])
 def test_time_grows_with_the_length_of_a_statement(part: str) -> None:
     begun = process_time()
-    names(f"SELECT :a {part * 50_000}")
+    parameter_names(f"SELECT :a {part * 50_000}")
     assert process_time() - begun < 2.0, "with its square, this takes half a minute"
 
 
 def test_a_cast_of_postgresql_is_no_parameter() -> None:
-    assert names("SELECT a::int, :b, $c::d(x), ::::e") == [":b", "$c::d(x)"]
+    assert parameter_names("SELECT a::int, :b, $c::d(x), ::::e") == [":b", "$c::d(x)"]

@@ -11,7 +11,7 @@ import pytest
 
 from dqshell.driver import Connection, Limits, Session
 from dqshell.driver.quirks.releases import identify
-from dqshell.driver.routing.stale_reads import Look, Vote, Voters
+from dqshell.driver.routing.stale_reads import ReadCheck, Vote, Voters
 from dqshell.errors import DatabaseError, Error, NotApplied, Outdated
 from tests.conftest import LATENCY_MS, UNHURRIED_MS, running_sandbox
 from tests.driver.islands import can_be_had, running
@@ -204,7 +204,7 @@ def stale_reads(cluster: Islands, tries: int) -> int:
                     while reader.query("SELECT n FROM counter").fetchall() == [(count - 1,)]:
                         old += 1
                         with closing(Voters(reader.server, reader.cluster(), writer.network)) as voters:
-                            look = Look(reader, identify(reader), voters)
+                            look = ReadCheck(reader, identify(reader), voters)
                             look.ask(1.0)
                         assert look.doubt(), "an old value, without a word"
                 except NotApplied:

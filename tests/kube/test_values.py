@@ -44,7 +44,7 @@ def test_cbor() -> None:
 
 
 def test_unknown_fields_and_kinds_are_reported_each_time() -> None:
-    reader = values.Reader()
+    reader = values.ValueDecoder()
     for _ in range(2):
         assert "Pod 99" in reader.decode(encode(POD, encode_field(99, b"new"))).lacks
     found = decode(envelope("new.k8s.io/v1", "Thing", encode_field(1, encode_field(1, b"a")) + encode_field(2, b"")))

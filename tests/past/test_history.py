@@ -23,7 +23,7 @@ from tests.storage.build import Home, compress, snapshot_data
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from dqshell.past.history import Step
+    from dqshell.past.history import HistoryEntry
     from tests.past.recorded import Rows
 
 ENTRIES = 70
@@ -36,7 +36,7 @@ def make(tmp_path: Path, seed: int, snapshots: tuple[int, ...] = (), first: int 
     return home, record(home, database, Random(seed), ENTRIES, snapshots, first)
 
 
-def read(home: Home, first: int) -> list[Step]:
+def read(home: Home, first: int) -> list[HistoryEntry]:
     with open_log(DataPlace(str(home), "home")) as log:
         assert log.first <= first
         return list(history(log, first, log.last, "library"))
@@ -53,7 +53,7 @@ def differences(before: Rows, after: Rows) -> dict[tuple[str, Any], tuple[Any, A
     return found
 
 
-def check(step: Step, states: list[Rows], is_partial: bool = False) -> int:
+def check(step: HistoryEntry, states: list[Rows], is_partial: bool = False) -> int:
     """Each change is as SQLite has it, and none is missing. Returns how many changes are certain."""
     index = step.event.index
     truth = differences(states[index - 2] if index > 1 else {}, states[index - 1])

@@ -8,7 +8,7 @@ import pytest
 
 from dqshell.errors import Cancelled
 from dqshell.render.settings import Settings
-from dqshell.render.table import SAMPLE_ROWS, Box, Column, Markdown, Table
+from dqshell.render.table import SAMPLE_ROWS, BoxRenderer, ColumnRenderer, MarkdownRenderer, TableRenderer
 from tests.interrupt import Interrupt
 from tests.memory import console
 
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 class Screen:
     """A table under way, and a clock that stands still unless it is set."""
 
-    def __init__(self, kind: type[Column], names: Sequence[str], **options: Any) -> None:
+    def __init__(self, kind: type[ColumnRenderer], names: Sequence[str], **options: Any) -> None:
         self.now = 0.0
         self.written: list[str] = []
         settings = Settings()
@@ -44,7 +44,7 @@ class Screen:
 
 
 def test_a_short_result_waits_for_its_end_and_fits_exactly() -> None:
-    screen = Screen(Table, ["id", "name"])
+    screen = Screen(TableRenderer, ["id", "name"])
     assert screen.rows((1, "a")) == ""
     assert screen.rows((20, "abc")) == ""
     assert screen.finish() == (
@@ -53,7 +53,7 @@ def test_a_short_result_waits_for_its_end_and_fits_exactly() -> None:
 
 
 def test_the_first_rows_appear_after_a_tenth_of_a_second() -> None:
-    screen = Screen(Column, ["a"])
+    screen = Screen(ColumnRenderer, ["a"])
     assert screen.rows((1,)) == ""
     screen.now = 0.099
     assert screen.rows((2,)) == ""
@@ -64,7 +64,7 @@ def test_the_first_rows_appear_after_a_tenth_of_a_second() -> None:
 
 
 def test_waiting_for_the_first_row_does_not_count() -> None:
-    screen = Screen(Column, ["a"])
+    screen = Screen(ColumnRenderer, ["a"])
     screen.now = 60.0
     assert screen.rows() == ""
     assert screen.rows((1,)) == ""
@@ -75,7 +75,7 @@ def test_the_sample_is_a_thousand_rows_wherever_the_pages_end() -> None:
     rows = [("x" * (10 if number == SAMPLE_ROWS else 3),) for number in range(SAMPLE_ROWS + 1)]
     outputs = []
     for size in (1, 7, 999, 5000):
-        screen = Screen(Table, ["a"])
+        screen = Screen(TableRenderer, ["a"])
         text = "".join(screen.rows(*rows[start : start + size]) for start in range(0, len(rows), size))
         outputs.append(text + screen.finish())
     assert len(set(outputs)) == 1
@@ -83,7 +83,7 @@ def test_the_sample_is_a_thousand_rows_wherever_the_pages_end() -> None:
 
 
 def test_memory_stays_flat() -> None:
-    screen = Screen(Box, ["a"])
+    screen = Screen(BoxRenderer, ["a"])
     for _ in range(SAMPLE_ROWS // 100):
         screen.rows(*[("x",)] * 100)
     text = screen.rows(*[("x",)] * 100)
@@ -91,7 +91,7 @@ def test_memory_stays_flat() -> None:
 
 
 def test_a_later_cell_that_is_wider_is_not_cut() -> None:
-    screen = Screen(Markdown, ["a", "b"])
+    screen = Screen(MarkdownRenderer, ["a", "b"])
     screen.rows((1, 2))
     screen.now = 1.0
     screen.rows()
@@ -99,7 +99,7 @@ def test_a_later_cell_that_is_wider_is_not_cut() -> None:
 
 
 def test_a_later_row_of_several_lines_is_not_ruled_off() -> None:
-    screen = Screen(Table, ["a"])
+    screen = Screen(TableRenderer, ["a"])
     screen.rows(("x",))
     screen.now = 1.0
     screen.rows()
@@ -107,7 +107,7 @@ def test_a_later_row_of_several_lines_is_not_ruled_off() -> None:
 
 
 def test_rules_between_rows_of_several_lines_go_on_after_the_sample() -> None:
-    screen = Screen(Table, ["a"])
+    screen = Screen(TableRenderer, ["a"])
     screen.rows(("1\n2",))
     screen.now = 1.0
     assert screen.rows().endswith("| 1 |\n| 2 |\n")
@@ -121,7 +121,7 @@ def cells(text: str) -> int:
 
 
 def test_wide_characters_line_up_when_asked_for() -> None:
-    screen = Screen(Box, ["名", "n"], cell_width=cells)
+    screen = Screen(BoxRenderer, ["名", "n"], cell_width=cells)
     screen.rows(("日本", 1), ("ab", 2), ("e\u0301", 3))
     assert screen.finish().splitlines() == [
         "┌──────┬───┐",
@@ -134,9 +134,9 @@ def test_wide_characters_line_up_when_asked_for() -> None:
     ]
 
 
-@pytest.mark.parametrize("kind", [Column, Table, Box, Markdown])
+@pytest.mark.parametrize("kind", [ColumnRenderer, TableRenderer, BoxRenderer, MarkdownRenderer])
 @pytest.mark.parametrize("width", [30, 60, 61, 300])
-def test_a_table_is_cut_to_the_width_of_the_screen(kind: type[Column], width: int) -> None:
+def test_a_table_is_cut_to_the_width_of_the_screen(kind: type[ColumnRenderer], width: int) -> None:
     screen = Screen(kind, ["id", "a very long name of a column", "text"], max_width=width, cell_width=cells)
     screen.rows((1, "x" * 100, "日本" * 30), (2, "short", None))
     text = screen.finish()
@@ -150,7 +150,7 @@ def test_a_table_is_cut_to_the_width_of_the_screen(kind: type[Column], width: in
 
 
 def test_a_later_cell_is_not_cut_where_the_screen_has_room_for_it() -> None:
-    screen = Screen(Table, ["id", "x"], max_width=30, cell_width=cells)
+    screen = Screen(TableRenderer, ["id", "x"], max_width=30, cell_width=cells)
     screen.rows(*[(1, 2)] * SAMPLE_ROWS)
     assert screen.rows((12000, "日本")) == "| 12000 | 日本 |\n"
     assert screen.rows((1, "y" * 30)) == f"| 1  | {'y' * 20}… |\n"
@@ -163,7 +163,7 @@ def test_rows_of_plain_text_are_not_measured_one_by_one() -> None:
         measured.append(text)
         return cells(text)
 
-    screen = Screen(Table, ["id", "x"], max_width=30, cell_width=width)
+    screen = Screen(TableRenderer, ["id", "x"], max_width=30, cell_width=width)
     screen.rows(*[(1, "x")] * SAMPLE_ROWS)
     measured.clear()
     assert screen.rows((12000, "y"), (1, "yy")) == "| 12000 | y |\n| 1  | yy |\n"
@@ -172,13 +172,13 @@ def test_rows_of_plain_text_are_not_measured_one_by_one() -> None:
 
 @pytest.mark.timeout(30)  # it took minutes when each line looked at all that followed
 def test_a_cell_of_megabytes_is_broken_into_lines() -> None:
-    screen = Screen(Table, ["a"], wrap=60)
+    screen = Screen(TableRenderer, ["a"], wrap=60)
     screen.rows(("x" * 3_000_000,))
     assert screen.finish().count("x" * 60) == 50_000
 
 
 def test_no_column_is_cut_to_nothing() -> None:
-    screen = Screen(Table, ["abcdefgh"] * 10, max_width=20)
+    screen = Screen(TableRenderer, ["abcdefgh"] * 10, max_width=20)
     screen.rows(("abcdefgh",) * 10)
     assert "| abc… | abc… |" in screen.finish()
 
@@ -195,7 +195,7 @@ def test_an_interrupt_ends_the_rows_that_have_waited_for_exact_widths() -> None:
 
 
 def test_exact_widths_wait_for_the_last_row() -> None:
-    screen = Screen(Table, ["id", "name"], exact_widths=True)
+    screen = Screen(TableRenderer, ["id", "name"], exact_widths=True)
     for number in range(3):
         assert screen.rows(*[(number, "x" * number)] * SAMPLE_ROWS) == ""
     screen.now = 60.0
@@ -211,8 +211,8 @@ def test_exact_widths_wait_for_the_last_row() -> None:
     assert len(lines) == 3 * SAMPLE_ROWS + 5
 
 
-@pytest.mark.parametrize("kind", [Column, Table, Box, Markdown])
-def test_exact_widths_are_those_of_a_short_result(kind: type[Column]) -> None:
+@pytest.mark.parametrize("kind", [ColumnRenderer, TableRenderer, BoxRenderer, MarkdownRenderer])
+def test_exact_widths_are_those_of_a_short_result(kind: type[ColumnRenderer]) -> None:
     rows: list[tuple[Value, ...]] = [(1, "two\nlines", None), (-22, "x" * 70, 1.5), (None, "", b"blob")]
     for options in ({"wrap": 9}, {"widths": [-8, 3]}, {"quote": True}, {"max_width": 40}, {}):
         short = Screen(kind, ["a", "b", "c"], **options)
@@ -223,6 +223,6 @@ def test_exact_widths_are_those_of_a_short_result(kind: type[Column]) -> None:
 
 
 def test_exact_widths_of_nothing_are_nothing() -> None:
-    screen = Screen(Table, ["a"], exact_widths=True)
+    screen = Screen(TableRenderer, ["a"], exact_widths=True)
     assert screen.rows() == ""
     assert screen.finish() == ""

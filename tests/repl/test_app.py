@@ -19,7 +19,7 @@ from dqshell.errors import ExitCode
 from dqshell.repl.app import Prompt
 from dqshell.repl.appearance import prompt, text_of
 from dqshell.repl.background import Background
-from dqshell.repl.catalog import Catalog
+from dqshell.repl.catalog import SchemaNames
 from dqshell.repl.console import PromptConsole
 from dqshell.system import interrupts
 from tests.addresses import NOBODY
@@ -134,7 +134,7 @@ def test_what_ends_a_statement_in_psql_also_does_on_a_line_of_its_own(shell: Int
 def test_sql_that_looks_like_a_command_stays(shell: Interpreter) -> None:
     shell.run("CREATE TABLE t (quit, mode); INSERT INTO t VALUES (1, 2);")
     background = Background(shell)
-    background.catalog = Catalog([("table", "t", None), (None, "t", "quit"), (None, "t", "mode")])
+    background.catalog = SchemaNames([("table", "t", None), (None, "t", "quit"), (None, "t", "mode")])
     with create_pipe_input() as pipe:
         pipe.send_text(f"SELECT\rquit\rFROM t;\rSELECT t\r.mode\rFROM t;\rSELECT '\r\\dt\r';\r{CTRL_D}")
         Prompt(background, pipe, DummyOutput()).run()

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from dqshell.repl.candidates import candidates
-from dqshell.repl.catalog import Catalog
+from dqshell.repl.catalog import SchemaNames
 
-CATALOG = Catalog(
+CATALOG = SchemaNames(
     [
         ("table", "people", None),
         ("table", "people_groups", None),

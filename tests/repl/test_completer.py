@@ -8,20 +8,20 @@ import pytest
 from prompt_toolkit.completion import CompleteEvent
 from prompt_toolkit.document import Document
 
-from dqshell.commands.framework.dot_command import Command
+from dqshell.commands.framework.dot_command import DotCommandSpec
 from dqshell.commands.framework.words import split_words
 from dqshell.commands.prompt.catalog import COMMANDS
-from dqshell.repl.catalog import Catalog
+from dqshell.repl.catalog import SchemaNames
 from dqshell.repl.completer import ShellCompleter
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
     from pathlib import Path
 
-WATCH = Command("watchful SECONDS STATEMENT", "", lambda shell, arguments: None)
+WATCH = DotCommandSpec("watchful SECONDS STATEMENT", "", lambda shell, arguments: None)
 COMPLETER = ShellCompleter(
     {**COMMANDS, "watchful": WATCH},
-    lambda: Catalog([("table", "people", None), (None, "people", "name"), ("table", "Order Items", None)]),
+    lambda: SchemaNames([("table", "people", None), (None, "people", "name"), ("table", "Order Items", None)]),
     dict.fromkeys(("NODE", "VOTER"), lambda: ["n2.invalid:9001", "n1.invalid:9001"]),
 )
 
@@ -59,7 +59,7 @@ def test_arguments_are_completed(text: str, first: list[str]) -> None:
 
 
 def test_the_menu_shows_names_that_would_steer_the_terminal_in_a_visible_form() -> None:
-    names = Catalog([("table", "pe\x1b[2J\u202e", None)])
+    names = SchemaNames([("table", "pe\x1b[2J\u202e", None)])
     completer = ShellCompleter(COMMANDS, lambda: names, {})
     [offer] = completer.get_completions(Document("SELECT * FROM pe"), CompleteEvent())
     assert offer.text == '"pe\x1b[2J\u202e"'
@@ -93,7 +93,7 @@ def test_files_are_completed_directory_by_directory(tmp_path: Path, monkeypatch:
     assert split_words(line.partition(" ")[2], "read") == [f"scripts/{name}"]
 
 
-def kinds(commands: Iterable[Command]) -> set[str]:
+def kinds(commands: Iterable[DotCommandSpec]) -> set[str]:
     return {kind for command in commands for kind in command.kinds}
 
 

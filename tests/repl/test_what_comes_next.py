@@ -7,7 +7,7 @@ from prompt_toolkit.completion import CompleteEvent
 from prompt_toolkit.document import Document
 
 from dqshell.commands.prompt.catalog import COMMANDS
-from dqshell.repl.catalog import Catalog
+from dqshell.repl.catalog import SchemaNames
 from dqshell.repl.completer import ShellCompleter
 
 COLUMNS = {
@@ -16,7 +16,7 @@ COLUMNS = {
     "Order Items": ("order_id", "unit price"),
     "recent_orders": ("id",),
 }
-NAMES = Catalog(
+NAMES = SchemaNames(
     [("view" if name == "recent_orders" else "table", name, None) for name in COLUMNS]
     + [("index", "users_by_name", None)]
     + [(None, table, column) for table, columns in COLUMNS.items() for column in columns]

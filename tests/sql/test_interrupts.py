@@ -13,7 +13,7 @@ from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.driver.bulk.insert import ROWS
 from dqshell.errors import Cancelled, ExitCode, Interrupted
-from dqshell.output.progress import Progress
+from dqshell.output.progress import ProgressLine
 from tests.facts import Facts
 from tests.interrupt import Interrupt
 from tests.memory import Shell, console
@@ -109,7 +109,7 @@ def test_an_interrupt_that_comes_too_late_makes_no_success_of_an_import_that_lef
     with Session(cluster.addresses, database) as session:
         shell = Shell(Interpreter(session, console(), in_script=True))
         shell.run("CREATE TABLE t (n UNIQUE);\n")
-        monkeypatch.setattr(Progress, "finish", Mock(side_effect=Cancelled("interrupted")))
+        monkeypatch.setattr(ProgressLine, "finish", Mock(side_effect=Cancelled("interrupted")))
         shell.run(f".import {tmp_path}/f t\n")
         assert shell.interpreter.finish() == ExitCode.INTERRUPTED
     assert f"interrupted; 1 rows of {tmp_path}/f were not inserted, 2 were" in shell.errors

@@ -12,7 +12,8 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from dqshell.errors import Outcome, ProgrammingError
-from dqshell.sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, SAVEPOINT, Statement, tokens
+from dqshell.sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, SAVEPOINT, Statement
+from dqshell.sqltext.tokens import tokens
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 
 from dqshell.storage.directory import DataDirectory, read_directory
-from dqshell.storage.names import Closed
+from dqshell.storage.names import ClosedSegment
 from dqshell.storage.recovery import find_flaw, recover_log
 from dqshell.storage.segments import COMMAND, encode_segment
 from dqshell.storage.start import Start, predict_start, sort_as_a_node
@@ -71,10 +71,10 @@ def test_segments_are_sorted_as_qsort_does_it_with_the_comparison_of_nodes() -> 
     number = ctypes.POINTER(ctypes.c_int)
     for _ in range(200):
         firsts = sorted(chance.choices(range(1, 30), k=chance.randrange(2, 10)))
-        closed = [Closed(first, first + chance.randrange(9), f"{at}") for at, first in enumerate(firsts)]
+        closed = [ClosedSegment(first, first + chance.randrange(9), f"{at}") for at, first in enumerate(firsts)]
         order = (ctypes.c_int * (len(closed) + 3))(*range(len(closed) + 3))  # the last three are open
 
-        def compare(one: Any, other: Any, closed: list[Closed] = closed) -> int:
+        def compare(one: Any, other: Any, closed: list[ClosedSegment] = closed) -> int:
             if max(one[0], other[0]) >= len(closed):
                 return one[0] - other[0]
             return -1 if closed[other[0]].first > closed[one[0]].last else 1

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from dqshell.storage.configuration import Configuration, StoredMember, encode_configuration
 from dqshell.storage.directory import Position, read_directory
 from dqshell.storage.metadata import RaftMetadata, encode_metadata
-from dqshell.storage.pages import Collector, Sizes
+from dqshell.storage.pages import Collector, SizeCollector
 from dqshell.storage.segments import COMMAND, CONFIGURATION, encode_segment
 from tests.storage.build import ONE, SIZE, Home, command, first_page, flip, page, segment
 
@@ -215,7 +215,7 @@ def test_empty_files_of_a_full_disk(home: Home) -> None:
 
 def test_sizes_of_databases(home: Home) -> None:
     home.snapshot(4)
-    sizes = Sizes()
+    sizes = SizeCollector()
     read_directory(str(home), sizes)
     assert sizes.bytes == {"library": 4 * SIZE}
 

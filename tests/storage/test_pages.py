@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from dqshell.storage.damage import Damaged
 from dqshell.storage.header import database_size
-from dqshell.storage.pages import Collector, Sizes, read_content, read_snapshot
+from dqshell.storage.pages import Collector, SizeCollector, read_content, read_snapshot
 from dqshell.storage.segments import COMMAND, Entry, Frames, read_command
 from tests.storage.build import SIZE, command, compress, first_page, page, snapshot_data, source_of, text, wal
 from tests.wire.strategies import chunks
@@ -52,7 +52,7 @@ def test_a_snapshot_is_read_in_any_pieces(data: st.DataObject) -> None:
 
 @pytest.mark.parametrize("content", [CONTENT, compress(CONTENT)])
 def test_sizes_are_those_that_the_databases_say(content: bytes) -> None:
-    sizes = Sizes()
+    sizes = SizeCollector()
     read_snapshot(source_of(content), sizes)
     assert sizes.bytes == {"one": 3 * SIZE, "empty": 0, "two": SIZE}
 
@@ -60,21 +60,21 @@ def test_sizes_are_those_that_the_databases_say(content: bytes) -> None:
 @given(data=st.data())
 def test_a_snapshot_that_is_cut_off_is_refused(data: st.DataObject) -> None:
     with pytest.raises(Damaged):
-        read_snapshot(source_of(CONTENT[: data.draw(st.integers(0, len(CONTENT) - 1))]), Sizes())
+        read_snapshot(source_of(CONTENT[: data.draw(st.integers(0, len(CONTENT) - 1))]), SizeCollector())
 
 
 @given(data=st.binary(max_size=200))
 def test_any_bytes_are_a_snapshot_or_refused(data: bytes) -> None:
     for content in (data, pack("<QQ", 1, 3) + data, CONTENT[:40] + data):
         with suppress(Damaged):
-            read_snapshot(source_of(content), Sizes())
+            read_snapshot(source_of(content), SizeCollector())
 
 
 def test_damage_in_compressed_data_is_that_of_the_compression() -> None:
     frame = bytearray(compress(CONTENT))
     frame[frame.index(b"SQLite")] ^= 1
     with pytest.raises(Damaged, match="checksum"):
-        read_snapshot(source_of(bytes(frame)), Sizes())
+        read_snapshot(source_of(bytes(frame)), SizeCollector())
 
 
 def read(data: bytes) -> tuple[object, Frames | None]:

@@ -11,11 +11,11 @@ from ...cluster import drains, quorum_check
 from ...cluster import plan as plans
 from ...cluster.change import wait_until_followed
 from ...cluster.drains import DrainRecord
-from ...cluster.plan import NOTHING_CHANGED, AssignStep, Plan
+from ...cluster.plan import AssignStep, Plan
 from ...cluster.quorum import DRAINED_WEIGHT, Member, Standing
 from ...cluster.write_probe import TABLE, has_database, needs_own_database, wait_until_caught_up
 from ...driver import ROLE_NAMES, SPARE, VOTER
-from ...errors import Cancelled, Error, NoLeader, Refused
+from ...errors import NOTHING_CHANGED, Cancelled, Error, NoLeader, Refused
 from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.operator import Operator, member, still_present

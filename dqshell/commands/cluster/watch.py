@@ -54,7 +54,7 @@ def watch(console: Console, target: Target, interval: float, command: str | None
             output = None if is_screen else environment.stderr.fileno()
             on_event = stack.enter_context(OnEvent(command, cluster, notice, output))
         watcher = stack.enter_context(Watcher(target, interval))
-        picture = Picture(f"dqshell nodes, every {interval:g} s", not environment.variables.get("NO_COLOR"))
+        picture = ClusterScreen(f"dqshell nodes, every {interval:g} s", not environment.variables.get("NO_COLOR"))
         screen = stack.enter_context(Screen(console, picture.lines)) if is_screen else None
         while True:
             begun = monotonic()
@@ -85,7 +85,7 @@ def _as_json(event: ClusterEvent, now: float) -> str:
     )
 
 
-class Picture:
+class ClusterScreen:
     """The data of the screen: the last view, earlier latencies and leaders, and the events."""
 
     def __init__(self, title: str, colour: bool) -> None:

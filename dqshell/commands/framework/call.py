@@ -37,7 +37,7 @@ class Quit(Exception):
     """The user wants to leave the prompt, or the script."""
 
 
-class Prompt(Protocol):
+class OpenPrompt(Protocol):
     """What commands need of the prompt, which stands above them (see repl/opening.py)."""
 
     def console_class(self) -> type[Console]: ...
@@ -65,7 +65,7 @@ class Call:
         values: Values,
         named: bool = True,
         changes: str = "",
-        prompt: Prompt | None = None,
+        prompt: OpenPrompt | None = None,
     ) -> None:
         self._prompt = prompt
         self.environment = environment
@@ -87,7 +87,7 @@ class Call:
             )
 
     @property
-    def prompt(self) -> Prompt:
+    def prompt(self) -> OpenPrompt:
         """The prompt, which only the commands of the command line get."""
         assert self._prompt is not None
         return self._prompt

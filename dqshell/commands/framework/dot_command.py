@@ -33,7 +33,7 @@ class Shell(Protocol):
     recent: Recent
 
     @property
-    def commands(self) -> Mapping[str, Command]: ...
+    def commands(self) -> Mapping[str, DotCommandSpec]: ...
 
     @property
     def session(self) -> Session: ...
@@ -58,7 +58,7 @@ class Shell(Protocol):
 Action = Callable[..., object]
 
 
-class Command:
+class DotCommandSpec:
     """One dot-command. The docstring of its function is the help, and may have examples.
 
     The function gets a `Shell`, the arguments in their order, and as keywords the options that were given.
@@ -143,14 +143,14 @@ class Command:
         return self.action(shell, *arguments, **options) is not False
 
 
-DECLARED: dict[str, Command] = {}
+DECLARED: dict[str, DotCommandSpec] = {}
 
 
 def dot_command(group: str, usage: str, options: Iterable[str] = (), **more: Any) -> Callable[[Action], Action]:
     """Declare a function as the command `usage`, under this title in the help; see Command."""
 
     def declare(action: Action) -> Action:
-        command = Command(usage, group, action, options=map(dot_option, options), **more)
+        command = DotCommandSpec(usage, group, action, options=map(dot_option, options), **more)
         DECLARED[command.name] = command
         return action
 
@@ -171,14 +171,14 @@ def on_off(text: str) -> bool:
         raise InterfaceError(f"{text!r}: expected on or off") from None
 
 
-def find(commands: Mapping[str, Command], text: str) -> tuple[Command, list[str]]:
+def find(commands: Mapping[str, DotCommandSpec], text: str) -> tuple[DotCommandSpec, list[str]]:
     """Find the command in a line like `.mode csv`, and split its arguments. Raises InterfaceError."""
     name, *rest = text.split(maxsplit=1)
     command = named(commands, name)
     return command, command.words("".join(rest))
 
 
-def named(commands: Mapping[str, Command], name: str) -> Command:
+def named(commands: Mapping[str, DotCommandSpec], name: str) -> DotCommandSpec:
     """Find a command by its name, or by a prefix of it (see _RELEASED).
 
     Raises InterfaceError, which suggests similar names.

@@ -9,8 +9,8 @@ from typing import Any
 import click
 
 from ...errors import EXIT_CODE_MEANINGS
-from .catalog import COMMANDS, Entry
-from .dot_command import Command
+from .catalog import COMMANDS, CommandEntry
+from .dot_command import DotCommandSpec
 from .options import connection_options
 from .parsing import is_among, long, options_of
 
@@ -92,7 +92,7 @@ def overview(width: int) -> str:
     return page.getvalue()
 
 
-def explanation(entry: Entry, width: int) -> str:
+def explanation(entry: CommandEntry, width: int) -> str:
     """The help for one command."""
     command, page = entry.load(), _Page(width)
     ctx = click.Context(command, show_default=True)
@@ -112,7 +112,7 @@ def explanation(entry: Entry, width: int) -> str:
     return page.getvalue()
 
 
-def dot_overview(commands: Mapping[str, Command], width: int) -> list[str]:
+def dot_overview(commands: Mapping[str, DotCommandSpec], width: int) -> list[str]:
     """All dot-commands, in groups."""
     page = _Page(width)
     for group in dict.fromkeys(command.group for command in commands.values()):
@@ -121,7 +121,7 @@ def dot_overview(commands: Mapping[str, Command], width: int) -> list[str]:
     return page.getvalue().splitlines()
 
 
-def dot_explanation(command: Command, width: int) -> list[str]:
+def dot_explanation(command: DotCommandSpec, width: int) -> list[str]:
     """The help for one dot-command."""
     page = _Page(width)
     page.write(f"{command.usage}\n")

@@ -10,7 +10,7 @@ import click
 
 from ...errors import Error, ExitCode, InterfaceError
 from ...kube import manifests
-from ...kube.catalog import Catalog
+from ...kube.catalog import ObjectCatalog
 from ...kube.etcd import Etcd
 from ...kube.resources import NAMESPACES, SERVICES
 from ...kube.sources import Source
@@ -75,7 +75,7 @@ def _steps(console: Console, done: str, steps: list[str]) -> None:
 
 
 def _to_manifests(console: Console, source: Source, path: str, namespace: str | None) -> bool:
-    catalog = Catalog(source.kine)
+    catalog = ObjectCatalog(source.kine)
     objects = catalog.objects(None, namespace)
     if namespace is not None:
         itself = catalog.object(NAMESPACES.key("", namespace))

@@ -13,7 +13,7 @@ import click
 from ...config.schema import number
 from ...errors import ExitCode, InterfaceError
 from ...kube import printing
-from ...kube.catalog import Catalog
+from ...kube.catalog import ObjectCatalog
 from ...kube.changes import CHANGED, Choice, Difference, ObjectChange, changes
 from ...kube.sources import Past, moment
 from ...output.console import Console
@@ -66,7 +66,7 @@ def history(
     with options.chosen_source(call, Past(since=begin)) as source:
         if not source.has_revisions:
             raise InterfaceError("a backup of `microk8s dbctl` has no history", advice="Use dqshell kube get.")
-        resources, names = options.resources_and_names(Catalog(source.kine), words)
+        resources, names = options.resources_and_names(ObjectCatalog(source.kine), words)
         namespace = options.chosen_namespace(call, resources)
         rows = Choice(tuple(resources), namespace, next(iter(names), None), all).rows(source.kine, last)
         found = changes(source.kine, rows, show_secrets)

@@ -11,7 +11,7 @@ import click
 
 from ...errors import DataError, Error, ExitCode, InterfaceError
 from ...kube import printing
-from ...kube.catalog import Catalog, Stored, hide_secrets
+from ...kube.catalog import ObjectCatalog, Stored, hide_secrets
 from ...kube.columns import duration, status
 from ...kube.protobuf import Object
 from ...kube.resources import Resource, split
@@ -55,7 +55,7 @@ def get(
         raise InterfaceError("-o and -f exclude each other")
     console = call.console
     with options.chosen_source(call) as source:
-        catalog = Catalog(source.kine)
+        catalog = ObjectCatalog(source.kine)
         resources, names = options.resources_and_names(catalog, words)
         namespace = options.chosen_namespace(call, resources)
         showing = _Showing(console, catalog, show_managed_fields, show_secrets, source.has_revisions)
@@ -81,7 +81,7 @@ def get(
 
 
 def _named(
-    catalog: Catalog, resources: Sequence[Resource], namespace: str | None, names: Sequence[str]
+    catalog: ObjectCatalog, resources: Sequence[Resource], namespace: str | None, names: Sequence[str]
 ) -> list[Stored]:
     found = []
     for key in [options.key_of(resource, namespace, name) for resource in resources for name in names]:
@@ -102,7 +102,7 @@ class _Showing:
     """Shows objects, and then says what was hidden or could not be read."""
 
     def __init__(
-        self, console: Console, catalog: Catalog, has_managed_fields: bool, has_secrets: bool, has_revisions: bool
+        self, console: Console, catalog: ObjectCatalog, has_managed_fields: bool, has_secrets: bool, has_revisions: bool
     ) -> None:
         self._console = console
         self._catalog = catalog

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 import click
 
 from ...errors import ConfigurationError, InterfaceError, NoLeader
-from ...kube.catalog import Catalog
+from ...kube.catalog import ObjectCatalog
 from ...kube.kine import Kine
 from ...kube.resources import BUILT_IN, Resource
 from ...kube.sources import Past, Source, open_source
@@ -117,7 +117,7 @@ def warn(console: Console, message: str) -> None:
     console.tell("warning", message, shown=True)
 
 
-def resources_and_names(catalog: Catalog, words: Sequence[str]) -> tuple[list[Resource], list[str]]:
+def resources_and_names(catalog: ObjectCatalog, words: Sequence[str]) -> tuple[list[Resource], list[str]]:
     """Read "pods web-1", "pod/web-1" or "pods,services". Raises Error."""
     if not words:
         return [], []

@@ -13,7 +13,7 @@ import click
 from ...config.schema import number
 from ...errors import ExitCode, InterfaceError
 from ...kube import printing
-from ...kube.kine import Head
+from ...kube.kine import NewestRow
 from ...kube.resources import split
 from ...kube.usage import SHOWN, Share, Usage, survey
 from ...kube.values import in_bytes
@@ -83,7 +83,7 @@ def _facts(usage: Usage) -> dict[str, Any]:
     def shares(found: Mapping[str, Share]) -> list[dict[str, Any]]:
         return [{"name": name, **asdict(share)} for name, share in _largest(found)]
 
-    def keys(heads: Iterable[Head]) -> list[dict[str, Any]]:
+    def keys(heads: Iterable[NewestRow]) -> list[dict[str, Any]]:
         return [{"key": head.name, "rows": head.rows, "bytes": head.bytes} for head in heads]
 
     return {

@@ -38,7 +38,7 @@ def aligned(tables: Sequence[Sequence[Sequence[str]]], width: int | None) -> Ite
 
 
 @dataclass
-class Look:
+class Sample:
     """What happened since the look before. If the cluster did not answer, there is only an `error`."""
 
     at: float
@@ -49,10 +49,10 @@ class Look:
     error: str = ""
 
 
-def _look(kine: Kine, before: Look | None) -> Look:
+def _look(kine: Kine, before: Sample | None) -> Sample:
     try:
         compaction = compaction_of(kine.query)
-        look = Look(monotonic(), compaction, page_bytes(kine))
+        look = Sample(monotonic(), compaction, page_bytes(kine))
         if before is not None and before.compaction is not None:
             earlier = before.compaction.revision
             look.rate = max(compaction.revision - earlier, 0) / (look.at - before.at)
@@ -60,16 +60,16 @@ def _look(kine: Kine, before: Look | None) -> Look:
     except Error as error:
         if error.survives or isinstance(error, Interrupted):
             raise
-        return Look(monotonic(), error=error.message)
+        return Sample(monotonic(), error=error.message)
     return look
 
 
-class Picture:
+class WritesScreen:
     """The data of the screen."""
 
     def __init__(self, interval: float) -> None:
         self._title = f"dqshell kube top, every {interval:g} s"
-        self.looks: deque[Look] = deque(maxlen=_KEPT)
+        self.looks: deque[Sample] = deque(maxlen=_KEPT)
 
     def lines(self, width: int, height: int, now: float) -> list[str]:
         last = self.looks[-1]
@@ -98,7 +98,7 @@ class Picture:
 def watch_writes(console: Console, kine: Kine, interval: float, is_for_a_person: bool) -> None:
     """Look every `interval` seconds, until the user stops. A lost leader does not end it."""
     environment = console.environment
-    picture, look = Picture(interval), None
+    picture, look = WritesScreen(interval), None
     with ExitStack() as stack:
         is_screen = is_for_a_person and not environment.is_dumb
         screen = stack.enter_context(Screen(console, picture.lines)) if is_screen else None
@@ -116,7 +116,7 @@ def watch_writes(console: Console, kine: Kine, interval: float, is_for_a_person:
                 return
 
 
-def _as_json(look: Look) -> str:
+def _as_json(look: Sample) -> str:
     compaction = look.compaction
     return json.dumps(
         {

@@ -11,11 +11,11 @@ import click
 from ...copies import backup
 from ...errors import Error, ExitCode, InterfaceError, PartlyDone, ProgrammingError, Refused
 from ...kube import plans
-from ...kube.catalog import Catalog
+from ...kube.catalog import ObjectCatalog
 from ...kube.kine import Kine
 from ...kube.resources import split
 from ...kube.sources import Past
-from ...kube.writing import CHANGE, CREATE, DELETE, Step, write
+from ...kube.writing import CHANGE, CREATE, DELETE, Write, write
 from ...sql.executor import check_reads
 from ...wording import counted
 from ..framework.call import Call
@@ -77,7 +77,7 @@ def undelete(call: Call, *words: str) -> ExitCode:
         return _carry_out(call, kine, plan)
 
 
-def _undeletion_from(call: Call, kine: Kine, path: str, words: Sequence[str]) -> plans.Plan:
+def _undeletion_from(call: Call, kine: Kine, path: str, words: Sequence[str]) -> plans.WritePlan:
     """An archive may hold weeks, so read its end first, and more only if the deletion is not in there."""
     entries = _RECENT
     while True:
@@ -123,18 +123,18 @@ def restore(call: Call, file: str, *, namespace: str | None) -> ExitCode:
 
 
 def _key(call: Call, kine: Kine, words: Sequence[str]) -> str:
-    resources, names = options.resources_and_names(Catalog(kine), words)
+    resources, names = options.resources_and_names(ObjectCatalog(kine), words)
     if len(resources) != 1 or len(names) != 1:
         raise InterfaceError("name one resource and one object, as in: pod web-1")
     return options.key_of(resources[0], options.chosen_namespace(call, resources), names[0])
 
 
-def _tally(steps: Sequence[Step], words: dict[str, str]) -> str:
+def _tally(steps: Sequence[Write], words: dict[str, str]) -> str:
     counts = Counter(step.action for step in steps)
     return ", ".join(f"{word} {counted(counts[action], 'object')}" for action, word in words.items() if counts[action])
 
 
-def _carry_out(call: Call, kine: Kine, plan: plans.Plan) -> ExitCode:
+def _carry_out(call: Call, kine: Kine, plan: plans.WritePlan) -> ExitCode:
     """Show a plan, ask, and write it. Raises Error."""
     console, is_dry = call.console, call.values["dry_run"]
     check_reads(kine.session, console)

@@ -13,7 +13,7 @@ import click
 
 from ...archive.accepted_gaps import accept, lacking
 from ...archive.checking import check_archive
-from ...archive.copying import Copied, copy_new
+from ...archive.copying import ArchiveRun, copy_new
 from ...archive.retention import remove_old, why_too_seldom
 from ...archive.store import MOVE_IT, Store, note_run
 from ...archive.survey import Survey, survey
@@ -112,7 +112,7 @@ def archive(
         sleep(max(begun + every - monotonic(), 0.0))
 
 
-def _archive(console: Console, directory: str, to: str, keep: float | None, every: int | None) -> Copied:
+def _archive(console: Console, directory: str, to: str, keep: float | None, every: int | None) -> ArchiveRun:
     """Copy what is new, and remove what is older than `keep` seconds. Raises Error."""
     with ExitStack() as stack:
         place = only_one(stack.enter_context(find_data([directory])), directory)
@@ -121,7 +121,7 @@ def _archive(console: Console, directory: str, to: str, keep: float | None, ever
         if os.path.realpath(to).startswith(os.path.join(os.path.realpath(place.path), "")):
             raise ConfigurationError(f"{to} is inside {directory}, and would be lost with it")
         store = stack.enter_context(Store(to))
-        copied, before = Copied(), store.last
+        copied, before = ArchiveRun(), store.last
         oldest = 0.0 if keep is None else time() - keep
         try:
             copy_new(place, store, copied, oldest)
@@ -164,7 +164,7 @@ def _advise_on_gaps(console: Console, to: str, found: Survey) -> None:
         console.tell("hint", f"If no other node has these entries, accept the gap with: {command}", shown=True)
 
 
-def _describe(console: Console, to: str, form: str | None, copied: Copied | None) -> ExitCode:
+def _describe(console: Console, to: str, form: str | None, copied: ArchiveRun | None) -> ExitCode:
     """Describe an archive, after a run or by itself. Returns FAILED for a gap that is not accepted. Raises Error."""
     with explained("read", to):
         found = survey(PackedFolder(to))

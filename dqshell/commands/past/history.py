@@ -16,14 +16,14 @@ from ...datadir.packed import PackedFolder
 from ...errors import Error, ExitCode, InterfaceError, ProgrammingError
 from ...output.console import Console
 from ...past.changes import UNKNOWN, UNREADABLE
-from ...past.history import Step
+from ...past.history import HistoryEntry
 from ...past.log import Log, open_rest
 from ...past.reach import reach_of
-from ...past.selection import LeftOut, Selection, product_of, tables_at_end
+from ...past.selection import HiddenEntries, Selection, product_of, tables_at_end
 from ...past.times import MINUTES_OR_MONTHS
 from ...products import Product, by_name
 from ...render.json_text import json_of
-from ...sqltext.statement import fold
+from ...sqltext.quoting import fold
 from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import data_options, directory_option, one_of, output_options
@@ -161,7 +161,7 @@ def _check_table(console: Console, log: Log, database: str | None, table: str) -
         console.tell("hint", advice, shown=True)
 
 
-def _tell_left_out(console: Console, left_out: LeftOut) -> None:
+def _tell_left_out(console: Console, left_out: HiddenEntries) -> None:
     def some(found: Sequence[int]) -> str:
         return f"{len(found)} of the entries {found[0]} to {found[-1]}" if len(found) > 1 else f"entry {found[0]}"
 
@@ -188,7 +188,7 @@ class _Watch:
         self._doubtful = 0  # the first one that may not be committed
         self.transactions = 0
 
-    def __call__(self, steps: Iterable[Step]) -> Iterator[Step]:
+    def __call__(self, steps: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
         committed = self._log.committed
         for step in steps:
             self._is_empty = False
@@ -241,7 +241,7 @@ class _Watch:
         return ExitCode.FAILED if lost or self._unreadable else ExitCode.OK
 
 
-def _show_table(console: Console, steps: Iterable[Step]) -> None:
+def _show_table(console: Console, steps: Iterable[HistoryEntry]) -> None:
     is_json = console.settings.mode in ("json", "jsonl")
     renderer = console.renderer()
     renderer.columns(("entry", "term", "time", "database", "table", "change", "key", "before", "after"))

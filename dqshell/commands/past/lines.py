@@ -10,10 +10,11 @@ from itertools import groupby
 from time import strftime
 
 from ...past.changes import SCHEMA, UNKNOWN, UNREADABLE, Change, Fields, Key, changed_columns
-from ...past.history import MEMBERS, Step
+from ...past.history import MEMBERS, HistoryEntry
 from ...past.reach import shown_time
 from ...products import Product
-from ...render.values import blob_literal, cell_width, real_text, sanitize, text_literal
+from ...render.values import blob_literal, cell_width, real_text, sanitize
+from ...sqltext.quoting import text_literal
 from ...system.interrupts import look
 
 _LONGEST = 60  # characters of a value on a terminal
@@ -43,7 +44,7 @@ def masked(change: Change, product: Product) -> Change:
     return replace(change, key=key, before=hidden(change.before, _MASK), after=hidden(change.after, _OTHER_MASK))
 
 
-def step_lines(step: Step, with_database: bool, width: int | None) -> Iterator[str]:
+def step_lines(step: HistoryEntry, with_database: bool, width: int | None) -> Iterator[str]:
     """A line for each changed row, with the entry and the time. With a `width`, it may continue on further lines."""
     time = shown_time(step.time)
     if width is not None:  # a terminal is narrow

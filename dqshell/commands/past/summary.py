@@ -9,7 +9,7 @@ from heapq import nlargest
 
 from ...output.console import Cell, Console
 from ...past.changes import DELETE, INSERT, UPDATE, Key
-from ...past.history import Step
+from ...past.history import HistoryEntry
 from .lines import shown_value
 
 _MOST_ROWS = 10  # by entries, and as many by bytes
@@ -31,7 +31,7 @@ class _Writes:
         self.bytes += size
 
 
-def show_summary(console: Console, steps: Iterable[Step], *, with_database: bool) -> None:
+def show_summary(console: Console, steps: Iterable[HistoryEntry], *, with_database: bool) -> None:
     """Show a row for each table, and then those of the busiest rows, which have a key."""
     tables: defaultdict[_Table, _Writes] = defaultdict(_Writes)
     rows: defaultdict[tuple[_Table, Key], _Writes] = defaultdict(_Writes)

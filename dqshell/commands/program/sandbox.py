@@ -12,7 +12,7 @@ from ...sandbox.local import Sandbox
 from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.catalog import COMMANDS as DECLARED
-from ..framework.dot_command import Command as DotCommand
+from ..framework.dot_command import DotCommandSpec as DotCommand
 from ..framework.options import format_option, sql_options
 from ..framework.parsing import Command, Kind, options_of, read, together
 from ..prompt.catalog import COMMANDS, ClusterCommand

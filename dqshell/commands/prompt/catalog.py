@@ -9,8 +9,8 @@ from click import Option
 from ...errors import EXIT_CODE_MEANINGS, Error, ExitCode
 from ..framework.call import run_at_prompt
 from ..framework.catalog import COMMANDS as EVERYWHERE
-from ..framework.catalog import Entry, split
-from ..framework.dot_command import DECLARED, Command, Shell
+from ..framework.catalog import CommandEntry, split
+from ..framework.dot_command import DECLARED, DotCommandSpec, Shell
 from ..framework.options import connection_options, output_options, yes_option
 from ..framework.parsing import options_of, together
 from . import data, program, session  # noqa: F401  they declare commands
@@ -22,7 +22,7 @@ _GROUPS = ("Database", "Look", "Maintain", "Data", "Output", "Session", "Product
 _LEFT_OUT = {option.name for option in options_of(together(connection_options, output_options, yes_option))} - {"wait"}
 
 
-class ClusterCommand(Command):
+class ClusterCommand(DotCommandSpec):
     """A command of the command line as a dot-command. Its module is imported when it is used.
 
     `fixed`: the values of options that cannot be given.
@@ -30,7 +30,7 @@ class ClusterCommand(Command):
 
     offline, sets = True, False
 
-    def __init__(self, entry: Entry, **fixed: object) -> None:
+    def __init__(self, entry: CommandEntry, **fixed: object) -> None:
         self._entry, self._fixed = entry, fixed
         self.name, self.group, self.action = entry.name.rpartition(" ")[2], entry.group, self._call
 
@@ -60,4 +60,4 @@ class ClusterCommand(Command):
 
 
 _ALL = [*DECLARED.values(), *(ClusterCommand(entry) for entry in EVERYWHERE.values() if entry.at_prompt)]
-COMMANDS: dict[str, Command] = {one.name: one for one in sorted(_ALL, key=lambda one: _GROUPS.index(one.group))}
+COMMANDS: dict[str, DotCommandSpec] = {one.name: one for one in sorted(_ALL, key=lambda one: _GROUPS.index(one.group))}

@@ -6,9 +6,9 @@ import re
 
 from ...errors import InterfaceError
 from ...render.literals import identifier
-from ...render.values import text_literal
 from ...sql.schema import COLUMNS, Description, relations
 from ...sqltext.patterns import CLOSED_STRING
+from ...sqltext.quoting import text_literal
 from ...system.shell_command import shell_command
 from ..framework.dot_command import Shell
 from ..framework.words import quoted

@@ -11,7 +11,7 @@ from ...config.schema import CLUSTER, SHELL, Setting
 from ...errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted
 from ...output.report import shortened
 from ...sql.parameters import argument
-from ...sqltext.statement import names
+from ...sqltext.parameters import parameter_names
 from ...system.interrupts import sleep
 from ...wording import counted
 from ..framework.call import run_at_prompt
@@ -244,7 +244,7 @@ def _run(shell: Shell, query: str | None = None, *arguments: str) -> bool | None
             shell.console.line(f"{name:<16}  {' '.join(queries.find(name, shell.console.preferences).split())}")
         return None
     sql = queries.find(query, shell.console.preferences)
-    expected, given = len(names(sql)), len(arguments)
+    expected, given = len(parameter_names(sql)), len(arguments)
     if expected != given and (given or not shell.parameters):
         raise InterfaceError(f"{query} needs {counted(expected, 'argument')}, but got {given}")
     if not given:

@@ -31,8 +31,8 @@ from ..framework.call import Quit
 from .kubernetes import Guard, Page, labels
 
 if TYPE_CHECKING:
-    from ...output.progress import Progress
-    from ..framework.dot_command import Command
+    from ...output.progress import ProgressLine
+    from ..framework.dot_command import DotCommandSpec
 
 
 _BEGINNING = 4000  # characters of the input by which a script for another database is recognized
@@ -60,7 +60,7 @@ class Interpreter(Executor):
         console: Console,
         *,
         keep_going: bool = False,
-        commands: Mapping[str, Command] | None = None,
+        commands: Mapping[str, DotCommandSpec] | None = None,
         one_transaction: bool = False,
         first: int = 1,
         in_script: bool = False,
@@ -80,13 +80,13 @@ class Interpreter(Executor):
         self._began = 0  # number of the item that began the transaction which is open or lost
         self._failures = 0
         self._was_stopped = False  # whether an error has ended a script before its end
-        self._progress: Progress | None = None
+        self._progress: ProgressLine | None = None
         self._input: BinaryIO | Iterable[bytes] = ()  # the script that is being read
         self._beginning = ""  # of the input, to recognize scripts for other databases
         self._held: tuple[Interrupted, Place | None] | None = None  # reported only if more input follows
 
     @property
-    def commands(self) -> Mapping[str, Command]:
+    def commands(self) -> Mapping[str, DotCommandSpec]:
         """The dot-commands. They are imported on first use."""
         if self._commands is None:
             from ..prompt.catalog import COMMANDS
@@ -154,9 +154,9 @@ class Interpreter(Executor):
         if self._depth > 1 or not self.console.shows_progress:
             yield from readable(lines, name)
             return
-        from ...output.progress import Progress, size_of
+        from ...output.progress import ProgressLine, size_of
 
-        progress = Progress(self.console, name.rpartition("/")[2] or "input", "statements", size_of(lines))
+        progress = ProgressLine(self.console, name.rpartition("/")[2] or "input", "statements", size_of(lines))
         self._progress = progress
         try:
             for piece in readable(lines, name):

@@ -88,7 +88,7 @@ class Guard:
         from ...kube import guards
 
         warnings = [guards.unnoticed(statement)] if names_kine else []
-        writes = statement.lasts and not statement.control
+        writes = statement.writes
         if (locks or (writes and (transaction.is_open or is_in_one_transaction))) and not self._was_warned:
             warnings.append(guards.LOCKS)
         new = [one for one in warnings if one is not None and (is_typed or one.what not in self._told)]

@@ -17,7 +17,7 @@ from ...past.amendment import Amendment
 from ...past.log import Log, open_newest
 from ...past.opened import FileNode, is_sqlite_file, open_file, open_moment
 from ...past.selection import ESTIMATE, during, entry_of
-from ..framework.dot_command import Command, Shell
+from ..framework.dot_command import DotCommandSpec, Shell
 from ..past.lines import lines_of
 from ..prompt.catalog import COMMANDS, ClusterCommand
 
@@ -25,12 +25,12 @@ _SHOWN = 20  # changed rows
 _SHRUNK = "dqlite before 1.18.2 (except 1.17.3) never makes a snapshot of a database that has become smaller"
 
 
-class _NeedsCluster(Command):
+class _NeedsCluster(DotCommandSpec):
     """Stands for a command that would take the file for a healthy cluster, or for any other database."""
 
     text = "Needs a running cluster."
 
-    def __init__(self, command: Command) -> None:
+    def __init__(self, command: DotCommandSpec) -> None:
         super().__init__(command.name, command.group, lambda *_: None, offline=True)
 
     def run(self, shell: Shell, words: Sequence[str]) -> bool:

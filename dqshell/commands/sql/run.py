@@ -14,7 +14,7 @@ from ...errors import Cancelled, ConfigurationError, Error, ExitCode
 from ...output.console import Console
 from ...output.report import shortened
 from ...sql.script_file import check_script
-from ...sqltext.statement import names
+from ...sqltext.parameters import parameter_names
 from ...system.shell_command import shell_command
 from ..framework import parsing
 from ..framework.call import Call, Quit, open_console
@@ -25,7 +25,7 @@ from ..framework.unknown_words import mistaken_database, mistaken_words, probabl
 from .interpreter import Interpreter
 
 if TYPE_CHECKING:
-    from ..framework.dot_command import Command
+    from ..framework.dot_command import DotCommandSpec
 
 
 _GLANCE = 0.3  # seconds to find a leader who can say that a database is new
@@ -179,7 +179,7 @@ def _run_offline(call: Call, words: Sequence[str]) -> int:
 
 
 def _interpreter(
-    call: Call, statements: Sequence[str], session: Session, commands: Mapping[str, Command] | None = None
+    call: Call, statements: Sequence[str], session: Session, commands: Mapping[str, DotCommandSpec] | None = None
 ) -> Interpreter:
     """The interpreter for the options of `call`. Raises ConfigurationError."""
     values = call.values
@@ -234,7 +234,7 @@ def feed(interpreter: Interpreter, call: Call, statements: Sequence[str]) -> int
     for name, value in values["param"]:
         interpreter.parameters.give(name, value)
     texts = [*statements, *values["execute"]]
-    if not values["read"] and any(map(names, texts)):
+    if not values["read"] and any(map(parameter_names, texts)):
         interpreter.parameters.check(texts)
     for name in values["read"]:
         check_script(name)

@@ -15,7 +15,7 @@ from itertools import islice, takewhile
 from time import monotonic
 
 from ...errors import Cancelled, ConnectionLost, Error, Interrupted, NoAnswer
-from ...sqltext.statement import outside_parentheses, tokens
+from ...sqltext.tokens import outside_parentheses, tokens
 from ...system.interrupts import note
 from .connection import Connection
 from .limits import SILENCE, Limits

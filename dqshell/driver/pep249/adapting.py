@@ -10,8 +10,8 @@ from operator import index
 from typing import Any
 
 from ...errors import ProgrammingError
-from ...sqltext.statement import bound
 from ...wire.values import Value
+from ..sessions.binding import bound
 
 _PLAIN: frozenset[type] = frozenset((int, float, str, bytes, bool, type(None)))
 

@@ -264,7 +264,7 @@ class Connection:
         if self._autocommit or not may_begin or ends or statement.verb in _ALONE:
             return
         if self._begin != "sqlite3" or statement.changes_rows:
-            writes = self._begin == "immediate" or (statement.lasts and not statement.control)
+            writes = self._begin == "immediate" or (statement.writes)
             self.session.run("BEGIN IMMEDIATE" if writes else BEGIN)  # waits for another writer here, and not later
             self.has_only_read = statement.reads
 

@@ -9,12 +9,15 @@ from itertools import chain, islice
 from typing import Any
 
 from ...errors import Error, LocalProtocolError, NotApplied, Outcome, PartlyDone, ProgrammingError
-from ...sqltext.statement import Statement, bound, fold, tokens, unquoted
+from ...sqltext.quoting import fold, unquoted
+from ...sqltext.statement import Statement
+from ...sqltext.tokens import tokens
 from ...wire.values import MAX_PARAMS, Value
 from ...wording import counted
 from ..bulk.insert import Bulk, most_rows
 from ..bulk.pack import Pack
 from ..quirks.releases import OURS
+from ..sessions.binding import bound
 from ..sessions.session import Session
 from .adapting import is_sequence, plain_types, sql_parameters, sql_values
 

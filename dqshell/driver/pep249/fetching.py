@@ -11,7 +11,7 @@ from time import monotonic
 from typing import Any, NoReturn
 
 from ...errors import Abandoned, Error, Interrupted, ReadCutOff
-from ...sqltext.statement import quoted
+from ...sqltext.quoting import quoted
 from ...wire.values import Value
 
 Values = tuple[Value, ...]

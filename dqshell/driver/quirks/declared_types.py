@@ -22,7 +22,9 @@ from typing import TYPE_CHECKING
 
 from ...errors import DatabaseError, ProgrammingError
 from ...sqltext.patterns import STRING_RUN
-from ...sqltext.statement import BEGIN, ROLLBACK_TO, SAVEPOINT, Statement, fold, quoted, tokens, unquoted
+from ...sqltext.quoting import fold, quoted, unquoted
+from ...sqltext.statement import BEGIN, ROLLBACK_TO, SAVEPOINT, Statement
+from ...sqltext.tokens import tokens
 from ...wire.rows import Page, Rows
 from ...wire.values import Params
 from ..node.connection import Connection

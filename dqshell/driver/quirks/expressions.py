@@ -13,8 +13,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ...sqltext.statement import fold, has_open_comment, quoted, unquoted
-from ...sqltext.tokens import read_tokens
+from ...sqltext.quoting import fold, quoted, unquoted
+from ...sqltext.tokens import has_open_comment, read_tokens
 
 Piece = tuple[int, int, str]  # a token, or everything between parentheses: begin, end and text
 

@@ -16,7 +16,8 @@ from collections.abc import Callable, Sequence
 from math import copysign, isfinite, isinf, isnan
 
 from ...errors import LocalProtocolError
-from ...sqltext.statement import parameters, quoted
+from ...sqltext.parameters import parameters
+from ...sqltext.quoting import quoted
 from ...sqltext.tokens import read_tokens
 from ...wire.rows import Page
 from ...wire.values import Value

@@ -9,7 +9,9 @@ does not count what triggers did before the first row.
 from __future__ import annotations
 
 from ...errors import DatabaseError, ExitCode, Outcome, ProgrammingError
-from ...sqltext.statement import BEGIN, ROLLBACK, Statement, fold, tokens, unquoted
+from ...sqltext.quoting import fold, unquoted
+from ...sqltext.statement import BEGIN, ROLLBACK, Statement
+from ...sqltext.tokens import tokens
 from ..node.connection import Connection
 from .releases import OURS
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 
-from ...sqltext.statement import unquoted
+from ...sqltext.quoting import unquoted
 from ...sqltext.tokens import Token, read_tokens
 
 _PAGE = 4096 - 16  # bytes, without the header of the response and the number of columns

@@ -9,7 +9,8 @@ from __future__ import annotations
 import re
 
 from ...errors import DataError, EndangersServer
-from ...sqltext.statement import tokens, unquoted
+from ...sqltext.quoting import unquoted
+from ...sqltext.tokens import tokens
 from ...wire.values import Value
 
 _BOOLEANS: dict[str, Value] = {

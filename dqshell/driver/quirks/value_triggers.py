@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from ...errors import Busy, DatabaseError
-from ...sqltext.statement import quoted
+from ...sqltext.quoting import quoted
 from ..node.connection import Connection
 from ..node.exchange import Patience
 from .releases import CRASHES_ON_FILES, OURS, identify

@@ -16,7 +16,7 @@ from ...wire.messages import VOTER, Cluster, Leader, Request, Server, ServerInfo
 from ..node.connection import Connection
 from .network import Network
 
-Progress = Callable[[float, Sequence["Verdict"]], object]
+ReportSearch = Callable[[float, Sequence["Verdict"]], object]
 
 ELECTION = 12.0  # seconds; with default settings, every election has ended by then
 _HEAD_START = 0.005  # seconds; the first node often leads, and connecting to all of them doubles the cost
@@ -158,7 +158,7 @@ class Search:
         network: Network | None = None,
         *,
         members: Sequence[ServerInfo] = (),
-        progress: Progress | None = None,
+        progress: ReportSearch | None = None,
         questions: Sequence[tuple[Request, int]] = (),
     ) -> None:
         self._network = network or Network()

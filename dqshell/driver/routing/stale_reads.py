@@ -131,7 +131,7 @@ class Vote:
         return f"{self._count} of {len(self._all)} voters {verb} that {leader.address} leads"
 
 
-class Look:
+class ReadCheck:
     """One check of all rows that were read on a connection so far.
 
     Create it, call `ask`, then `doubt`. The first and last steps use the connection. `ask` does not, so it may run in

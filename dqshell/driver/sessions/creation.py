@@ -20,7 +20,8 @@ from difflib import get_close_matches
 from typing import TYPE_CHECKING, Protocol
 
 from ...errors import ProgrammingError, Refused
-from ...sqltext.statement import BEGIN, SAVEPOINT, Statement, tokens
+from ...sqltext.statement import BEGIN, SAVEPOINT, Statement
+from ...sqltext.tokens import tokens
 from ...wire.messages import ServerInfo
 from ..node.connection import Connection, Unsent
 from ..quirks.refusals import SEVERAL_DATABASES

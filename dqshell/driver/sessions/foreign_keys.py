@@ -22,8 +22,9 @@ from collections.abc import Iterable, Sequence
 from itertools import islice
 
 from ...errors import ProgrammingError, Refused
-from ...sqltext.statement import BEGIN, ROLLBACK_TO, SAVEPOINT, Statement, fold, quoted, tokens, unquoted
-from ...sqltext.tokens import read_tokens
+from ...sqltext.quoting import fold, quoted, unquoted
+from ...sqltext.statement import BEGIN, ROLLBACK_TO, SAVEPOINT, Statement
+from ...sqltext.tokens import read_tokens, tokens
 from ...wire.values import Params
 from ..node.connection import Connection
 from ..routing.link import Link

@@ -114,6 +114,6 @@ class IdleTransaction:
         self._version = None
         if is_same:
             return
-        if statement.lasts and not statement.control:
+        if statement.writes:
             raise BusySnapshot("database is locked", code=517, node=connection.address)
         raise transaction.refusal(statement, "")

@@ -33,7 +33,8 @@ from ...errors import (
     StoppedByServer,
     TimedOut,
 )
-from ...sqltext.statement import COMMIT, unquoted
+from ...sqltext.quoting import unquoted
+from ...sqltext.statement import COMMIT
 from ...system.interrupts import MOMENT
 from ...wire.messages import VOTER, Result, ServerInfo
 from ...wire.values import Params

@@ -43,7 +43,8 @@ from ...errors import (
     interrupted_behind,
     unforeseen,
 )
-from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, SAVEPOINT, Statement, bound, terminated
+from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, SAVEPOINT, Statement
+from ...sqltext.tokens import terminated
 from ...system.interrupts import MOMENT, look, sleep
 from ...wire import messages
 from ...wire.rows import Page, Rows
@@ -60,6 +61,7 @@ from ..quirks.releases import COUNTS_IN_A_BYTE, HANGS_ON_CUT_RESULTS, KEEPS_LOCK
 from ..routing.reply import ReplyTimeout, Result
 from .autocommit import delete_database, in_own_transaction
 from .background import Keeper
+from .binding import bound
 from .creation import Creation
 from .outcome import judge, may_run_again
 from .state import GIVEN_UP, RUN_AGAIN, State
@@ -197,7 +199,7 @@ class Run:
                     return self._in_lost_transaction()
                 state.temporary.check(statement)
             connection = state.ready(then, is_for_reading=statement.reads)
-            if state.link.strangers and statement.lasts and not statement.control:
+            if state.link.strangers and statement.writes:
                 state.link.check_strangers()
             try:
                 self._phase = Phase.UNSENT
@@ -266,7 +268,7 @@ class Run:
             self._behind = safe_to_send_ahead(self._behind, state.transaction.is_open)
         with Unsent(connection):
             self._keeper.idle.resume(connection, statement)
-            if statement.lasts and not statement.control:
+            if statement.writes:
                 state.commits.check_node(connection)
             if not state.unsafe:
                 check_statement(statement, kind)
@@ -349,7 +351,7 @@ class Run:
         else:
             answer = self._execute(connection, params, limit, before, then_commit)
             state.transaction.succeeded(statement)
-            if not state.has_written and statement.lasts and not statement.control:
+            if not state.has_written and statement.writes:
                 state.wrote(connection)
             result = Result(connection.address)
             if statement.changes_rows:

@@ -9,7 +9,8 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from ...errors import DatabaseError, Error, Outdated, Refused, interrupted
-from ...sqltext.statement import BEGIN, Statement, spans
+from ...sqltext.statement import BEGIN, Statement
+from ...sqltext.tokens import spans
 from ...system.interrupts import sleep
 from ...wire.messages import ServerInfo
 from ...wire.rows import Page
@@ -20,7 +21,7 @@ from ..routing.cluster_cache import Databases
 from ..routing.link import Link
 from ..routing.network import Limits, Listener, Network
 from ..routing.reply import Result
-from ..routing.stale_reads import VOTER_TIMEOUT, Look
+from ..routing.stale_reads import VOTER_TIMEOUT, ReadCheck
 from .background import Keeper
 from .creation import Creation, is_new
 from .run import BulkWork, Run
@@ -29,7 +30,7 @@ from .state import State, TemporaryObjects
 if TYPE_CHECKING:
     from .exactly_once.journal import Journal
     from .exactly_once.writes import ExactlyOnce
-    from .snapshot_reads import FrozenReader, Query
+    from .snapshot_reads import FrozenReader, SnapshotQuery
 
 
 class Session:
@@ -212,7 +213,7 @@ class Session:
             if connection is None or not connection.has_sent(sql):
                 self._state.check()
 
-    def look_back(self) -> Look | None:
+    def look_back(self) -> ReadCheck | None:
         """Start a check whether the rows read on this connection are current. Returns None if there is nothing to
         check.
 
@@ -227,7 +228,7 @@ class Session:
             return None  # it would conflict with the check; what it has read is checked after its end
         self.reads.unconfirmed = False
         with self.keeper:
-            return Look(connection, link.kind, voters)
+            return ReadCheck(connection, link.kind, voters)
 
     def doubt(self, seconds: float = VOTER_TIMEOUT) -> str:
         """Why rows that were read may be out of date; "" if all were current. Call it once, after reading.
@@ -327,7 +328,7 @@ class Session:
         """Whether an open transaction endangers the node for as long as it lasts."""
         return self.transaction.is_open and self.transaction.only_reads and self.kind.may(DIES_OF_READERS)
 
-    def freeze(self, plan: Callable[[], Sequence[Query]]) -> FrozenReader | None:
+    def freeze(self, plan: Callable[[], Sequence[SnapshotQuery]]) -> FrozenReader | None:
         """Freeze the results of long queries, if this server needs that (see snapshot_reads.py). Raises as `run` does.
 
         `plan` returns the queries, and may read the schema for that. None means that the caller must run them itself.

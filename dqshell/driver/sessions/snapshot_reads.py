@@ -35,7 +35,7 @@ _PAUSE = 0.002  # seconds; busy writers release the lock only for moments
 _STORES = ("FILE", "MEMORY")
 
 
-class Query(NamedTuple):
+class SnapshotQuery(NamedTuple):
     """A SELECT that returns `width` columns."""
 
     sql: str
@@ -55,7 +55,7 @@ class Frozen(NamedTuple):
 
 
 def freeze(
-    connect: Callable[[], Connection], database: str, queries: Sequence[Query], schema_version: object = None
+    connect: Callable[[], Connection], database: str, queries: Sequence[SnapshotQuery], schema_version: object = None
 ) -> Frozen | None:
     """Store the results of the queries on the leader, to which `connect` leads. Raises DatabaseError.
 
@@ -63,7 +63,7 @@ def freeze(
     the queries were made, a query fails, or one transaction keeps the write lock. In the last case nobody commits, so a
     reader does no harm.
     """
-    queries = [*queries, Query("SELECT * FROM pragma_schema_version", 1)]
+    queries = [*queries, SnapshotQuery("SELECT * FROM pragma_schema_version", 1)]
     tables = [f"temp.dqshell_frozen_{number}" for number in range(len(queries))]
     # Only the first statement of a request gets Busy. A later one would wait for another writer forever.
     script = ";\n".join(["BEGIN IMMEDIATE", *map(_storing, tables, queries), "COMMIT"])
@@ -88,7 +88,7 @@ def freeze(
     return None
 
 
-def _storing(table: str, query: Query) -> str:
+def _storing(table: str, query: SnapshotQuery) -> str:
     """The statement that stores a result. Columns of expressions have no type, so all values stay as they are."""
     names = [f"c{place}" for place in range(query.width)]
     selected = ", ".join(f"+{name} AS {name}" for name in names)
@@ -125,7 +125,7 @@ class FrozenReader:
         self.queries = frozen.queries
 
     @classmethod
-    def make(cls, link: Link, queries: Sequence[Query], schema_version: object) -> FrozenReader | None:
+    def make(cls, link: Link, queries: Sequence[SnapshotQuery], schema_version: object) -> FrozenReader | None:
         """Like `freeze`, on the leader of `link`. Also returns None if that is gone: the session finds the next one."""
 
         def connect() -> Connection:

@@ -10,7 +10,9 @@ from functools import partial
 from time import monotonic
 
 from ...errors import ConnectionDropped, DatabaseError, NotApplied, TransactionLost
-from ...sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, SAVEPOINT, Statement, quoted, tokens
+from ...sqltext.quoting import quoted
+from ...sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, SAVEPOINT, Statement
+from ...sqltext.tokens import tokens
 from ...wire.rows import Rows
 from ..node.connection import Connection
 from ..quirks.declared_types import FIRST_LOOK, DeclaredTypes
@@ -149,7 +151,7 @@ class Transaction:
         """Whether this statement makes changes permanent if it succeeds now."""
         if self.is_open:
             return statement.control == COMMIT or self._is_outermost_release(statement)
-        return statement.lasts and not statement.control
+        return statement.writes
 
     def sent(self, statement: Statement) -> None:
         """The statement was sent. Even if it fails, it may leave changes."""

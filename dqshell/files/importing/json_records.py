@@ -14,7 +14,7 @@ from typing import Any
 
 from ...driver import Value
 from ...errors import DataError, InterfaceError
-from ...sqltext.statement import fold
+from ...sqltext.quoting import fold
 from ...system.shell_command import shell_command
 from .records import MAX_RECORD, Record, Records, RecordsInLines, Tell, text_of
 from .text import Text

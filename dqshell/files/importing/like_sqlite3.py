@@ -18,7 +18,7 @@ from ...errors import Cancelled, Error, InterfaceError, Interrupted, interrupted
 from ...output.console import Console
 from ...render.delimited import c_literal
 from ...render.settings import Settings
-from ...sqltext.statement import quoted
+from ...sqltext.quoting import quoted
 from .delimited import ASCII, CSV, DelimitedRecords, Field, OpenFields, Separators
 from .loading import Loading
 from .records import Readable, Record, Records

@@ -16,8 +16,8 @@ from ...driver.bulk.insert import MAX_PARAMS, ROWS, SIZE, Bulk, Rejected, most_r
 from ...driver.sessions.schema_changes import change_schema
 from ...errors import DataError, Error, LocalProtocolError, Outcome
 from ...output.console import Console
-from ...output.progress import Progress
-from ...sqltext.statement import fold, quoted
+from ...output.progress import ProgressLine
+from ...sqltext.quoting import fold, quoted
 from .json_records import UnknownKeys
 from .records import Record
 from .rows import Chunk, RowMaker
@@ -99,7 +99,7 @@ class Loading:
             chunks.limit(most_rows(rows.width))
             self._go_on_with(make(columns=columns))
 
-        progress = Progress(console, source.name.rpartition("/")[2], "rows", source.total)
+        progress = ProgressLine(console, source.name.rpartition("/")[2], "rows", source.total)
         self.read = self.skipped
         try:
             for chunk in chunks:

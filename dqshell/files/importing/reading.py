@@ -7,7 +7,7 @@ from collections.abc import Collection
 from typing import Any
 
 from ...errors import InterfaceError
-from ...sqltext.statement import fold
+from ...sqltext.quoting import fold
 from ..exporting import format_of
 from . import dialect
 from .backslashes import is_like_csv, open_delimited

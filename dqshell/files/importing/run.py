@@ -24,8 +24,9 @@ from ...errors import (
     reason_of,
 )
 from ...output.console import Console
-from ...output.progress import Progress
-from ...sqltext.statement import ROLLBACK, fold, quoted
+from ...output.progress import ProgressLine
+from ...sqltext.quoting import fold, quoted
+from ...sqltext.statement import ROLLBACK
 from ...wording import counted
 from ..header_mark import is_headerless
 from .delimited import OpenFields
@@ -268,7 +269,7 @@ class Import:
             records = open_records(again, self._form, 0 if has_names else width, has_names, lambda _: None)
             for _ in range(self._plan.skip + has_names):
                 next(records, None)
-            progress = Progress(self._console, f"{again.name.rpartition('/')[2]} (types)", "rows", again.total)
+            progress = ProgressLine(self._console, f"{again.name.rpartition('/')[2]} (types)", "rows", again.total)
             try:
                 return column_types(records, width, self._plan.null, lambda count: progress.update(again.size, count))
             finally:

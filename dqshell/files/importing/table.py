@@ -9,8 +9,9 @@ from ...driver import Session, Value
 from ...driver.bulk.insert import MAX_PARAMS
 from ...driver.sessions.schema_changes import change_schema
 from ...errors import DataError, InterfaceError, ProgrammingError, ReadCutOff
-from ...render.values import real_text, text_literal
-from ...sqltext.statement import COMMIT, ROLLBACK, fold, quoted
+from ...render.values import real_text
+from ...sqltext.quoting import fold, quoted, text_literal
+from ...sqltext.statement import COMMIT, ROLLBACK
 from ...system.interrupts import look
 from .records import Records
 

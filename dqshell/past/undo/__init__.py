@@ -21,7 +21,7 @@ from .current_schema import open_present
 from .parents import Parents
 from .plan import make_plan
 from .rows import Span, Undone, read_undone
-from .script import Script
+from .script import UndoScript
 
 __all__ = ["Span", "Undone", "read_undone", "undo"]
 
@@ -31,4 +31,4 @@ def undo(log: Log, undone: Undone, *, partial: bool = False) -> Sequence[str]:
     with open_present(log, undone.database) as present:
         plan = make_plan(undone, present, partial=partial)
         parents = Parents(log, undone, present)
-        return list(Script(plan, present, parents, partial=partial).lines())
+        return list(UndoScript(plan, present, parents, partial=partial).lines())

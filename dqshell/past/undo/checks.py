@@ -8,10 +8,10 @@ from collections.abc import Iterator, Sequence
 from ...driver import Value
 from ...render.literals import expression, identifier
 from ...render.values import sanitize
-from ...sqltext.statement import fold
+from ...sqltext.quoting import fold
 from .current_schema import Present, Reference, Table
 from .parents import Parents, name_of
-from .plan import Plan
+from .plan import UndoPlan
 from .rows import UndoneRow
 from .terms import exists, has_key, has_values, is_as_left, is_back, key_of, loosely, matches, values_of
 
@@ -25,7 +25,7 @@ _REFERRING = re.compile(r"(id|key|ref|_by|owner|parent)$")  # the name of a colu
 class Checks:
     """The checks of all rows in a plan. `needs` collects pairs of rows: the first stays if the second does."""
 
-    def __init__(self, plan: Plan, present: Present, parents: Parents, *, partial: bool) -> None:
+    def __init__(self, plan: UndoPlan, present: Present, parents: Parents, *, partial: bool) -> None:
         self._plan = plan
         self._present = present
         self._parents = parents

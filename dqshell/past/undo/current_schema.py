@@ -12,7 +12,7 @@ from typing import Any
 
 from ...driver import Value
 from ...errors import Error
-from ...sqltext.statement import fold, quoted
+from ...sqltext.quoting import fold, quoted
 from ..changes import Fields
 from ..log import Log, open_rest
 from ..opened import open_moment

@@ -6,7 +6,7 @@ from collections.abc import Container, Iterator
 from dataclasses import dataclass, field
 
 from ...render.literals import expression, identifier
-from ...sqltext.statement import fold
+from ...sqltext.quoting import fold
 from .current_schema import Present, Table
 from .order import order_rows, order_tables
 from .rows import Undone, UndoneRow
@@ -25,7 +25,7 @@ class TablePlan:
 
 
 @dataclass
-class Plan:
+class UndoPlan:
     """What to do.
 
     definitions  the length of the SQL of each table and trigger at the end of the log, with its name and table
@@ -50,10 +50,10 @@ class Plan:
     watched: list[Table] = field(default_factory=list)
 
 
-def make_plan(undone: Undone, present: Present, *, partial: bool) -> Plan:
+def make_plan(undone: Undone, present: Present, *, partial: bool) -> UndoPlan:
     """Make the plan, and change the schema of `present` as it will."""
     sql = "SELECT name, tbl_name, length(sql) FROM sqlite_master WHERE type IN ('table', 'trigger') ORDER BY name, type"
-    plan = Plan(undone, present.rows(sql))
+    plan = UndoPlan(undone, present.rows(sql))
     rows: dict[str, list[UndoneRow]] = {}
     for row in undone.rows:
         rows.setdefault(row.table, []).append(row)
@@ -78,7 +78,7 @@ def make_plan(undone: Undone, present: Present, *, partial: bool) -> Plan:
     return plan
 
 
-def _plan_schema(plan: Plan, present: Present, rows: dict[str, list[UndoneRow]], partial: bool) -> None:
+def _plan_schema(plan: UndoPlan, present: Present, rows: dict[str, list[UndoneRow]], partial: bool) -> None:
     """Plan to drop what is new, and to create what was dropped. Removes the rows of tables that go, or cannot come."""
     definitions = plan.undone.definitions
     new_names = {one.key for one in definitions if one.before is None}
@@ -116,7 +116,7 @@ def _is_used(name: str, present: Present, new_names: Container[object]) -> bool:
     return bool(later) or any(one.parent == name and one.child not in new_names for one in present.references)
 
 
-def _sort_out(plan: Plan, present: Present, rows: dict[str, list[UndoneRow]]) -> tuple[dict[str, Table], set[str]]:
+def _sort_out(plan: UndoPlan, present: Present, rows: dict[str, list[UndoneRow]]) -> tuple[dict[str, Table], set[str]]:
     """The tables whose rows statements can take back, and the virtual tables that were changed."""
     tables, virtual = {}, set()
     for name, some in rows.items():

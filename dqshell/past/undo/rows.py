@@ -10,7 +10,7 @@ from ...driver.sessions.exactly_once.token import TABLE as SESSIONS
 from ...errors import InterfaceError
 from ...system.shell_command import shell_command
 from ..changes import SCHEMA, UNKNOWN, UNREADABLE, Change, Fields, Key, changed_columns, rows_at
-from ..history import Step, history
+from ..history import HistoryEntry, history
 from ..log import Log
 from ..moment import Moment
 from ..schema import read_table
@@ -61,7 +61,7 @@ class Undone:
 
 
 def read_undone(
-    log: Log, spans: Sequence[Span], database: str | None = None, is_noise: Callable[[Step], bool] | None = None
+    log: Log, spans: Sequence[Span], database: str | None = None, is_noise: Callable[[HistoryEntry], bool] | None = None
 ) -> Undone:
     """Read these entries. Of a range, take only the transactions of `database` that are not noise.
 
@@ -126,7 +126,7 @@ def _merged(spans: Sequence[Span]) -> list[Span]:
     return merged
 
 
-def _check_known(log: Log, step: Step) -> None:
+def _check_known(log: Log, step: HistoryEntry) -> None:
     """Raise InterfaceError unless all that the transaction has changed is known, and can be written again."""
     index = step.event.index
     what = f"entry {index} cannot be taken back"

@@ -16,11 +16,11 @@ from collections.abc import Iterable, Iterator
 
 from ...render.literals import expression, identifier
 from ...render.values import sanitize
-from ...sqltext.statement import fold
+from ...sqltext.quoting import fold
 from .checks import Checks
 from .current_schema import Present, Table
 from .parents import Parents
-from .plan import Plan, TablePlan
+from .plan import TablePlan, UndoPlan
 from .rows import UndoneRow
 from .terms import exists, has_key, has_values, is_back, joined, key_of, label, label_in_trigger
 
@@ -31,10 +31,10 @@ _TOGETHER = 1 << 14  # characters of checks in one statement
 _EVENTS = {"INSERT": [("new", 1)], "DELETE": [("old", -1)], "UPDATE": [("old", -1), ("new", 1)]}
 
 
-class Script:
+class UndoScript:
     """Writes the lines for a plan."""
 
-    def __init__(self, plan: Plan, present: Present, parents: Parents, *, partial: bool) -> None:
+    def __init__(self, plan: UndoPlan, present: Present, parents: Parents, *, partial: bool) -> None:
         self._plan = plan
         self._present = present
         self._checks = Checks(plan, present, parents, partial=partial)

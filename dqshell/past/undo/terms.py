@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 
 from ...driver import Value
 from ...render.literals import expression, identifier
-from ...render.values import text_literal
+from ...sqltext.quoting import text_literal
 from ..changes import Fields
 from .current_schema import Table
 from .rows import UndoneRow

@@ -9,7 +9,9 @@ from functools import partial
 from typing import Protocol
 
 from ....errors import Busy, DatabaseError, Error, NotApplied, OutcomeUnknown, ProgrammingError, TimedOut
-from ....sqltext.statement import BEGIN, ROLLBACK, SAVEPOINT, WRITING_PRAGMAS, Statement, has_open_comment
+from ....sqltext.pragmas import WRITING_PRAGMAS
+from ....sqltext.statement import BEGIN, ROLLBACK, SAVEPOINT, Statement
+from ....sqltext.tokens import has_open_comment
 from ....wire.values import Params, Value
 from ...node.connection import Connection, Unsent
 from ...routing.link import Link

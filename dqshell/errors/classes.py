@@ -1,144 +1,16 @@
-"""Everything that can go wrong, and what it means for the statement that was under way.
-
-Each class owns four facts: its *outcome* (what became of the statement), whether the connection *survives* it, the
-*advice* for the user, and the *exit code* of a program that ends with it. The names of PEP 249 are at the top.
-
-    Error             InterfaceError, DatabaseError
-    InterfaceError    ConfigurationError, LocalProtocolError, NoValue, Refused, SandboxError
-    Refused           EndangersServer
-    DatabaseError     ProgrammingError, IntegrityError, DataError, NotSupportedError, OperationalError
-    ProgrammingError  RowsExpected
-    OperationalError  Busy, Interrupted, TimedOut, NotHealthy, PartlyDone, LeaderElsewhere, Unavailable, NotApplied,
-                      OutcomeUnknown
-    Busy              BusySnapshot, MembershipChanging
-    Unavailable       NodeUnreachable, NoLeader
-    NotApplied        NotLeader, LeadershipMoving, DatabaseClosed, NotSent, ReadCutOff, Outdated, TransactionLost
-    OutcomeUnknown    LeadershipLost, ConnectionLost, NoAnswer, Abandoned, ServerFailed, RowsYielded,
-                      AdministrationFailed, RemoteProtocolError
-    LeadershipLost    StoppedByServer
-    NoAnswer          ConnectionDropped
-
-Codes and their meaning are those of dqlite's src/gateway.c, src/leader.c and src/translate.c, and of SQLite.
-"""
+"""The classes of errors. The package's docstring shows their tree."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from enum import Enum, IntEnum
 
-from .wording import counted as counted  # noqa: PLC0414  # programs import it from here
+from .base import Error
+from .facts import NOTHING_CHANGED, Effect, ExitCode, Outcome, Partial
 
 
 def reason_of(error: OSError) -> str:
     """The system's reason for an error, for the middle of a sentence."""
     return (error.strerror or str(error)).lower()
-
-
-class Outcome(Enum):
-    """What became of a statement."""
-
-    APPLIED = "applied"
-    NOT_APPLIED = "not applied"
-    UNKNOWN = "unknown"
-
-
-class ExitCode(IntEnum):
-    """The exit codes of the program. Scripts depend on them, so they never change."""
-
-    OK = 0
-    FAILED = 1
-    USAGE = 2
-    NO_LEADER = 3
-    NOT_APPLIED = 4
-    UNKNOWN = 5
-    NOT_HEALTHY = 6
-    REFUSED = 7
-    TIMED_OUT = 124
-    INTERRUPTED = 130
-
-
-EXIT_CODE_MEANINGS = {
-    ExitCode.OK: "all applied",
-    ExitCode.FAILED: "a statement or command failed",
-    ExitCode.USAGE: "bad usage",
-    ExitCode.NO_LEADER: "no node can be reached, or the cluster has no leader",
-    ExitCode.NOT_APPLIED: "leadership or the connection was lost; the statement (or the whole "
-    "transaction) was not applied, and running it again is safe",
-    ExitCode.UNKNOWN: "the outcome is unknown: it may or may not have been applied",
-    ExitCode.NOT_HEALTHY: "a health check is not green",
-    ExitCode.REFUSED: "refused by a safety check or by the user",
-    ExitCode.TIMED_OUT: "a wait timed out",
-    ExitCode.INTERRUPTED: "interrupted, and nothing is unknown",
-}
-
-
-_CODE_NAMES = (
-    "OK ERROR INTERNAL PERM ABORT BUSY LOCKED NOMEM READONLY INTERRUPT IOERR CORRUPT NOTFOUND FULL CANTOPEN PROTOCOL "
-    "EMPTY SCHEMA TOOBIG CONSTRAINT MISMATCH MISUSE NOLFS AUTH FORMAT RANGE NOTADB"
-).split()
-_DETAIL_NAMES = {
-    "ERROR": "MISSING_COLLSEQ RETRY SNAPSHOT",
-    "BUSY": "RECOVERY SNAPSHOT TIMEOUT",
-    "CONSTRAINT": "CHECK COMMITHOOK FOREIGNKEY FUNCTION NOTNULL PRIMARYKEY TRIGGER UNIQUE VTAB ROWID PINNED DATATYPE",
-}
-
-
-class Error(Exception):
-    """Any error that dqshell reports.
-
-        message    what happened
-        code       the (extended) code of SQLite or dqlite, if a server sent one
-        node       the address of the node
-        statement  the SQL
-        stays      part of the statement was done, and is not undone
-
-    `may_have_crashed`: the node went away during the request, which may be the cause (see driver.node.crashes).
-
-    If a class has a `meaning`, its errors show that instead of the server's text, which may be as misleading as "disk
-    I/O error".
-    """
-
-    outcome = Outcome.NOT_APPLIED
-    exit_code = ExitCode.FAILED
-    survives = True
-    stays = False
-    may_have_crashed = False
-    advice = ""
-    meaning = ""
-
-    def __init__(
-        self,
-        message: str,
-        *,
-        code: int | None = None,
-        node: str | None = None,
-        statement: str | None = None,
-        advice: str | None = None,
-    ) -> None:
-        super().__init__(message)
-        self.message = message
-        self.code = code
-        self.node = node
-        self.statement = statement
-        if advice is not None:
-            self.advice = advice
-
-    def __str__(self) -> str:
-        return self.message
-
-    @property
-    def sqlite_errorcode(self) -> int | None:
-        """`code`, by the name that it has in Python's sqlite3."""
-        return self.code
-
-    @property
-    def sqlite_errorname(self) -> str | None:
-        """The name of the code, like "SQLITE_CONSTRAINT_UNIQUE"; of its low byte if dqlite has added the code."""
-        if self.code is None or not 0 < self.code & 0xFF < len(_CODE_NAMES):
-            return None
-        name = _CODE_NAMES[self.code & 0xFF]
-        details = _DETAIL_NAMES.get(name, "").split()
-        return "_".join(["SQLITE", name, *details[(self.code >> 8) - 1 : self.code >> 8]])
 
 
 class InterfaceError(Error):
@@ -266,9 +138,7 @@ def interrupted(
 
 def interrupted_behind(statement: str) -> Interrupted:
     """The error for an interrupt that came after the statement was applied."""
-    error = Interrupted("interrupted after this statement", statement=statement)
-    error.outcome = Outcome.APPLIED
-    return error
+    return Interrupted("interrupted after this statement", statement=statement).amended(Effect.APPLIED)
 
 
 class TimedOut(OperationalError):
@@ -287,6 +157,20 @@ class PartlyDone(OperationalError):
     """Some steps of a change were done. The next one was refused, or not applied."""
 
     stays = True
+
+
+def partly_done(error: Error | Cancelled, partial: Partial, advice: str | None = None) -> Error:
+    """The error for work of several steps, of which some were applied before `error` stopped it.
+
+    If its class says that nothing was changed, it becomes PartlyDone, so that nobody runs the whole work again.
+    """
+    if isinstance(error, Cancelled):
+        error = Interrupted("interrupted")
+    if advice is None:
+        advice = error.advice
+    if error.exit_code in NOTHING_CHANGED:
+        error = error.converted(PartlyDone).amended(survives=error.survives)
+    return error.amended(partial=partial, advice=advice)
 
 
 class LeaderElsewhere(OperationalError):
@@ -440,9 +324,8 @@ class Abandoned(OutcomeUnknown):
 def interrupted_too(error: Error) -> Error:
     """Combine an answer that is an error with an interrupt that came before it. Kept for programs that import it."""
     kind = Abandoned if error.outcome is Outcome.UNKNOWN else Interrupted
-    both = kind(f"{error.message}; interrupted", code=error.code, node=error.node, advice=error.advice)
-    both.outcome, both.survives, both.stays = error.outcome, error.survives, error.stays
-    return both
+    both = error.converted(kind, error.advice)
+    return both.amended(detail="interrupted", survives=error.survives, stays=error.stays)
 
 
 def unforeseen(error: Exception) -> Error:
@@ -477,78 +360,3 @@ class AdministrationFailed(OutcomeUnknown):
 
 class RemoteProtocolError(OutcomeUnknown):
     """The answer is not in dqlite's protocol."""
-
-
-# SQLite's texts for codes that are not errors. If a server sends one of them with an error code, the code is really one
-# of Raft's, which have other meanings (leader.c, leaderApplyFrames).
-_TEXTS_OF_SUCCESS = {"not an error", "no more rows available", "another row available"}
-
-# Other texts that `failure_class` looks for.
-_ROWS_YIELDED, _NO_STATEMENT, _ALREADY_OPEN = "rows yielded", "no statement", "already open"
-_TELLING_TEXTS = ("no more rows available", "not an error", _ROWS_YIELDED, _NO_STATEMENT, _ALREADY_OPEN)
-
-# The whole (extended) code is looked up first, then its low byte. Any other code leaves the outcome unknown.
-_WHOLE_CODES: dict[type[DatabaseError], tuple[int, ...]] = {
-    ProgrammingError: (0, 1002),
-    NotSupportedError: (1001, 1005),
-    OperationalError: (267,),
-    BusySnapshot: (517,),
-    NotLeader: (8202, 10250),
-    LeadershipLost: (8458, 10506),
-    StoppedByServer: (9,),
-    RowsYielded: (100,),
-}
-_PRIMARY_CODES: dict[type[DatabaseError], tuple[int, ...]] = {
-    ProgrammingError: (1, 21),
-    Busy: (5, 6),
-    OperationalError: (8, 13),
-    DatabaseClosed: (12,),
-    DataError: (18, 20, 25),
-    IntegrityError: (19,),
-    NotSupportedError: (23,),
-}
-_BY_CODE = {code: kind for kind, codes in _WHOLE_CODES.items() for code in codes}
-_BY_PRIMARY_CODE = {code: kind for kind, codes in _PRIMARY_CODES.items() for code in codes}
-
-
-def failure_class(code: int, message: str, request: str) -> type[DatabaseError]:
-    """The error class for a FAILURE response to `request` ("exec", "query", "prepare", "membership", ...).
-
-    The text matters only where a code has two meanings: codes of Raft, an unknown statement id, a second database on
-    one connection, and the generic code 1.
-    """
-    if request == "membership":
-        return MembershipChanging if code == 5 else _BY_CODE.get(code, AdministrationFailed)
-    if code == 1 and message == "not an error" and request == "query":
-        return RowsExpected
-    if code == 1 and message.startswith(_ROWS_YIELDED):
-        return RowsYielded
-    if 0 < code < 100 and message in _TEXTS_OF_SUCCESS:
-        return LeadershipMoving if code == 7 else ServerFailed
-    if (code == 12 and _NO_STATEMENT in message) or (code == 5 and _ALREADY_OPEN in message):
-        return ProgrammingError
-    if code in _BY_CODE:
-        return _BY_CODE[code]
-    return _BY_PRIMARY_CODE.get(code & 0xFF, ServerFailed) if code < 1 << 16 else ServerFailed
-
-
-def known_codes() -> list[int]:
-    """All failure codes with a meaning of their own, in order."""
-    return sorted(_BY_CODE.keys() | _BY_PRIMARY_CODE.keys() | {7})
-
-
-def meanings_of(code: int) -> dict[type[DatabaseError], str]:
-    """The classes that a failure with this code can have, most likely first, and the condition for each."""
-    cases = [("", "exec", "")]
-    cases += [(f'with a text like "{text}"', "query", text) for text in _TELLING_TEXTS]
-    cases.append(("in answer to a change of the membership", "membership", ""))
-    found: dict[type[DatabaseError], str] = {}
-    for condition, request, text in cases:
-        found.setdefault(failure_class(code, text, request), condition)
-    return found
-
-
-def from_failure(code: int, message: str, *, request: str, node: str, statement: str | None = None) -> DatabaseError:
-    """The exception for a FAILURE response of `node`; see `failure_class`."""
-    kind = failure_class(code, message, request)
-    return kind(kind.meaning or message, code=code, node=node, statement=statement)

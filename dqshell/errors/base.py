@@ -1,0 +1,149 @@
+"""The class of all errors: the facts that it carries, and how more of them are added on its way up."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, TypedDict, TypeVar
+
+from .facts import Effect, ExitCode, Outcome, Partial, describe
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+    class _Replaced(TypedDict, total=False):
+        """The facts that `Error.amended` can replace. The outcome is not among them."""
+
+        reason: str
+        advice: str
+        code: int | None
+        node: str | None
+        statement: str | None
+        exit_code: ExitCode
+        stays: bool
+        survives: bool
+        may_have_crashed: bool
+
+
+_AnyError = TypeVar("_AnyError", bound="Error")
+
+_CODE_NAMES = (
+    "OK ERROR INTERNAL PERM ABORT BUSY LOCKED NOMEM READONLY INTERRUPT IOERR CORRUPT NOTFOUND FULL CANTOPEN PROTOCOL "
+    "EMPTY SCHEMA TOOBIG CONSTRAINT MISMATCH MISUSE NOLFS AUTH FORMAT RANGE NOTADB"
+).split()
+_DETAIL_NAMES = {
+    "ERROR": "MISSING_COLLSEQ RETRY SNAPSHOT",
+    "BUSY": "RECOVERY SNAPSHOT TIMEOUT",
+    "CONSTRAINT": "CHECK COMMITHOOK FOREIGNKEY FUNCTION NOTNULL PRIMARYKEY TRIGGER UNIQUE VTAB ROWID PINNED DATATYPE",
+}
+
+
+class Error(Exception):
+    """Any error that dqshell reports.
+
+        message    all of it in words, for people; our code never searches it
+        reason     what happened, without any later additions; the text of the server, if it sent the error
+        context    where it happened, such as "line 12"; or ""
+        details    more about what happened, each a clause
+        effects    what became of the statement, its result and its transaction
+        partial    how much of a larger work was done before, or None
+        advice     what to do next, or ""
+        code       the (extended) code of SQLite or dqlite, if a server sent one
+        node       the address of the node
+        statement  the SQL
+        stays      part of the statement was done, and is not undone
+
+    An error never changes after it was raised. Whoever knows more raises a copy: see `amended`.
+
+    `may_have_crashed`: the node went away during the request, which may be the cause (see driver.node.crashes).
+
+    If a class has a `meaning`, its errors show that instead of the server's text, which may be as misleading as "disk
+    I/O error".
+    """
+
+    outcome = Outcome.NOT_APPLIED
+    exit_code = ExitCode.FAILED
+    survives = True
+    stays = False
+    may_have_crashed = False
+    advice = ""
+    meaning = ""
+    context = ""
+    details: tuple[str, ...] = ()
+    effects: tuple[Effect, ...] = ()
+    partial: Partial | None = None
+
+    def __init__(
+        self,
+        message: str,
+        *,
+        code: int | None = None,
+        node: str | None = None,
+        statement: str | None = None,
+        advice: str | None = None,
+    ) -> None:
+        super().__init__(message)
+        self.message = self.reason = message
+        self.code = code
+        self.node = node
+        self.statement = statement
+        if advice is not None:
+            self.advice = advice
+
+    def __str__(self) -> str:
+        return self.message
+
+    def amended(
+        self: _AnyError,
+        *effects: Effect,
+        context: str = "",
+        detail: str = "",
+        partial: Partial | None = None,
+        **replaced: Unpack[_Replaced],
+    ) -> _AnyError:
+        """A copy with more facts, or with some facts replaced.
+
+            raise error.amended(Effect.INCOMPLETE_RESULT, statement=sql) from None
+
+        Its message, its outcome and `stays` follow from the facts.
+        """
+        copy = type(self).__new__(type(self))  # without __init__, whose arguments differ between the classes
+        vars(copy).update(vars(self), **replaced)
+        copy.__cause__ = self.__cause__
+        copy.context = ": ".join(part for part in (context, self.context) if part)
+        copy.details = (*self.details, detail) if detail else self.details
+        copy.effects = (*self.effects, *(effect for effect in effects if effect not in self.effects))
+        copy.partial = partial or self.partial
+        copy._draw_conclusions()
+        return copy.with_traceback(self.__traceback__)
+
+    def converted(self, kind: type[_AnyError], advice: str | None = None) -> _AnyError:
+        """An error of another class about the same event. It has the outcome and exit code of that class, and also its
+        advice, unless other `advice` is given."""
+        other = kind(self.reason, code=self.code, node=self.node, statement=self.statement, advice=advice)
+        other.may_have_crashed = self.may_have_crashed
+        other.details = self.details
+        return other.amended(*self.effects, context=self.context, partial=self.partial)
+
+    def _draw_conclusions(self) -> None:
+        if Effect.PART_IN_DOUBT in self.effects:
+            self.outcome, self.exit_code = Outcome.UNKNOWN, ExitCode.UNKNOWN
+        # What is known about one part of the work never settles a doubt about another part.
+        if Effect.APPLIED in self.effects and self.outcome is not Outcome.UNKNOWN:
+            self.outcome = Outcome.APPLIED
+        if self.partial is not None and (self.partial.done or self.partial.unknown):
+            self.stays = True
+        self.message = describe(self.context, self.reason, self.details, self.effects, self.partial)
+        self.args = (self.message,)
+
+    @property
+    def sqlite_errorcode(self) -> int | None:
+        """`code`, by the name that it has in Python's sqlite3."""
+        return self.code
+
+    @property
+    def sqlite_errorname(self) -> str | None:
+        """The name of the code, like "SQLITE_CONSTRAINT_UNIQUE"; of its low byte if dqlite has added the code."""
+        if self.code is None or not 0 < self.code & 0xFF < len(_CODE_NAMES):
+            return None
+        name = _CODE_NAMES[self.code & 0xFF]
+        details = _DETAIL_NAMES.get(name, "").split()
+        return "_".join(["SQLITE", name, *details[(self.code >> 8) - 1 : self.code >> 8]])

@@ -1,0 +1,89 @@
+"""The facts that an error carries about what became of the work, and the words for them."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import Enum, IntEnum
+
+from ..wording import joined
+
+
+class Outcome(Enum):
+    """What became of a statement."""
+
+    APPLIED = "applied"
+    NOT_APPLIED = "not applied"
+    UNKNOWN = "unknown"
+
+
+class ExitCode(IntEnum):
+    """The exit codes of the program. Scripts depend on them, so they never change."""
+
+    OK = 0
+    FAILED = 1
+    USAGE = 2
+    NO_LEADER = 3
+    NOT_APPLIED = 4
+    UNKNOWN = 5
+    NOT_HEALTHY = 6
+    REFUSED = 7
+    TIMED_OUT = 124
+    INTERRUPTED = 130
+
+
+NOTHING_CHANGED = (ExitCode.USAGE, ExitCode.NOT_APPLIED, ExitCode.REFUSED)
+"""The exit codes from which a script concludes that nothing was changed."""
+
+EXIT_CODE_MEANINGS = {
+    ExitCode.OK: "all applied",
+    ExitCode.FAILED: "a statement or command failed",
+    ExitCode.USAGE: "bad usage",
+    ExitCode.NO_LEADER: "no node can be reached, or the cluster has no leader",
+    ExitCode.NOT_APPLIED: "leadership or the connection was lost; the statement (or the whole "
+    "transaction) was not applied, and running it again is safe",
+    ExitCode.UNKNOWN: "the outcome is unknown: it may or may not have been applied",
+    ExitCode.NOT_HEALTHY: "a health check is not green",
+    ExitCode.REFUSED: "refused by a safety check or by the user",
+    ExitCode.TIMED_OUT: "a wait timed out",
+    ExitCode.INTERRUPTED: "interrupted, and nothing is unknown",
+}
+
+
+class Effect(Enum):
+    """What an error has done to the statement, its result or its transaction, beyond what its class says."""
+
+    APPLIED = "the statement was applied before the error"
+    IN_OPEN_TRANSACTION = "the statement is part of the open transaction"
+    INCOMPLETE_RESULT = "the result is incomplete"
+    TRANSACTION_LOST = "the transaction is lost, and nothing of it was applied"
+    TRANSACTION_NOT_APPLIED = "the transaction was not applied"
+    TRANSACTION_ROLLED_BACK = "this ended the transaction, and all of it was rolled back"
+    TRANSACTION_IN_DOUBT = "whether the transaction was committed is unknown"
+    PART_IN_DOUBT = "it is unknown whether the rows that it had changed before stay, as they can under FAIL"
+
+
+@dataclass(frozen=True)
+class Partial:
+    """How far work of several steps had come when an error stopped it. Each part is a phrase, or "".
+
+    done     what is applied, and stays: "1,200 rows imported into t"
+    unknown  what may or may not be applied: "the next 500 rows"
+    left     what is certainly not applied: "3 changes"
+    """
+
+    done: str
+    unknown: str = ""
+    left: str = ""
+
+
+def describe(
+    context: str, reason: str, details: tuple[str, ...], effects: tuple[Effect, ...], partial: Partial | None
+) -> str:
+    """The message of an error with these facts: first what happened, then what became of the work."""
+    clauses = [f"{context}: {reason}" if context else reason, *details]
+    # That a statement was applied is its outcome, which a report adds to every message.
+    clauses += [effect.value for effect in effects if effect is not Effect.APPLIED]
+    if partial is not None:
+        parts = {"done before": partial.done, "unknown": partial.unknown, "not done": partial.left}
+        clauses += [f"{label}: {part}" for label, part in parts.items() if part]
+    return joined(*clauses)

@@ -1,0 +1,67 @@
+"""Find the parameters of a statement."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from functools import lru_cache
+
+from .patterns import NO_CODE
+
+_MARKS = ("?", ":", "@", "$", "#", '"', "`", "[", "--", "/*")
+_MOST = 32766  # SQLite's limit, which Debian raises to 250,000
+_CACHED = 1 << 12  # characters of SQL; longer texts are rarely run twice
+_NAME = r"[^\x00-\#%-/:-@\[-^`{-\x7f]"  # a character of a name, as in tokens.py
+# A parameter, or anything that could contain one. As in Tcl, a name may contain :: and end with (...) (src/tokenize.c).
+# The last two are errors that the server reports. They are skipped as a whole: scanning them again takes too long.
+_SIGNED = rf"(?:[:@]|\#(?![0-9])|(?<!{_NAME})\$) (?:::)*{_NAME}(?:{_NAME}|::)*"
+_PARAMETER = rf"""(?xs)
+        {NO_CODE}
+      | (\?[0-9]* | {_SIGNED}(?:\([^\s)]*\)|(?!\(|::|{_NAME})))
+      | {_SIGNED}\([^\s)]* | ::+"""
+
+
+def parameter_names(sql: str) -> Sequence[str]:
+    """The parameters of a statement in the order of their numbers, with their signs: "?" for one without a name, "" for
+    a number that is not used."""
+    if not _may_have_some(sql):
+        return ()
+    return _few_names(sql) if len(sql) < _CACHED else _names(sql)
+
+
+def _may_have_some(sql: str) -> bool:
+    """A quick test, because most statements have no parameters."""
+    if not ("?" in sql or ":" in sql or "@" in sql or "$" in sql or "#" in sql):
+        return False
+    code = "".join(sql.split("'")[::2])  # without text literals, if nothing else can contain a quote
+    return any(mark in code for mark in _MARKS)
+
+
+def parameters(sql: str) -> Iterator[tuple[re.Match[str], int]]:
+    """Each place of a parameter, with its number."""
+    known: dict[str, int] = {}
+    highest = 0
+    for match in re.compile(_PARAMETER).finditer(sql):
+        name = match[1]
+        if name is None:
+            continue
+        if name == "?":
+            number = highest + 1
+        elif name[0] != "?":
+            number = known.setdefault(name, highest + 1)
+        elif not 0 < (number := int(name[1:])) <= _MOST:
+            continue  # an error that the server reports
+        highest = max(highest, number)
+        yield match, number
+
+
+def _names(sql: str) -> Sequence[str]:
+    found: list[str] = []
+    for match, number in parameters(sql):
+        found += [""] * (number - len(found))
+        if found[number - 1] in ("", "?"):
+            found[number - 1] = match[1]
+    return found
+
+
+_few_names = lru_cache(maxsize=64)(_names)

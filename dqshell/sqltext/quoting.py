@@ -1,0 +1,31 @@
+"""Quote names and texts for SQL, and compare names as SQLite does."""
+
+from __future__ import annotations
+
+
+def quoted(name: str) -> str:
+    """Quote any name for SQL."""
+    return '"' + name.replace('"', '""') + '"'
+
+
+def unquoted(token: str) -> str:
+    """Remove the quotes of a name."""
+    quote = token[:1]
+    if quote == "[":
+        return token[1:-1]
+    return token[1:-1].replace(quote * 2, quote) if quote and quote in "'\"`" else token
+
+
+def fold(name: str) -> str:
+    """Fold a name as SQLite does: only ASCII letters are case-insensitive."""
+    return name.encode("utf-8", "surrogatepass").lower().decode("utf-8", "surrogatepass")
+
+
+def folded_name(token: str) -> str:
+    """The name that a token stands for, in a form that can be compared."""
+    return fold(unquoted(token))
+
+
+def text_literal(text: str) -> str:
+    """Quote a text for SQL."""
+    return "'" + text.replace("'", "''") + "'"
