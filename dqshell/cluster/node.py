@@ -19,6 +19,7 @@ from .quorum import DRAINED_WEIGHT, Member, majority
 
 if TYPE_CHECKING:
     from ..products import Product
+    from ..products.facts import MemberState
     from ..storage.configuration import StoredMember
 
 
@@ -38,6 +39,7 @@ class Node:
     members           its own list of members
     certificate_days  how long its certificate is valid; None without one
     restart_mark      what a client has noted on it, besides the weight
+    product_state     what the product's tables say about it; None if they were not read, or do not list it
     """
 
     address: str
@@ -55,6 +57,24 @@ class Node:
     members: list[ServerInfo] = field(default_factory=list)
     certificate_days: float | None = None
     restart_mark: RestartMark | None = None
+    product_state: MemberState | None = None
+
+    @property
+    def is_evacuated(self) -> bool:
+        """Whether the product has moved its workloads away, usually because its machine is about to go down."""
+        return self.product_state is not None and self.product_state.is_evacuated
+
+    @property
+    def is_offline_for_product(self) -> bool:
+        """Whether the product counts it as offline. With a wrong clock, that is so for all nodes, though they work."""
+        return self.product_state is not None and self.product_state.is_offline
+
+    @property
+    def domain(self) -> int | None:
+        """The failure domain that counts: the product's, if it keeps one. LXD's nodes all answer 0 themselves."""
+        if self.product_state is not None and self.product_state.failure_domain is not None:
+            return self.product_state.failure_domain.id
+        return self.failure_domain
 
     @property
     def restart_reason(self) -> str:
@@ -191,7 +211,7 @@ class View:
                 node.role,
                 online=node.is_online and node not in cut_off,
                 leads=node.is_leader,
-                domain=node.failure_domain,
+                domain=node.domain,
                 weight=node.weight,
                 latency=node.latency,
                 drained=node.weight == DRAINED_WEIGHT and not node.is_replaced,

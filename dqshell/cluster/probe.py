@@ -247,9 +247,15 @@ class Poller:
         return True
 
     def look(self) -> View:
+        """The cluster as plans need it: with what the product's tables say about each node. Never fails."""
         target = self._target
         timeout = min(target.network.timeout, _STEP)
-        return look(target.addresses, target.network, timeout, self._listener, target.silence, _once_voters_answered)
+        view = look(target.addresses, target.network, timeout, self._listener, target.silence, _once_voters_answered)
+        if view.product is not None and view.product.has_member_states:
+            from .product_members import add_states, recent_members  # only the clusters of products need it
+
+            add_states(view, recent_members(view, target))
+        return view
 
     def settled(self, view: View) -> View:
         """This view, or a later one. Gives a voter that does not name the leader a moment to hear of it, once."""

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
+from time import monotonic
 from typing import Any
 
 from .. import products
 from ..driver import Connection, Network
+from ..driver.routing.databases import exists
 from ..errors import DatabaseError, Interrupted
 from ..products import Product
 from ..products.facts import Listed, Tables
@@ -15,8 +17,10 @@ from ..products.product import sql_text
 from ..storage.files import Folder
 from ..wire.messages import Open, QuerySql
 from .node import Node, View
+from .target import Target
 
-_STEP = 2.0  # seconds for each step with the leader, if only names are wanted
+_STEP = 2.0  # seconds for each step with the leader, if a command can do without the answer
+_RECENT = 10.0  # seconds for which a command relies on the list that it has read
 
 
 @dataclass
@@ -86,6 +90,42 @@ def ask(view: View, network: Network) -> Membership:
         raise
     except DatabaseError as error:
         return Membership(product, unchecked=error.message)
+
+
+def recent_members(view: View, target: Target) -> Sequence[Listed]:
+    """The members in the product's table. If that cannot be read now, those that were read before, or none.
+
+    Commands look at the cluster many times a second, so the table is read again only after some seconds. That holds
+    after a failure, too: a leader that answers no query must not delay each look.
+    """
+    known = target.product_list
+    is_recent = known.asked_at is not None and monotonic() - known.asked_at < _RECENT
+    if is_recent or not view.leader_is_confirmed:
+        return known.members
+    if _has_database(view, target.network):
+        known.members = ask(view, target.network).members or known.members
+    known.asked_at = monotonic()
+    return known.members
+
+
+def _has_database(view: View, network: Network) -> bool:
+    """Whether the product's database is known to exist. Opening one that does not would create it."""
+    assert view.leader is not None
+    assert network.product is not None
+    if network.transport == network.product.transport:
+        return True  # the product's own server has let us in
+    try:
+        return exists(network.product.database, view.leader.address, view.leader.members, network)
+    except Interrupted:
+        raise
+    except DatabaseError:
+        return False
+
+
+def add_states(view: View, members: Sequence[Listed]) -> None:
+    """Note on each node what the product's table says about it."""
+    for node in view.nodes:
+        node.product_state = next((member.state for member in members if is_same(member, node)), None)
 
 
 def on_this_machine(product: Product) -> list[Listed]:

@@ -40,6 +40,45 @@ class Service:
 
 
 @dataclass(frozen=True)
+class Heartbeat:
+    """How long ago a member has last answered the product's heartbeat. All values are seconds.
+
+    age           by the leader's clock, or by that of this machine if it is later
+    threshold     the age from which the product counts the member as offline
+    clock_offset  how far the clock of this machine is ahead of the leader's
+    """
+
+    age: float
+    threshold: float
+    clock_offset: float = 0.0
+
+
+@dataclass(frozen=True)
+class FailureDomain:
+    """A group of members that may fail together, such as a rack."""
+
+    id: int
+    name: str
+
+
+@dataclass(frozen=True)
+class MemberState:
+    """What a product knows about a member, and dqlite does not. None stands for what its tables do not tell.
+
+    `is_evacuated`: the product has moved its workloads away, usually because its machine is about to go down.
+    """
+
+    is_evacuated: bool = False
+    heartbeat: Heartbeat | None = None
+    failure_domain: FailureDomain | None = None
+
+    @property
+    def is_offline(self) -> bool:
+        """Whether the product counts it as offline. Its node may answer all the same."""
+        return self.heartbeat is not None and self.heartbeat.age >= self.heartbeat.threshold
+
+
+@dataclass(frozen=True)
 class Listed:
     """A member in one of a product's own lists.
 
@@ -49,6 +88,7 @@ class Listed:
     certificate  its own, as PEM; "" if unknown
     row          its id in the product's table
     roles        the numbers of the roles that the product gave it
+    state        whether it is evacuated or offline, and its failure domain
     """
 
     name: str
@@ -59,6 +99,7 @@ class Listed:
     certificate: str = ""
     roles: frozenset[int] = frozenset()
     row: int = 0
+    state: MemberState = MemberState()
 
 
 @dataclass(frozen=True)

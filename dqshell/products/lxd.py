@@ -13,14 +13,16 @@ import os
 import shutil
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import closing, contextmanager
+from time import time
 from typing import TYPE_CHECKING, Any, ClassVar
 from urllib.parse import quote
 
 from ..config.profiles import Absent, demand, exists, member_pair
 from ..config.schema import Setting
+from ..sqltext.quoting import text_literal
 from ..storage.files import Folder
 from ..system.shell_command import shell_command
-from .facts import Listed, Recovered, Service, Tables, UpgradeRequest
+from .facts import FailureDomain, Heartbeat, Listed, MemberState, Recovered, Service, Tables, UpgradeRequest
 from .product import Product, has_columns
 
 if TYPE_CHECKING:
@@ -28,7 +30,8 @@ if TYPE_CHECKING:
 
 _LOCAL = "local.db"
 _NOT_CLUSTERED = ("", "1")  # the address of such a server
-_PENDING = 1  # in nodes.state
+_PENDING, _EVACUATED = 1, 2  # in nodes.state
+_OFFLINE_THRESHOLD = 20  # seconds, unless cluster.offline_threshold is set
 _SPECIAL_ROLE = 3  # in nodes_roles: LXD's control-plane, and Incus' database-client
 _CONTROL_PLANE = 3  # members that LXD needs with that role before it matters (IsControlPlaneActive)
 
@@ -46,10 +49,11 @@ class _Family(Product):
     beside = f"../{_LOCAL}"
     signs = (frozenset(["nodes", "nodes_roles"]),)
     noise = ("nodes.heartbeat",)
-    member_tables = ("nodes", "nodes_roles", "certificates", "identities")
+    member_tables = ("nodes", "nodes_roles", "nodes_failure_domains", "config", "certificates", "identities")
     local_list = _LOCAL
     manages = True
     has_roles = True
+    has_member_states = True
     takes_in_again = True
 
     admin: ClassVar[str]  # the command for the daemon's own files
@@ -89,32 +93,30 @@ class _Family(Product):
     def members_sql(self, tables: Tables) -> str:
         if not has_columns(tables, "nodes", "id name address"):
             return ""
-        has_state = has_columns(tables, "nodes", "schema api_extensions state")
-        has_roles = has_columns(tables, "nodes_roles", "node_id role")
-        certificates = [
-            f"(SELECT {column} FROM {table} WHERE type = {kind} AND name = n.name ORDER BY rowid DESC)"
-            for table, needed, column, kind in _CERTIFICATES
-            if has_columns(tables, table, needed)
-        ]
-        columns = (
-            "schema, api_extensions, state" if has_state else "NULL, NULL, NULL",
-            "(SELECT group_concat(role) FROM nodes_roles WHERE node_id = n.id)" if has_roles else "NULL",
-            certificates[0] if certificates else "NULL",
-        )
+        versions = "NULL, NULL, NULL"
+        if has_columns(tables, "nodes", "schema api_extensions state"):
+            versions = "schema, api_extensions, state"
+        roles = "NULL"
+        if has_columns(tables, "nodes_roles", "node_id role"):
+            roles = "(SELECT group_concat(role) FROM nodes_roles WHERE node_id = n.id)"
+        columns = (versions, roles, _certificate_sql(tables), _failure_domain_sql(tables), _heartbeat_sql(tables))
         return f"SELECT id, name, address, {', '.join(columns)} FROM nodes AS n ORDER BY id"
 
     def member(self, row: Sequence[Any]) -> Listed:
-        id, name, address, schema, extensions, state, roles, certificate = row
+        id, name, address, schema, extensions, state, roles, certificate, domain_id, domain_name, *heartbeat = row
         if certificate and certificate.startswith("{"):
             certificate = json.loads(certificate).get("cert")
+        version = {} if schema is None else {"schema": int(schema), "api_extensions": int(extensions)}
+        domain = None if domain_id is None else FailureDomain(int(domain_id), str(domain_name))
         return Listed(
             str(name),
             str(address),
             is_pending=state == _PENDING,
-            version={} if schema is None else {"schema": int(schema), "api_extensions": int(extensions)},
+            version=version,
             certificate=str(certificate or ""),
-            roles=frozenset(map(int, roles.split(",") if roles else ())),
+            roles=frozenset(int(role) for role in (roles or "").split(",") if role),
             row=int(id),
+            state=MemberState(state == _EVACUATED, _heartbeat(*heartbeat), domain),
         )
 
     def service(self, directory: str) -> Service:
@@ -204,6 +206,50 @@ class _Incus(_Family):
     def demotes(self, members: Sequence[Listed], addresses: Sequence[str]) -> str:
         losing = [one.address for one in members if _SPECIAL_ROLE in one.roles and one.address in addresses]
         return f"{' and '.join(losing)} cannot vote with the role database-client" if losing else ""
+
+
+def _certificate_sql(tables: Tables) -> str:
+    """The expression for the certificate of the member `n`."""
+    for table, needed, column, kind in _CERTIFICATES:
+        if has_columns(tables, table, needed):
+            return f"(SELECT {column} FROM {table} WHERE type = {kind} AND name = n.name ORDER BY rowid DESC)"
+    return "NULL"
+
+
+def _heartbeat_sql(tables: Tables) -> str:
+    """The expressions for the arguments of `_heartbeat`."""
+    if not has_columns(tables, "nodes", "heartbeat"):
+        return "NULL, NULL, NULL"
+    threshold = "NULL"
+    if has_columns(tables, "config", "key value"):
+        threshold = "(SELECT CAST(value AS INTEGER) FROM config WHERE key = 'cluster.offline_threshold')"
+    return f"{_unix_time_sql('heartbeat')}, {_unix_time_sql(text_literal('now'))}, {threshold}"
+
+
+def _unix_time_sql(expression: str) -> str:
+    """SQLite has unixepoch() only since 3.38. The number is the Julian day of 1970-01-01."""
+    return f"(julianday({expression}) - 2440587.5) * 86400"
+
+
+def _heartbeat(last: float | None, leader_now: float, threshold: int | None) -> Heartbeat | None:
+    """A member's heartbeat, from the time of its `last` one and the present time on the leader."""
+    if last is None:
+        return None
+    # The leader stamps heartbeats by its own clock, and each member judges them by its own. So if the leader's clock
+    # is behind, they look fresh only there, and all other members count everybody as offline.
+    now = time()
+    return Heartbeat(max(leader_now, now) - last, threshold or _OFFLINE_THRESHOLD, clock_offset=now - leader_now)
+
+
+def _failure_domain_sql(tables: Tables) -> str:
+    """The expressions for the id and the name of the failure domain of the member `n`."""
+    if not has_columns(tables, "nodes", "failure_domain_id"):
+        return "NULL, NULL"
+    name = "NULL"
+    if has_columns(tables, "nodes_failure_domains", "id name"):
+        name = "(SELECT name FROM nodes_failure_domains WHERE id = n.failure_domain_id)"
+    # Members without one share the domain 0, which `cluster list` calls "default".
+    return f"coalesce(failure_domain_id, 0), coalesce({name}, failure_domain_id, 'default')"
 
 
 def _beside(directory: str) -> str:

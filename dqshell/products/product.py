@@ -57,6 +57,7 @@ class Product:
     manages: ClassVar[bool] = False  # it takes back or is broken by changes of the members that others make
     takes_in_again: ClassVar[bool] = False  # it adds the members of its own list to dqlite's
     has_roles: ClassVar[bool] = False  # of its own, which decide who may vote
+    has_member_states: ClassVar[bool] = False  # `member` fills in `Listed.state`
     keeps_lost: ClassVar[bool] = False  # it can remove only members that dqlite still lists
 
     # Its files on this machine.

@@ -1,0 +1,73 @@
+"""What LXD's tables say about its members reaches plans and `health`. tests/peers has LXD itself."""
+
+import pytest
+
+from dqshell import products
+from dqshell.cluster import product_members
+from dqshell.cluster.probe import Poller
+from dqshell.cluster.target import Target
+from dqshell.driver import Listener, Network
+from dqshell.driver.routing.databases import exists
+from tests.products.test_health import Tables
+
+AGO = "strftime('%Y-%m-%d %H:%M:%f000000+00:00', 'now', '-{} seconds')"
+
+
+@pytest.fixture
+def lxd(cluster, database, monkeypatch):
+    """The tables of an LXD with the members m1 to m3, which are online, and all in the default failure domain."""
+    monkeypatch.setattr(type(products.by_name("lxd")), "database", database)  # the cluster is shared
+    tables = Tables(cluster, database)
+    tables.run(
+        "CREATE TABLE nodes (id INTEGER PRIMARY KEY, name, address, schema DEFAULT 60, api_extensions DEFAULT 300, "
+        "heartbeat DATETIME DEFAULT CURRENT_TIMESTAMP, state DEFAULT 0, failure_domain_id)"
+    )
+    tables.run("CREATE TABLE nodes_roles (node_id, role)")
+    tables.run("CREATE TABLE config (key, value TEXT)")
+    tables.run("CREATE TABLE nodes_failure_domains (id INTEGER PRIMARY KEY, name)")
+    tables.run("INSERT INTO nodes_failure_domains VALUES (1, 'rack1'), (2, 'rack2')")
+    for number, address in enumerate(cluster.addresses, 1):
+        tables.run("INSERT INTO nodes (name, address) VALUES (?, ?)", f"m{number}", address)
+    return tables
+
+
+def poller_for_lxd(addresses):
+    network = Network()
+    network.product = products.by_name("lxd")
+    return Poller(Target(addresses, network), Listener())
+
+
+def test_plans_know_who_is_evacuated_or_offline_and_the_failure_domains(lxd):
+    lxd.run("UPDATE nodes SET state = 2, failure_domain_id = 2 WHERE name = 'm1'")
+    lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(21)}, failure_domain_id = 1 WHERE name = 'm2'")
+    view = poller_for_lxd(lxd.addresses).look_with_leader()
+    assert [node.is_evacuated for node in view.nodes] == [True, False, False]
+    assert [node.is_offline_for_product for node in view.nodes] == [False, True, False]
+    assert [member.domain for member in view.members()] == [2, 1, 0]
+
+
+def test_the_configured_threshold_decides_who_is_offline(lxd):
+    lxd.run("INSERT INTO config VALUES ('cluster.offline_threshold', '120')")
+    lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(60)}")
+    lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(121)} WHERE name = 'm3'")
+    view = poller_for_lxd(lxd.addresses).look_with_leader()
+    assert [node.is_offline_for_product for node in view.nodes] == [False, False, True]
+
+
+def test_the_table_is_read_again_only_after_some_time_and_a_failure_keeps_what_was_known(lxd, monkeypatch):
+    poller = poller_for_lxd(lxd.addresses)
+    poller.look_with_leader()
+    lxd.run("UPDATE nodes SET state = 2")
+    assert not poller.look().nodes[0].is_evacuated
+    monkeypatch.setattr(product_members, "_RECENT", 0.0)
+    assert poller.look().nodes[0].is_evacuated
+    lxd.run("DROP TABLE nodes")
+    assert poller.look().nodes[0].is_evacuated
+
+
+def test_a_database_that_does_not_exist_is_not_created(cluster, database, monkeypatch):
+    missing = f"no-{database}"
+    monkeypatch.setattr(type(products.by_name("lxd")), "database", missing)
+    view = poller_for_lxd(cluster.addresses).look_with_leader()
+    assert [node.product_state for node in view.nodes] == [None] * 3
+    assert not exists(missing, view.leader.address, view.leader.members, Network())
