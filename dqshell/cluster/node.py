@@ -15,6 +15,7 @@ from ..driver.node.restart_marker import RestartMark
 from ..driver.routing.leader import how_to_reach, only_unlisted, out_of_reach
 from ..driver.transport.via import Via
 from ..errors import Error, InterfaceError, NoLeader
+from .naming import named_by
 from .quorum import DRAINED_WEIGHT, Member, majority
 
 if TYPE_CHECKING:
@@ -104,13 +105,6 @@ class Node:
     @property
     def role_name(self) -> str | None:
         return None if self.role is None else ROLE_NAMES[self.role]
-
-    @property
-    def names(self) -> list[str]:
-        """All that users may call it: address, port (:9002), id in decimal and hex."""
-        addresses = [address.lower() for address in (self.address, self.listed_as) if address]
-        addresses += [f":{address.rpartition(':')[2]}" for address in addresses if ":" in address]
-        return addresses + ([] if self.id is None else [str(self.id), f"{self.id:x}"])
 
 
 class View:
@@ -227,46 +221,51 @@ class View:
         """One line for each node with its answer."""
         return [f"{node.address}: {node.said}" for node in self.nodes]
 
-    def find(self, wanted: str) -> Node:
-        """Find a node by one of its names, its number in a sandbox, the product's name for it, or the beginning of its
-        address or id.
+    def find(self, wanted: str, *, lenient: bool = False) -> Node:
+        """Find a node by one of its names (see naming.py). Raises InterfaceError.
 
-        Raises InterfaceError.
+        `lenient`: accept any beginning of an address or an id. Only for commands that change nothing.
         """
-        wanted = wanted.lower().removeprefix("0x")
-        found = [node for node in self.nodes if wanted in node.names] or self._numbered(wanted)
-        if wanted and not found:
-            names = self.names()
-            found = [node for node in self.nodes if names.get(node.address, "").lower() == wanted]
-        if wanted and not found:  # an empty shell variable names no node, even if there is only one
-            found = [node for node in self.nodes if any(name.startswith(wanted) for name in node.names)]
+        found = named_by(wanted, self.nodes, self.names, lenient)
         if len(found) == 1:
             return found[0]
+        word = wanted.lower().removeprefix("0x")
+        similar = found or named_by(wanted, self.nodes, self.names, lenient=True)
+        if len(similar) > 1:
+            raise InterfaceError(f"{word!r} fits more than one node: {self._described(similar)}")
+        advice = None
+        if similar:
+            advice = "This command changes something, so it needs a node's whole address, host, name or id."
         members = [node for node in self.nodes if node.id is not None]
-        called = {address: f"{name}, " for address, name in self.names().items() if name}
-        known = ", ".join(
-            node.address if node.id is None else f"{node.address} ({called.get(node.address, '')}id {node.id:x})"
-            for node in found or members or self.nodes
-        )
-        what = "fits more than one node" if found else "is no node of this cluster"
-        raise InterfaceError(f"{wanted!r} {what}: {known}")
+        known = self._described(members or self.nodes)
+        raise InterfaceError(f"{word!r} is no node of this cluster: {known}", advice=advice)
 
-    def _numbered(self, wanted: str) -> list[Node]:
-        """The node with this number, if all nodes are on this machine, because sandboxes number their ports."""
-        ports = {node.address.removeprefix("127.0.0.1:"): node for node in self.nodes}
-        if not (all(map(str.isdecimal, ports)) and wanted.isdecimal() and 0 < int(wanted) <= len(ports)):
-            return []
-        return [ports[sorted(ports, key=int)[int(wanted) - 1]]]
+    def _described(self, nodes: Sequence[Node]) -> str:
+        """These nodes, each with its address, name and id."""
+        names = self.names()
+        described = []
+        for node in nodes:
+            if node.id is None:
+                described.append(node.address)
+            elif names.get(node.address):
+                described.append(f"{node.address} ({names[node.address]}, id {node.id:x})")
+            else:
+                described.append(f"{node.address} (id {node.id:x})")
+        return ", ".join(described)
 
 
 def find_member(
-    members: Iterable[ServerInfo | StoredMember], wanted: str, names: Mapping[int, str] | None = None
+    members: Iterable[ServerInfo | StoredMember],
+    wanted: str,
+    names: Mapping[int, str] | None = None,
+    *,
+    lenient: bool = False,
 ) -> str:
     """The address of the member that `wanted` names (see View.find). `names`: the product's, by id. Raises
     InterfaceError."""
     view = View([Node(member.address, member.id) for member in members])
     view.names = lambda: {node.address: (names or {}).get(node.id or 0, "") for node in view.nodes}
-    return view.find(wanted).address
+    return view.find(wanted, lenient=lenient).address
 
 
 def moved_leader(leader: Node) -> ServerInfo | None:

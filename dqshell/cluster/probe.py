@@ -162,13 +162,13 @@ def once_led(more: float = 0.0) -> WaitRule:
     return wait_rule
 
 
-def once_heard(wanted: str) -> WaitRule:
+def once_heard(wanted: str, lenient: bool) -> WaitRule:
     """A rule that stops when the member `wanted` (see View.find) has answered."""
 
     def wait_rule(heard: Sequence[Node], waiting: Sequence[Node]) -> float | None:
         leader = leader_of(heard)
         try:
-            address = find_member(leader.members if leader is not None else (), wanted)
+            address = find_member(leader.members if leader is not None else (), wanted, lenient=lenient)
         except InterfaceError:
             return None
         return 0.0 if any(node.address == address for node in heard) else None

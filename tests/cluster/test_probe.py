@@ -190,20 +190,20 @@ def three_nodes() -> View:
     ],
 )
 def test_a_node_is_found_by_address_by_id_or_by_the_beginning_of_either(wanted: str, address: str) -> None:
-    assert three_nodes().find(wanted).address == address
+    assert three_nodes().find(wanted, lenient=True).address == address
 
 
 @pytest.mark.parametrize(
     ("wanted", "message"),
     [
-        ("n2", Facts("more than one", "n2.invalid:9001")),
+        ("n", Facts("more than one", "n2.invalid:9001")),
         ("n3.invalid:9001", Facts("is no node", "n1.invalid:9001 (id 1)")),
         ("", Facts("'' is no node")),
     ],
 )
 def test_a_name_that_fits_no_node_or_several_is_refused(wanted: str, message: str) -> None:
     with pytest.raises(InterfaceError) as caught:
-        three_nodes().find(wanted)
+        three_nodes().find(wanted, lenient=True)
     assert caught.value.message == message
     assert "elsewhere" not in caught.value.message, "it is no member"
 

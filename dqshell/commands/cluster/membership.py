@@ -227,7 +227,7 @@ def describe(call: Call, node: str) -> None:
     Examples:
       dqshell describe 10.0.0.4:9001
     """
-    console, found = call.console, _answering(call, node)
+    console, found = call.console, _answering(call, node, lenient=True)
     facts = found.address, found.failure_domain, found.weight
     # As go-dqlite does, in the formats that its shell has.
     if console.settings.mode == "json":
@@ -238,8 +238,8 @@ def describe(call: Call, node: str) -> None:
         console.show(("address", "failure_domain", "weight"), [facts])
 
 
-def _answering(call: Call, wanted: str) -> Node:
-    node = find_node(call.console, call.target, wanted)
+def _answering(call: Call, wanted: str, lenient: bool = False) -> Node:
+    node = find_node(call.console, call.target, wanted, lenient=lenient)
     if node.error is not None:
         raise node.error
     return node

@@ -218,9 +218,10 @@ def leader(call: Call, *, id: bool, fresh: bool, wait: float | None) -> None:
     console.line(str(view.leader.id) if id else view.leader.address)
 
 
-def find_node(console: Console, target: Target, wanted: str) -> Node:
-    """The node with this address, id, or unique prefix, without waiting for others. Raises as View.find does."""
-    return look(target.addresses, target.network, listener=console, wait_rule=once_heard(wanted)).find(wanted)
+def find_node(console: Console, target: Target, wanted: str, *, lenient: bool = False) -> Node:
+    """The node with this name, without waiting for others. See View.find for `lenient`, and for what is raised."""
+    view = look(target.addresses, target.network, listener=console, wait_rule=once_heard(wanted, lenient))
+    return view.find(wanted, lenient=lenient)
 
 
 def connect_to_leader(console: Console, target: Target, patient: bool = False) -> Connection:

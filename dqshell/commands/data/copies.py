@@ -88,7 +88,7 @@ def dump_files(
     if node is None:
         files = _from_leader(console, target, partial(copy, leader_of=target))
     else:
-        address = node if is_node_address(node) else find_node(console, target, node).address
+        address = node if is_node_address(node) else find_node(console, target, node, lenient=True).address
         with target.network.connect(address) as connection:
             files = copy(connection, followers=Followers(target, console, readonly))
     return [f"{path} {size}" for path, size in files]
@@ -165,7 +165,7 @@ def backup(
     copy = partial(backup.back_up, database=database, path=path, progress=console.progress)
     manifest = None
     if node is not None:
-        found = find_node(console, target, node)
+        found = find_node(console, target, node, lenient=True)
         role = "leader" if found.is_leader else found.role_name or "unknown"
         try:
             with target.network.connect(found.address) as connection:

@@ -1,0 +1,146 @@
+"""Find the nodes that a word on the command line stands for.
+
+A command that changes something may run again after its node is gone, and must not take another node then. So it
+accepts only names that are whole, and the beginning of an id where an accident is improbable:
+
+    the word is                                example          to change   to look
+    an address, or a port with its colon       :9002            yes         yes
+    an id, decimal or hexadecimal              17, 0x11         yes         yes
+    the number of a node in a sandbox          2                yes         yes
+    the product's name for the node            m2               yes         yes
+    a host, with or without its domain         10.0.0.2, db2    yes         yes
+    a long enough beginning of a generated id  2dc1             yes         yes
+    any beginning of an address or an id       10.0.0, 2        no          yes
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Protocol, TypeVar
+
+_FIRST_IDS = (1, 0x2DC171858C3155BE)  # of the node that has founded a cluster: in libdqlite, and in go-dqlite
+
+# Generated ids are random numbers of 64 bits. Smaller ones were counted or chosen, so 4 and 41 may both be in use.
+_SMALLEST_GENERATED_ID = 1 << 32
+
+# The shortest beginnings of an id. A shorter number is more likely the whole id of a node that is gone.
+_FEWEST_DIGITS = 4
+_FEWEST_HEX_DIGITS = 3
+
+
+class Nameable(Protocol):
+    """What names are made of; see Node."""
+
+    address: str
+    listed_as: str | None
+    id: int | None
+
+
+_Node = TypeVar("_Node", bound=Nameable)
+
+
+def named_by(
+    word: str, nodes: Sequence[_Node], product_names: Callable[[], Mapping[str, str]], lenient: bool
+) -> list[_Node]:
+    """The nodes that fit the word, by the first line of the table above that any node fits.
+
+    `product_names` returns them by address. It may have to ask the leader, so it is called only if it is needed.
+    """
+    word = word.lower()
+    if not word.removeprefix("0x"):
+        return []  # an empty shell variable names no node, even if there is only one
+    found = [node for node in nodes if word in _exact_names(node)]
+    if not found:
+        found = _by_position(word, nodes) if lenient else _by_sandbox_number(word, nodes)
+    if found:
+        return found
+
+    names = {address: name.lower() for address, name in product_names().items()}
+    found = [node for node in nodes if names.get(node.address) == word]
+    if not found:
+        found = [node for node in nodes if word in _hosts(node)]
+    if found:
+        return found
+
+    if lenient:
+        return [node for node in nodes if _begins_any(word.removeprefix("0x"), _exact_names(node))]
+    return _by_beginning_of_id(word, nodes, list(names.values()))
+
+
+def _addresses(node: Nameable) -> list[str]:
+    return [address.lower() for address in (node.address, node.listed_as) if address]
+
+
+def _exact_names(node: Nameable) -> list[str]:
+    addresses = _addresses(node)
+    ports = [f":{address.rpartition(':')[2]}" for address in addresses if ":" in address]
+    if node.id is None:
+        return [*addresses, *ports]
+    return [*addresses, *ports, *_forms_of(node.id)]
+
+
+def _forms_of(id: int) -> list[str]:
+    """Tables show ids in hexadecimal, and JSON and info.yaml in decimal."""
+    return [str(id), f"{id:x}", f"0x{id:x}"]
+
+
+def _hosts(node: Nameable) -> list[str]:
+    """The ways to write the node's host."""
+    found = []
+    for address in _addresses(node):
+        host = address.rpartition(":")[0]
+        found += [host, f"{host}:", host.strip("[]")]
+        if host[:1].isalpha():  # the first part of an IP address names nothing
+            found.append(host.partition(".")[0])
+    return found
+
+
+def _begins_any(word: str, names: Sequence[str]) -> bool:
+    return any(name.startswith(word) for name in names)
+
+
+def _has_generated_id(node: Nameable) -> bool:
+    return node.id is not None and node.id >= _SMALLEST_GENERATED_ID
+
+
+def _by_beginning_of_id(word: str, nodes: Sequence[_Node], product_names: Sequence[str]) -> list[_Node]:
+    fewest = _FEWEST_DIGITS if word.isdecimal() else _FEWEST_HEX_DIGITS
+    if len(word.removeprefix("0x")) < fewest:
+        return []
+    # Words such as "db1" and "9001" are valid beginnings of ids, too, but were hardly meant so.
+    is_part_of_a_name = _begins_any(word, product_names) or any(_begins_any(word, _hosts(node)) for node in nodes)
+    is_a_port = any(f":{word}" in _exact_names(node) for node in nodes)
+    if is_a_port or (is_part_of_a_name and not word.isdecimal()):
+        return []
+    return [node for node in nodes if _has_generated_id(node) and _begins_any(word, _forms_of(node.id or 0))]
+
+
+def _by_local_port(nodes: Sequence[_Node]) -> dict[int, _Node]:
+    """The nodes by their ports if all are on this machine, as in a sandbox; otherwise nothing."""
+    ports = {node.address.removeprefix("127.0.0.1:"): node for node in nodes}
+    if not all(port.isdecimal() for port in ports):
+        return {}
+    return {int(port): node for port, node in ports.items()}
+
+
+def _by_position(word: str, nodes: Sequence[_Node]) -> list[_Node]:
+    """The node with the n-th port. When a node is removed, those after it move up."""
+    by_port = _by_local_port(nodes)
+    if not word.isdecimal() or not 1 <= int(word) <= len(by_port):
+        return []
+    return [by_port[sorted(by_port)[int(word) - 1]]]
+
+
+def _by_sandbox_number(word: str, nodes: Sequence[_Node]) -> list[_Node]:
+    """The node with this number in a sandbox, whose ports follow that of its first node. A node keeps that number when
+    others are removed."""
+    by_port = _by_local_port(nodes)
+    if not word.isdecimal() or not by_port:
+        return []
+    first_port = min(by_port)
+    if by_port[first_port].id not in (None, *_FIRST_IDS):
+        return []  # the first node is gone, so there is nothing to count from
+    node = by_port.get(first_port + int(word) - 1)
+    if node is None or (node.id is not None and not _has_generated_id(node)):
+        return []  # where ids are small numbers, a number means an id
+    return [node]
