@@ -1,16 +1,19 @@
-"""Judge whether a cluster is healthy, and find contradictions between its nodes, from their answers at one moment."""
+"""Judge whether a cluster is healthy, from the answers of its nodes at one moment."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import zip_longest
 
-from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER, ServerInfo
+from ..driver import STANDBY, VOTER
 from ..driver.node.restart_marker import RestartMark, how_to_mend
-from ..driver.routing.leader import ELECTION, if_lost, nobody_elected, shared
-from ..system.shell_command import shell_command
-from .node import Node, View, leads_its_own
-from .quorum import Standing
+from ..driver.routing.leader import ELECTION, if_lost, nobody_elected
+from .agreement import Remark, about, contradictions, leaders, outdated, several_clusters
+from .node import Node, View
+from .quorum import Member, Standing
 from .quorum_check import Proof
+
+__all__ = ["Health", "answering", "for_a_majority", "leaders", "several_clusters"]
 
 GREEN, DEGRADED, NO_QUORUM = "green", "degraded", "no quorum"
 SOON = 30.0  # days before its expiry when a certificate causes a warning
@@ -38,52 +41,86 @@ class Health:
         `proof`: what passing the leadership around has shown."""
         self.leader = view.leader.address if view.leader else None
         self.is_confirmed = view.leader_is_confirmed
-        unreached = view.unreached_leader
-        named = view.leader or unreached
-        self.named_leader = named.address if named and view.followers(named) >= view.quorum else None
-        failed = proof.failed if proof else {}
-        self.standing = Standing(one.changed(online=one.online and one.address not in failed) for one in view.members())
-        self._members = str(self.standing) if view.authority else view.no_members
-        is_undecided = view.leader is None and (unreached is not None or view.majority_answers)
-        lacks_tunnels = _lacks_tunnels(view)
-        if lacks_tunnels and unreached is None:
-            self._members = f"{self.standing.counts}: the others have no tunnel"
-        elif unreached is not None:
-            self._members = f"{self.standing.counts}: this machine cannot reach the leader"
-        elif is_undecided:
-            self._members = f"{self.standing.counts}: a majority answers, but there is no leader"
-        elif view.leader is None and view.authority:
-            self._members = str(answering(view))
-        self.problems = _problems(view, max_latency, leaderless) + ([write_problem] if write_problem else [])
-        self.problems += proof.problems if proof else []
-        self.warnings = [text for text in _warnings(view, listed) if text not in self.problems]
-        if not (self.standing.works or is_undecided or lacks_tunnels):
-            self.state = NO_QUORUM
-        else:
-            self.state = DEGRADED if self.problems else GREEN
+        self.named_leader = _named_by_a_majority(view)
+        self.standing = _standing(view, proof)
+        self._numbers = _numbers(view, self.standing)
+        self._may_have_quorum = self.standing.works or _quorum_is_unknown(view)
+        self._names: Mapping[str, str] = {}
+
+        self._problems = list(_problems(view, max_latency, leaderless))
+        if write_problem:
+            self._problems.append(Remark(write_problem))
+        if proof is not None:
+            # Its problems begin with one for each node that has failed.
+            self._problems += [Remark(*pair) for pair in zip_longest(proof.problems, proof.failed, fillvalue="")]
+        told = self.problems
+        self._warnings = [remark for remark in _warnings(view, listed) if remark.text not in told]
 
     def add(self, problems: Sequence[str], warnings: Sequence[str], names: Mapping[str, str]) -> None:
         """Add what was found in other ways. `names`: the product's names for the nodes, by address."""
+        self._problems += map(Remark, problems)
+        self._warnings += map(Remark, warnings)
+        self._names = names
 
-        def named(text: str) -> str:
-            name = names.get(text.partition(" ")[0])
-            return f"{name}: {text}" if name else text
+    @property
+    def state(self) -> str:
+        if not self._may_have_quorum:
+            return NO_QUORUM
+        return DEGRADED if self._problems else GREEN
 
-        self.problems = [*map(named, self.problems), *problems]
-        self.warnings = [*map(named, self.warnings), *warnings]
-        if self.problems and self.state == GREEN:
-            self.state = DEGRADED
+    @property
+    def problems(self) -> list[str]:
+        return [self._with_name(remark) for remark in self._problems]
+
+    @property
+    def warnings(self) -> list[str]:
+        return [self._with_name(remark) for remark in self._warnings]
+
+    def _with_name(self, remark: Remark) -> str:
+        name = self._names.get(remark.subject)
+        return f"{name}: {remark.text}" if name and remark.subject else remark.text
 
     @property
     def summary(self) -> str:
         """The state, and the numbers behind it."""
-        return f"{self.state}: {self._members}"
+        return f"{self.state}: {self._numbers}"
 
     def __str__(self) -> str:
         """One line with the first problem."""
-        more = f" (and {len(self.problems) - 1} more)" if len(self.problems) > 1 else ""
-        first = f"; {' '.join(self.problems[0].split())}{more}" if self.problems else ""
-        return f"{self.summary}{first}"
+        if not self._problems:
+            return self.summary
+        first, *others = self.problems
+        line = f"{self.summary}; {' '.join(first.split())}"
+        if others:
+            line += f" (and {len(others)} more)"
+        return line
+
+
+# The numbers.
+
+
+def _named_by_a_majority(view: View) -> str | None:
+    leader = view.leader or view.unreached_leader
+    if leader is None or view.followers(leader) < view.quorum:
+        return None
+    return leader.address
+
+
+def _standing(view: View, proof: Proof | None) -> Standing:
+    """The votes that help to commit. A voter that could not take the leadership does not, although it answers."""
+    failed = proof.failed if proof else {}
+    return Standing(one.changed(online=one.online and one.address not in failed) for one in view.members())
+
+
+def answering(view: View) -> Standing:
+    """The votes for an election. Before it, no voter names a leader, so all count that answer."""
+    return Standing(member.changed(online=member.answers) for member in view.members())
+
+
+def _quorum_is_unknown(view: View) -> bool:
+    """Whether the cluster may work although too few voters count: we do not reach it, or an election may succeed."""
+    may_elect = view.leader is None and view.majority_answers
+    return may_elect or view.unreached_leader is not None or _lacks_tunnels(view)
 
 
 def _lacks_tunnels(view: View) -> bool:
@@ -91,51 +128,96 @@ def _lacks_tunnels(view: View) -> bool:
     return bool(view.via.routes and not view.majority_answers and view.tunnels_needed)
 
 
-def _problems(view: View, max_latency: float | None, leaderless: float) -> list[str]:
-    found = []
+def _numbers(view: View, standing: Standing) -> str:
+    """The votes, and what they mean. It says "NO QUORUM" only if that is certain."""
+    if view.unreached_leader is not None:
+        return f"{standing.counts}: this machine cannot reach the leader"
+    if _lacks_tunnels(view):
+        return f"{standing.counts}: the others have no tunnel"
+    if view.leader is None and view.majority_answers:
+        return f"{standing.counts}: a majority answers, but there is no leader"
     if view.authority is None:
-        pass  # no node knows of a cluster
-    elif error := view.out_of_reach():
-        found.append(f"{error.message}. {error.advice}")
-    elif _lacks_tunnels(view):
-        found.append(f"this machine does not reach a majority of the voters. {view.tunnels_needed}")
-    elif view.leader is None:
-        found.append(nobody_leads(view, leaderless))
-    elif not view.leader_is_confirmed:
-        remedy = "" if answering(view).works else f": {for_a_majority(view)}"
-        found.append(f"{view.leader.address} says that it leads, but no majority of the voters agrees{remedy}")
-    elif view.leader.role != VOTER:
-        found.append(f"{view.leader.address} leads, though it is a {view.leader.role_name}: transfer the leadership")
-    if several := several_clusters(view):
-        found.append(several)
-    if len(view.voters) == 2 and not found and view.leader is not None:
-        found.append("there are 2 voters, and if one of them fails, nobody can write: add a third, or remove one")
+        return view.no_members
+    if view.leader is None:
+        return str(answering(view))
+    return str(standing)
+
+
+# Problems.
+
+
+def _problems(view: View, max_latency: float | None, leaderless: float) -> Iterator[Remark]:
+    """The problems of the cluster as a whole come first, because `health -q` shows only one."""
+    leadership = _leadership_problem(view, leaderless)
+    if leadership is not None:
+        yield leadership
+    several = several_clusters(view)
+    if several:
+        yield Remark(several, leaders(view)[0].address)
+    elif leadership is None and view.leader is not None and len(view.voters) == 2:
+        yield Remark("there are 2 voters, and if one of them fails, nobody can write: add a third, or remove one")
     for node in view.nodes:
-        if node.is_replaced:
-            remedy = ". Remove it, then add the node that runs there" if view.leader is not None else ""
-            if not (several and node.claims_to_lead):  # reported as several clusters
-                found.append(f"{node.address} does not answer: {node.error}{remedy}")
-        elif node.error is not None:
-            if node.role is not None or view.authority is None:  # otherwise, it is only an address that was given
-                found.append(f"{node.address} does not answer: {node.error}")
-        elif node in view.cut_off and (view.leader or view.unreached_leader):
-            if not (several and node.claims_to_lead):
-                found.append(f"{node.address} answers, but {node.said}, so its vote does not count")
-        elif node.role == VOTER and max_latency is not None and node.latency is not None and node.latency > max_latency:
-            found.append(f"{node.address} took {node.latency:.1f} ms to answer, more than {max_latency:g}")
-    found += [_about_a_restart(node) for node in view.nodes if node.restart_reason and node.is_online]
-    found += _about_certificates(view, lambda days: days < 0)
-    return found
+        problem = _node_problem(node, view, max_latency, has_own_cluster=bool(several) and node.claims_to_lead)
+        if problem:
+            yield about(node, problem)
+    for node in view.nodes:
+        if node.restart_reason and node.is_online:
+            yield about(node, f"must be restarted: {node.restart_reason}. {_how_to_restart(node)}")
+    for node in view.nodes:
+        if node.certificate_days is not None and node.certificate_days < 0:
+            yield Remark(f"the certificate of {node.address} {about_expiry(node.certificate_days)}")
 
 
-def _about_a_restart(node: Node) -> str:
-    problem = f"{node.address} must be restarted: {node.restart_reason}"
-    first = "Run dqshell transfer. " if node.is_leader else ""
-    if node.restart_mark is RestartMark.CUT_RESULT:
-        return f"{problem}. {first}Restart {node.address}"
+def _leadership_problem(view: View, leaderless: float) -> Remark | None:
+    if view.authority is None:
+        return None  # no node knows of a cluster
+    if error := view.out_of_reach():
+        assert view.unreached_leader is not None
+        return Remark(f"{error.message}. {error.advice}", view.unreached_leader.address)
+    if _lacks_tunnels(view):
+        return Remark(f"this machine does not reach a majority of the voters. {view.tunnels_needed}")
+    if view.leader is None:
+        return Remark(nobody_leads(view, leaderless))
+    if not view.leader_is_confirmed:
+        problem = "says that it leads, but no majority of the voters agrees"
+        if not answering(view).works:
+            problem += f": {for_a_majority(view)}"
+        return about(view.leader, problem)
+    if view.leader.role != VOTER:
+        return about(view.leader, f"leads, though it is a {view.leader.role_name}: transfer the leadership")
+    return None
+
+
+def _node_problem(node: Node, view: View, max_latency: float | None, has_own_cluster: bool) -> str:
+    """What is wrong with a node, as the part of a sentence after its address; "" if nothing is.
+
+    `has_own_cluster`: it is reported as the leader of another cluster, which is why it does not count in this one.
+    """
+    if node.is_replaced:
+        if has_own_cluster:
+            return ""
+        if view.leader is None:
+            return f"does not answer: {node.error}"
+        return f"does not answer: {node.error}. Remove it, then add the node that runs there"
+    if node.error is not None:
+        is_only_a_given_address = node.role is None and view.authority is not None
+        return "" if is_only_a_given_address else f"does not answer: {node.error}"
+    if node in view.cut_off and (view.leader or view.unreached_leader):
+        return "" if has_own_cluster else f"answers, but {node.said}, so its vote does not count"
+    if node.role == VOTER and max_latency is not None and node.latency is not None and node.latency > max_latency:
+        return f"took {node.latency:.1f} ms to answer, more than {max_latency:g}"
+    return ""
+
+
+def _how_to_restart(node: Node) -> str:
+    steps = []
+    may_be_damaged = node.restart_mark is not RestartMark.CUT_RESULT
+    if node.is_leader and may_be_damaged:
+        steps.append("It leads, so it may have damaged the others: check with PRAGMA integrity_check.")
     if node.is_leader:
-        first = f"It leads, so it may have damaged the others: check with PRAGMA integrity_check. {first}"
-    return f"{problem}. {first}{how_to_mend(node.address)}"
+        steps.append("Run dqshell transfer.")
+    steps.append(how_to_mend(node.address) if may_be_damaged else f"Restart {node.address}")
+    return " ".join(steps)
 
 
 def nobody_leads(view: View, seconds: float) -> str:
@@ -152,11 +234,6 @@ def nobody_leads(view: View, seconds: float) -> str:
     )
 
 
-def answering(view: View) -> Standing:
-    """The votes for an election. Before it, no voter names a leader, so all count that answer."""
-    return Standing(member.changed(online=member.answers) for member in view.members())
-
-
 def for_a_majority(view: View) -> str:
     """How to get a majority of the voters back."""
     down = [node.address for node in view.voters if not node.is_online and not node.is_replaced]
@@ -165,145 +242,54 @@ def for_a_majority(view: View) -> str:
     return "too many voters have lost their data, and dqshell recover makes a cluster of the others"
 
 
-def _warnings(view: View, listed: Mapping[int, str]) -> list[str]:
-    found = []
-    members = view.members()
-    voters = [member for member in members if member.role == VOTER]
-    if len(voters) > 2 and len(voters) % 2 == 0:
-        found.append(f"{len(voters)} voters tolerate no more failures than {len(voters) - 1}")
-    if len(voters) == 1 and len(members) > 1:  # as after a recovery
-        others = [member.address for member in members if member.role != VOTER and member.online]
-        # Two voters are no better than one.
-        advice = f"Make voters of {' and '.join(others[:2])}" if len(others) > 1 else "Add another node"
-        found.append(f"if {voters[0].address} fails, nobody can write: it is the only voter. {advice}")
-    domains = {member.domain for member in voters}  # None for a voter that does not answer
-    if len(voters) > 1 and len(domains) == 1 and None not in domains:
-        found.append(f"all voters are in the failure domain {voters[0].domain}")
-    for drained in [member for member in members if member.drained]:
-        rest = [member.changed(online=False) if member is drained else member for member in members]
-        if Standing(rest).works or not drained.online:
-            found.append(f"{drained.address} is drained, so it may go down")
-        else:
-            found.append(f"{drained.address} is marked as drained, but must not go down: drain or undrain it")
-    if len(members) > len(voters) > 0 and not any(member.role == STANDBY for member in members):
-        found.append("there is no stand-by, which could take over a vote immediately")
-    said = [f"{node.address} {node.said}" for node in view.cut_off]  # these are problems
-    found += [text for text in disagreements(view) if text not in said]
-    found += outdated(view.authority.members if view.authority else [], listed)
-    return found + _about_certificates(view, lambda days: 0 <= days < SOON)
-
-
-def _about_certificates(view: View, matters: Callable[[float], bool]) -> list[str]:
-    left = {node.address: node.certificate_days for node in view.nodes if node.certificate_days is not None}
-    return [f"the certificate of {address} {about_expiry(days)}" for address, days in left.items() if matters(days)]
-
-
 def about_expiry(days: float) -> str:
     return f"expired {-days:.0f} days ago" if days < 0 else f"expires in {days:.0f} days"
 
 
-# Contradictions between nodes about the leader and the members.
+# Warnings.
 
 
-def leaders(view: View) -> list[Node]:
-    """The nodes that lead, each confirmed by a majority of the voters that it lists itself.
-
-    If there are several, each leads its own cluster: a node names only one leader, and any two majorities of one
-    cluster have a node in common. So a deposed leader that does not know it yet is not included.
-    """
-    return [node for node in view.nodes if leads_its_own(node, view.nodes)]
-
-
-def several_clusters(view: View) -> str:
-    """A sentence saying that the nodes belong to several clusters; "" unless a second one has a leader."""
-    leading = leaders(view)
-    return f"{' and '.join(node.address for node in leading)} lead a cluster each" if len(leading) > 1 else ""
-
-
-def disagreements(view: View) -> list[str]:
-    """Contradictions between the nodes that answer, as sentences.
-
-    A change in progress may cause some for less than a second. Leaders do not update spares, so their lists may be old,
-    and only voters know the leader.
-    """
-    claims = [node.address for node in view.nodes if node.claims_to_lead]
-    found = [several_clusters(view) or f"{' and '.join(claims)} claim to lead"] if len(claims) > 1 else []
-    found += [_about_the_address(node, node.listed_as) for node in view.nodes if node.listed_as]
+def _warnings(view: View, listed: Mapping[int, str]) -> Iterator[Remark]:
+    members = view.members()
+    yield from _about_the_number_of_voters(members)
+    yield from _about_failure_domains(view.voters)
+    yield from _about_drained_members(members)
+    roles = {member.role for member in members}
+    if VOTER in roles and len(roles) > 1 and STANDBY not in roles:
+        yield Remark("there is no stand-by, which could take over a vote immediately")
+    cut_off = [about(node, node.said) for node in view.cut_off]  # these are problems
+    yield from (remark for remark in contradictions(view) if remark not in cut_off)
+    if view.authority is not None:
+        yield from map(Remark, outdated(view.authority.members, listed))
     for node in view.nodes:
-        if not node.is_online or node.role == SPARE:
+        if node.certificate_days is not None and 0 <= node.certificate_days < SOON:
+            yield Remark(f"the certificate of {node.address} {about_expiry(node.certificate_days)}")
+
+
+def _about_the_number_of_voters(members: Sequence[Member]) -> Iterator[Remark]:
+    voters = [member for member in members if member.role == VOTER]
+    if len(voters) > 2 and len(voters) % 2 == 0:
+        yield Remark(f"{len(voters)} voters tolerate no more failures than {len(voters) - 1}")
+    if len(voters) == 1 and len(members) > 1:  # as after a recovery
+        others = [member.address for member in members if member.role != VOTER and member.online]
+        # Two voters are no better than one.
+        advice = f"Make voters of {' and '.join(others[:2])}" if len(others) > 1 else "Add another node"
+        yield Remark(f"if {voters[0].address} fails, nobody can write: it is the only voter. {advice}")
+
+
+def _about_failure_domains(voters: Sequence[Node]) -> Iterator[Remark]:
+    domains = {voter.domain for voter in voters}  # None for a voter that does not answer, unless the product tells
+    if len(voters) > 1 and len(domains) == 1 and None not in domains:
+        yield Remark(f"all voters are in the failure domain {voters[0].domain_name}")
+
+
+def _about_drained_members(members: Sequence[Member]) -> Iterator[Remark]:
+    for drained in members:
+        if not drained.drained:
             continue
-        names_another = view.leader is not None and node.named_leader != view.leader.address
-        if node.role == VOTER and names_another and not node.claims_to_lead:
-            found.append(f"{node.address} {node.said}")
-        if view.authority is not None and node is not view.authority:
-            found += filter(None, [_about_the_members(node, view.authority, view)])
-    return found
-
-
-def outdated(members: Sequence[ServerInfo], listed: Mapping[int, str]) -> list[str]:
-    """Differences between `listed`, the addresses by id in a cluster.yaml, and the members, as sentences."""
-    now = {member.id: member.address for member in members}
-    ids = {member.address: member.id for member in members}
-    found = []
-    for id, address in listed.items() if now else ():
-        if now.get(id, address) != address:
-            found.append(f"cluster.yaml says that node {id:x} is at {address}, the cluster {now[id]}")
-        elif id not in now and address in ids:
-            found.append(f"cluster.yaml says that {address} has the id {id:x}, the cluster {ids[address]:x}")
-        elif id not in now:
-            found.append(f"cluster.yaml lists node {id:x} at {address}, which is no member of the cluster")
-    return found
-
-
-def _about_the_address(node: Node, old: str) -> str:
-    """Advice for a changed address. No request changes one, but if other nodes exist, the node can be removed and
-    added."""
-    text = f"{node.address} is listed under its old address {old}"
-    if len(node.members) == 1:
-        mend = shell_command("dqshell", "recover", "DIR", "--keep", old, "--move", f"{old}={node.address}")
-        return f"{text}. Stop it; {mend}; start it"
-    return (
-        f"{text}: {shell_command('remove', old)}, then {shell_command('add', node.address, '--id', hex(node.id or 0))}"
-    )
-
-
-def _about_the_members(node: Node, authority: Node, view: View) -> str:
-    """How the node's list of members differs from the one that counts; "" if it does not."""
-    if node.role is None:
-        if not node.members:
-            return f"{node.address} belongs to no cluster"
-        # Ids are not enough, because the first node of every cluster has the same one.
-        if not shared(node.members, authority.members):
-            others = ", ".join(member.address for member in node.members)
-            return f"{node.address} belongs to another cluster: {others}"
-        if any(member.address == node.address for member in node.members):
-            if view.product is None or not view.product.takes_in_again:
-                return f"{node.address} thinks it is a member, but was removed: stop it, and delete its data"
-            remove = view.product.remove_command(view.names().get(node.address, ""), node.address, is_lost=False)
-            return f"{node.address} was removed, but {view.product.title} takes it in again. For good, run: {remove}"
-        if found := _about_an_unlisted_one(node, view):
-            return found
-    own = {member.address: f"a {ROLE_NAMES[member.role]}" for member in node.members}
-    listed = {member.address: f"a {ROLE_NAMES[member.role]}" for member in authority.members}
-    differing = [
-        f"{address} as {own.get(address, 'no member')} instead of {listed.get(address, 'no member')}"
-        for address in {**listed, **own}
-        if own.get(address) != listed.get(address)
-    ]
-    return f"{node.address} has another list of members: {', '.join(differing)}" if differing else ""
-
-
-def _about_an_unlisted_one(node: Node, view: View) -> str:
-    """Advice for a node that has the data of a member but is not listed. If it was started with a new address, the
-    member at its old address does not answer."""
-    listed = {found.id: found.is_online for found in view.nodes if found.role is not None}
-    missing = [member for member in node.members if not listed.get(member.id)]
-    if not missing:
-        return ""
-    text = f"{node.address} has data of this cluster, but is not listed"
-    if len(missing) > 1:
-        return text
-    [old] = missing
-    first = f"{shell_command('remove', old.address)}, then " if old.id in listed else ""
-    add = shell_command("add", node.address, "--id", str(old.id))
-    return f"{text}. If it is {old.address} with a new address: {first}{add}"
+        without_it = Standing(one.changed(online=False) if one is drained else one for one in members)
+        if without_it.works or not drained.online:
+            text = f"{drained.address} is drained, so it may go down"
+        else:
+            text = f"{drained.address} is marked as drained, but must not go down: drain or undrain it"
+        yield Remark(text, drained.address)

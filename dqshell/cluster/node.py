@@ -78,6 +78,13 @@ class Node:
         return self.failure_domain
 
     @property
+    def domain_name(self) -> str:
+        """That failure domain as users know it."""
+        if self.product_state is not None and self.product_state.failure_domain is not None:
+            return self.product_state.failure_domain.name
+        return str(self.failure_domain)
+
+    @property
     def restart_reason(self) -> str:
         """Why it must be restarted before it leads again; "" if nothing is known against it."""
         mark = self.restart_mark

@@ -353,7 +353,7 @@ class Console(Listener):
 
     def joined(self, members: Sequence[ServerInfo]) -> None:
         if self.listed:
-            from ..cluster.health import outdated
+            from ..cluster.agreement import outdated
 
             listed, self.listed = self.listed, {}
             for sentence in outdated(members, listed):

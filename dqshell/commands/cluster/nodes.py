@@ -9,7 +9,8 @@ from functools import partial
 import click
 
 from ...cluster import drains
-from ...cluster.health import GREEN, Health, disagreements, for_a_majority, outdated
+from ...cluster.agreement import disagreements, outdated
+from ...cluster.health import GREEN, Health, for_a_majority
 from ...cluster.node import Node, View
 from ...cluster.probe import Poller, keeping, look, once_heard, once_led
 from ...cluster.quorum import DRAINED_WEIGHT
