@@ -1,7 +1,8 @@
 """Records of drained nodes: what `drain` changed, so that `undrain` can restore it.
 
 The state directory has a file for each drained node. Each holds all members, because ids alone do not identify a
-cluster: the first node of every cluster has the same id.
+cluster: the first node of every cluster has the same id. An empty file beside them tells that a node was undrained
+before it had restarted.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ import json
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass
 from math import isfinite
 from time import time
 from typing import TYPE_CHECKING
@@ -25,35 +27,30 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 
+@dataclass(eq=False)
 class DrainRecord:
     """What one drain changed.
 
-    id      the drained node
-    roles   each member's role before and after the drain, by id
-    weight  the node's weight before the drain
-    when    seconds since 1970
+    id       the drained node
+    members  the addresses of all members, by id
+    roles    each member's role before and after the drain, by id
+    weight   the node's weight before the drain
+    when     seconds since 1970
     """
 
-    def __init__(
-        self,
-        path: Path,
-        id: int,
-        members: Mapping[int, str],
-        roles: Mapping[int, tuple[int, int]],
-        weight: int,
-        when: float,
-    ) -> None:
-        self.path = path
-        self.id = id
-        self.members = dict(members)
-        self.roles = dict(roles)
-        self.weight = weight
-        self.when = when
+    path: Path
+    id: int
+    members: dict[int, str]
+    roles: dict[int, tuple[int, int]]
+    weight: int
+    when: float
 
     def note(self, id: int, before: int, after: int) -> None:
         """Note a change of a member's role before it happens. After several drains, the oldest role is restored."""
         earlier = self.roles.get(id)
-        self.roles[id] = (earlier[0] if earlier and earlier[1] == before else before, after)
+        if earlier is not None and earlier[1] == before:
+            before = earlier[0]
+        self.roles[id] = (before, after)
 
     def to_restore(self, members: Iterable[Member]) -> dict[int, int]:
         """The roles to restore, by id.
@@ -62,11 +59,12 @@ class DrainRecord:
         because applications change the roles of nodes that are down.
         """
         now = {member.id: member.role for member in members}
-        return {
-            id: before
-            for id, (before, after) in self.roles.items()
-            if now.get(id) == after or (id == self.id and before == VOTER and now.get(id) not in (None, VOTER))
-        }
+        roles = {}
+        for id, (before, after) in self.roles.items():
+            has_lost_its_vote = id == self.id and before == VOTER and now.get(id) not in (None, VOTER)
+            if now.get(id) == after or has_lost_its_vote:
+                roles[id] = before
+        return roles
 
     def save(self) -> None:
         """Write the record atomically. Raises ConfigurationError."""
@@ -102,17 +100,28 @@ class DrainRecord:
 def new(node: Member, members: Iterable[Member]) -> DrainRecord:
     """A new, empty record of `node`, not saved yet."""
     addresses = {member.id: member.address for member in members}
+    weight = node.weight
+    if weight is None or node.drained:
+        weight = 0  # the real one is unknown
+    return DrainRecord(_directory() / f"{node.id:x}-{digest(addresses)}.json", node.id, addresses, {}, weight, time())
+
+
+def digest(addresses: Mapping[int, str]) -> str:
+    """A short name for the cluster with these members, by id."""
     import hashlib  # loads OpenSSL
 
-    digest = hashlib.sha256(json.dumps(sorted(addresses.items())).encode()).hexdigest()[:12]
-    weight = 0 if node.weight is None or node.drained else node.weight
-    return DrainRecord(_directory() / f"{node.id:x}-{digest}.json", node.id, addresses, {}, weight, time())
+    return hashlib.sha256(json.dumps(sorted(addresses.items())).encode()).hexdigest()[:12]
 
 
-def find(node: Member, members: Iterable[Member]) -> DrainRecord | None:
-    """The newest record of this node, from a cluster that shares at least half of its members with this one."""
+def is_same_cluster(recorded: Mapping[int, str], members: Iterable[Member]) -> bool:
+    """Whether at least half of the recorded members, by id, are still members."""
     now = {(member.id, member.address) for member in members}
-    found = [one for one in _records_of(node) if 2 * len(now & one.members.items()) >= len(one.members)]
+    return 2 * len(now & recorded.items()) >= len(recorded)
+
+
+def find(node: Member, members: Sequence[Member]) -> DrainRecord | None:
+    """The newest record of this node in this cluster."""
+    found = [record for record in _records_of(node) if is_same_cluster(record.members, members)]
     return max(found, key=lambda record: record.when, default=None)
 
 
@@ -123,16 +132,43 @@ def forget(node: Member) -> None:
 
 
 def marked(members: Sequence[Member]) -> list[Member]:
-    """Mark members that this machine has recorded as drained, unless their role has changed since.
+    """The members, with those drained that this machine has recorded so, unless their role has changed since.
 
-    A restarted node has lost the weight that marks it for other machines.
+    A restarted node has lost the drain marker, which other machines rely on.
     """
 
     def is_drained(member: Member) -> bool:
         record = find(member, members)
-        return record is not None and record.roles.get(member.id, (member.role, member.role))[1] == member.role
+        if record is None:
+            return False
+        _, drained_role = record.roles.get(member.id, (member.role, member.role))
+        return drained_role == member.role
 
     return [member.changed(drained=True) if is_drained(member) else member for member in members]
+
+
+def note_early_undrain(node: Member, members: Sequence[Member]) -> None:
+    """Remember that the node is undrained before it has restarted. Its machine may be shutting down."""
+    with suppress(OSError):
+        _directory().mkdir(parents=True, exist_ok=True)
+        _note_of(node, members).touch()
+
+
+def early_undrain(node: Member, members: Sequence[Member]) -> float | None:
+    """When that was last noted, in seconds since 1970; None if not since its last drain."""
+    try:
+        return _note_of(node, members).stat().st_mtime
+    except OSError:
+        return None
+
+
+def forget_early_undrain(node: Member, members: Sequence[Member]) -> None:
+    with suppress(OSError):
+        _note_of(node, members).unlink()
+
+
+def _note_of(node: Member, members: Sequence[Member]) -> Path:
+    return _directory() / f"{node.id:x}-{digest({one.id: one.address for one in members})}.undrained"
 
 
 @contextmanager
@@ -163,7 +199,8 @@ def _read(path: Path) -> DrainRecord | None:
         facts = json.loads(small_files.read(path))
         members = {int(id): str(address) for id, address in facts["members"].items()}
         roles = {int(id): (int(before), int(after)) for id, (before, after) in facts["roles"].items()}
-        weight, when = int(facts["weight"]), float(facts["when"])
+        weight = int(facts["weight"])
+        when = float(facts["when"])
         have_names = all(0 <= role < len(ROLE_NAMES) for both in roles.values() for role in both)
         if have_names and 0 <= weight < 1 << 64 and isfinite(when):
             return DrainRecord(path, int(facts["id"]), members, roles, weight, when)

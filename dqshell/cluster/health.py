@@ -9,9 +9,9 @@ from ..driver import STANDBY, VOTER
 from ..driver.node.restart_marker import RestartMark, how_to_mend
 from ..driver.routing.leader import ELECTION, if_lost, nobody_elected
 from .agreement import Remark, about, contradictions, leaders, outdated, several_clusters
+from .findings import Findings
 from .node import Node, View
 from .quorum import Member, Standing
-from .quorum_check import Proof
 
 __all__ = ["Health", "answering", "for_a_majority", "leaders", "several_clusters"]
 
@@ -34,7 +34,7 @@ class Health:
         max_latency: float | None,
         leaderless: float = 0.0,
         write_problem: str = "",
-        proof: Proof | None = None,
+        proof: Findings | None = None,
     ) -> None:
         """`listed`: addresses by id from a cluster.yaml. `max_latency`: the milliseconds that a voter may take.
         `leaderless`: how many seconds there has been no leader. `write_problem`: why a test write failed.
@@ -106,7 +106,7 @@ def _named_by_a_majority(view: View) -> str | None:
     return leader.address
 
 
-def _standing(view: View, proof: Proof | None) -> Standing:
+def _standing(view: View, proof: Findings | None) -> Standing:
     """The votes that help to commit. A voter that could not take the leadership does not, although it answers."""
     failed = proof.failed if proof else {}
     return Standing(one.changed(online=one.online and one.address not in failed) for one in view.members())

@@ -8,16 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
-from itertools import chain, combinations
 from typing import TYPE_CHECKING
 
-from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER
-from ..errors import NOTHING_CHANGED, Cancelled, Error, Interrupted, PartlyDone
+from ..driver import ROLE_NAMES, SPARE, VOTER
+from ..wording import listed, plural
+from .choice import best_leader, substitute
 from .quorum import Member, Standing
 
 Members = Sequence[Member]
-
-_NEAR = 5.0  # milliseconds that make no difference
 
 
 @dataclass(eq=False)
@@ -45,20 +43,31 @@ class AssignStep:
 
     def dangers(self, members: Members) -> list[str]:
         """Reasons not to do the step now; empty if there are none."""
-        now = self.applied(members)
+        if self.role == VOTER:
+            return [*self._dangers_to_quorum(members), *self._dangers_of_promotion(members)]
+        return [*self._dangers_to_leader(members), *self._dangers_to_quorum(members)]
+
+    def _dangers_to_leader(self, members: Members) -> list[str]:
+        if not any(member.id == self.id and member.leads for member in members):
+            return []
+        if best_leader(members, {self.id}) is None:
+            return [f"{self.address} leads, and no other voter answers to take over"]
+        return [f"{self.address} leads: the leadership has to move first"]
+
+    def _dangers_to_quorum(self, members: Members) -> list[str]:
+        after = self.applied(members)
+        if not Standing(after).voters:
+            return [f"{self.address} is the last voter"]
+        if Standing(members).works and not Standing(after).works:
+            return [f"the quorum would be lost: {Standing(after)}"]
+        # Drained nodes may go down at any time, so the quorum must not come to depend on them.
+        at_worst = Standing(_without_drained(after))
+        if Standing(_without_drained(members)).works and not at_worst.works:
+            return [f"{_while_down(after)}, the quorum would be lost: {at_worst}"]
+        return []
+
+    def _dangers_of_promotion(self, members: Members) -> list[str]:
         found = []
-        if self.role != VOTER and any(member.id == self.id and member.leads for member in members):
-            has_heir = best_leader(members, {self.id}) is not None
-            why = ": the leadership has to move first" if has_heir else ", and no other voter answers to take over"
-            found.append(f"{self.address} leads{why}")
-        if not Standing(now).voters:
-            found.append(f"{self.address} is the last voter")
-        elif Standing(members).works and not Standing(now).works:
-            found.append(f"the quorum would be lost: {Standing(now)}")
-        elif Standing(_without_drained(members)).works and not (then := Standing(_without_drained(now))).works:
-            found.append(f"{_while_down(now)}, the quorum would be lost: {then}")
-        if self.role != VOTER:
-            return found
         if any(member.id == self.id and not member.online for member in members):
             found.append(f"{self.address} does not answer, so it cannot catch up")
         down = [member.absence for member in members if member.role == VOTER and not member.online]
@@ -100,7 +109,7 @@ class TransferStep:
         return f"move the leadership to {self.address}"
 
     @property
-    def heirs(self) -> list[str]:
+    def next_leaders(self) -> list[str]:
         """The addresses of the nodes that get the leadership, in turn."""
         return [self.address]
 
@@ -110,8 +119,9 @@ class TransferStep:
     def dangers(self, members: Members) -> list[str]:
         if any(member.id == self.id and member.needs_restart for member in members):
             return [f"{self.address} must be restarted before it leads again"]
-        able = any(member.id == self.id and member.role == VOTER and member.online for member in members)
-        return [] if able else [f"{self.address} is not a voter that answers, so it cannot lead"]
+        if not any(member.id == self.id and member.role == VOTER and member.online for member in members):
+            return [f"{self.address} is not a voter that answers, so it cannot lead"]
+        return []
 
 
 if TYPE_CHECKING:
@@ -119,8 +129,12 @@ if TYPE_CHECKING:
 
 
 class Plan:
-    """Steps that start from the present members, `before`. `leaves`: the id of a member that is about to go down.
-    `again`: makes the same plan for other members."""
+    """The steps of one change.
+
+    before  the present members
+    leaves  the id of a member that goes down after the steps
+    again   makes the same plan for other members, to find out what would make a refused plan safe
+    """
 
     def __init__(
         self,
@@ -173,11 +187,20 @@ class Plan:
         ]
         return [*roles, *((step.address, VOTER) for step in self.steps if isinstance(step, TransferStep))]
 
+    @property
+    def next_leaders(self) -> list[str]:
+        """The addresses of the nodes that get the leadership, in turn. Each one costs an election."""
+        return [address for step in self.steps if isinstance(step, TransferStep) for address in step.next_leaders]
+
+    def takes_vote_of(self, node: Member) -> bool:
+        return node.role == VOTER and not any(one.id == node.id and one.role == VOTER for one in self.after)
+
     def lines(self) -> list[str]:
         """The plan as text: each step, and the numbers before and after."""
         lines = [f"{number}. {step}" for number, step in enumerate(self.steps, 1)]
         lines += [f"before: {Standing(self.before)}", f"after:  {Standing(self.after)}"]
-        if when := _while_down(self.after, self.leaves):
+        when = _while_down(self.after, self.leaves)
+        if when:
             lines.append(f"{when}: {Standing(self.meanwhile)}")
         return lines
 
@@ -186,8 +209,9 @@ def assign(members: Members, node: Member, role: int) -> Plan:
     """Give `node` a role. If it leads and will not be a voter, move the leadership first."""
     if node.role == role:
         return Plan(members, [])
-    first = [] if role == VOTER else _hand_over(members, node)
-    steps = [*first, AssignStep(node.id, node.address, role)]
+    steps: list[Step] = [AssignStep(node.id, node.address, role)]
+    if role != VOTER:
+        steps = [*_hand_over(members, node), *steps]
     return Plan(members, steps, again=lambda now: assign(now, _still_present(now, node), role))
 
 
@@ -205,7 +229,7 @@ def remove(members: Members, node: Member) -> Plan:
     return Plan(members, steps, again=lambda now: remove(now, _still_present(now, node)))
 
 
-def drain(members: Members, node: Member) -> Plan:
+def drain(members: Members, node: Member, later: Collection[int] = ()) -> Plan:
     """Take from `node` everything that the cluster would miss while it is down: the leadership, and its vote.
 
         its vote is not needed               give it up (one of an even number of votes)
@@ -213,28 +237,44 @@ def drain(members: Members, node: Member) -> Plan:
         the node is already down             demote it first, because a dead voter only makes a majority harder to reach
         nobody can take the vote             give it up only if that is better than keeping it
 
-    Other drained nodes may go down, too. So they take over nothing, and their votes are not counted on.
+    Other drained nodes may go down, too. So they take over nothing, and their votes are not counted on. `later`: the
+    ids of nodes that will be drained after this one. If one of them took the leadership, it would have to move again.
     """
 
     def plan(*steps: Step) -> Plan:
-        return Plan(members, steps, node.id, again=lambda now: drain(now, _still_present(now, node)))
+        return Plan(members, steps, node.id, again=lambda now: drain(now, _still_present(now, node), later))
 
-    leading = _hand_over(members, node)
-    kept = plan(*leading)
+    handover = _hand_over(members, node, later)
+    vote_kept = plan(*handover)
     if node.role != VOTER:
-        return kept
-    retire = AssignStep(node.id, node.address, SPARE)
-    given_up = plan(*leading, retire)
+        return vote_kept
+    demote = AssignStep(node.id, node.address, SPARE)
+    vote_given_up = plan(*handover, demote)
+    tolerated = Standing(vote_given_up.meanwhile).tolerates
     successor = substitute(members, node)
-    needed = not node.online or Standing(given_up.meanwhile).tolerates < Standing(members).tolerates
-    if successor is not None and needed:
-        promote = AssignStep(successor.id, successor.address, VOTER)
-        if not node.online:
-            return plan(retire, promote)
-        leading = leading or ([TransferStep(successor.id, successor.address, node.id)] if node.leads else [])
-        return plan(promote, *leading, retire)
-    better = Standing(given_up.meanwhile).tolerates > Standing(kept.meanwhile).tolerates
-    return given_up if better and not given_up.dangers else kept
+    if successor is not None and not node.online:
+        return plan(demote, AssignStep(successor.id, successor.address, VOTER))
+    if successor is not None and tolerated < Standing(members).tolerates:
+        return plan(*_promote_and_hand_over(members, node, successor, later), demote)
+    if tolerated > Standing(vote_kept.meanwhile).tolerates and not vote_given_up.dangers:
+        return vote_given_up
+    return vote_kept
+
+
+def _promote_and_hand_over(members: Members, node: Member, successor: Member, later: Collection[int]) -> list[Step]:
+    """The steps that give `successor` a vote, and take the leadership from `node`.
+
+    The transfer comes first. Among three voters, the next leader needs only the vote of the old one. Among four, it
+    needs another vote, and its request is lost if it goes over a connection from before a restart. Then nobody leads
+    for seconds.
+    """
+    promote = AssignStep(successor.id, successor.address, VOTER)
+    if not node.leads:
+        return [promote]
+    voter = best_leader(members, {node.id})
+    if voter is None or (voter.avoided and not successor.avoided):
+        return [promote, TransferStep(successor.id, successor.address, node.id)]
+    return [*_hand_over(members, node, later), promote]
 
 
 def undrain(members: Members, node: Member, roles: Mapping[int, int]) -> Plan:
@@ -247,109 +287,31 @@ def undrain(members: Members, node: Member, roles: Mapping[int, int]) -> Plan:
     changes = [member for member in members if roles.get(member.id, member.role) != member.role]
 
     def turn(member: Member) -> tuple[bool, bool, bool]:
-        return member.role != VOTER or member.online, roles[member.id] != VOTER, member.id != node.id
+        is_dead_voter = member.role == VOTER and not member.online
+        gets_vote = roles[member.id] == VOTER
+        return not is_dead_voter, not gets_vote, member.id != node.id
 
     changes.sort(key=turn)
     steps: list[Step] = []
     now: list[Member] = list(members)
     for member in changes:
-        found = next(other for other in now if other.id == member.id)
-        change = assign(now, found, roles[member.id])
+        change = assign(now, _still_present(now, member), roles[member.id])
         if member.id == node.id or Standing(change.after).tolerates >= Standing(members).tolerates:
             steps += change.steps
             now = change.after
     return Plan(members, steps)
 
 
-def best_leader(members: Members, excluded: Collection[int] = ()) -> Member | None:
-    """The best new leader among the voters that answer and need no restart; None if there is none.
-
-    Prefer one that is not drained, then one in another failure domain than the leader, then the fastest.
-    """
-    leader = next((member for member in members if member.leads), None)
-    able = [m for m in members if m.role == VOTER and m.online and not m.leads and m.id not in excluded]
-    able = [member for member in able if not member.needs_restart]
-    here = leader.domain if leader else None
-    return min(able, key=lambda m: (m.drained, m.domain == here, *_distance(m)), default=None)
-
-
-def substitute(members: Members, leaving: Member) -> Member | None:
-    """The best node to take the vote of `leaving`, among those that answer and are not drained.
-
-    Prefer the failure domain with the fewest voters, then a stand-by, which already has the data, then the lighter and
-    the faster one.
-    """
-    others = [member for member in members if member.id != leaving.id]
-    domains = [member.domain for member in others if member.role == VOTER]
-    return min(
-        (member for member in others if member.role != VOTER and member.online and not member.drained),
-        key=lambda m: (domains.count(m.domain), m.role != STANDBY, m.weight or 0, *_distance(m)),
-        default=None,
-    )
-
-
-# What may help if a plan is refused: the text, the members that it concerns, and the members after it.
-_REMEDIES: Sequence[tuple[str, Callable[[Member], bool], Callable[[Members], Members]]] = (
-    (
-        "start {}",
-        lambda one: not one.answers and not one.replaced,
-        lambda members: [one if one.replaced or one.cut_off else one.changed(online=True) for one in members],
-    ),
-    (
-        "mend the network between the leader and {}",
-        lambda one: one.cut_off,
-        lambda members: [one.changed(online=True, cut_off=False) if one.cut_off else one for one in members],
-    ),
-    (
-        "restart {}",
-        lambda one: one.needs_restart,
-        lambda members: [one.changed(needs_restart=False) for one in members],
-    ),
-    (
-        "undrain {}",
-        lambda one: one.drained,
-        lambda members: [one.changed(drained=False) for one in members],
-    ),
-    (
-        "remove {} (another node runs there)",
-        lambda one: one.replaced,
-        lambda members: [one for one in members if not one.replaced],
-    ),
-)
-
-
-def remedy(plan: Plan) -> str:
-    """The fewest steps after which the plan would be safe, found by trying them, as a sentence; "" if none helps."""
-    absent = [step.address for step in plan.steps if isinstance(step, AddStep) and not step.online]
-    if absent:
-        return f"Start {' and '.join(absent)} first."
-    voting = {member.id for member in plan.before if member.role == VOTER}
-    voting |= {step.id for step in plan.steps if isinstance(step, AssignStep) and step.role == VOTER}
-    steps = []
-    for text, is_concerned, change in _REMEDIES:
-        concerned = [one for one in plan.before if one.id in voting and one.id != plan.leaves and is_concerned(one)]
-        if concerned:
-            steps.append((text.format(" and ".join(member.address for member in concerned)), change))
-    another = "add another voter", lambda members: [*members, Member(0, "", VOTER)]
-    for possible in (steps, [*steps, another]):
-        for chosen in chain.from_iterable(combinations(possible, count) for count in range(len(possible) + 1)):
-            members: Members = plan.before
-            for _, change in chosen:
-                members = change(members)
-            if not plan.again(members).dangers:
-                text = " and ".join(text for text, _ in chosen)
-                return f"{text[:1].upper()}{text[1:]} first." if text else ""
-    return ""
-
-
 def _still_present(members: Members, node: Member) -> Member:
     return next((member for member in members if member.id == node.id), node)
 
 
-def _hand_over(members: Members, node: Member) -> list[Step]:
+def _hand_over(members: Members, node: Member, later: Collection[int] = ()) -> list[Step]:
     """The steps before `node` can stop leading; none if it does not lead, or if nobody can take over."""
-    heir = best_leader(members, {node.id}) if node.leads else None
-    return [] if heir is None else [TransferStep(heir.id, heir.address, node.id)]
+    next_leader = best_leader(members, {node.id}, later)
+    if not node.leads or next_leader is None:
+        return []
+    return [TransferStep(next_leader.id, next_leader.address, node.id)]
 
 
 def _without_drained(members: Members, leaves: int | None = None) -> list[Member]:
@@ -360,29 +322,10 @@ def _without_drained(members: Members, leaves: int | None = None) -> list[Member
 def _while_down(members: Members, leaves: int | None = None) -> str:
     """When there may be fewer voters than now, because the node `leaves` and the drained ones are down; "" if never."""
     drained = [one.address for one in members if one.role == VOTER and one.drained and one.id != leaves]
-    were, are = ("were", "are") if len(drained) > 1 else ("was", "is")
-    names = f"{' and '.join(drained)}, which {were} drained"
-    if leaves is None:
-        return f"while {names}, {are} down" if drained else ""
-    return f"while it is down, and so {are} {names}" if drained else "while it is down"
-
-
-def after_steps(error: Error | Cancelled, done: Sequence[str], left: Sequence[str] = ()) -> Error | Cancelled:
-    """Add to the error which steps were `done` before it, and which are `left`.
-
-    If its exit code says that nothing was changed, it becomes PartlyDone.
-    """
-    if not done or isinstance(error, PartlyDone):
-        return error
-    if isinstance(error, Cancelled):
-        error = Interrupted("interrupted")
-    message = f"{error.message}. Done before: {'; '.join(done)}" + (f". Not done: {'; '.join(left)}" if left else "")
-    if error.exit_code not in NOTHING_CHANGED:
-        error.message = message
-        return error
-    return PartlyDone(message, code=error.code, node=error.node, advice=error.advice)
-
-
-def _distance(member: Member) -> tuple[float, int]:
-    """Nodes at almost the same distance keep a fixed order, so that the next plan chooses the same one."""
-    return (member.latency or 0.0) // _NEAR, member.id
+    verb = plural(len(drained), "is", "are")
+    names = f"{listed(drained)}, which {plural(len(drained), 'was', 'were')} drained"
+    if drained and leaves is None:
+        return f"while {names}, {verb} down"
+    if drained:
+        return f"while it is down, and so {verb} {names}"
+    return "" if leaves is None else "while it is down"

@@ -4,27 +4,36 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import KW_ONLY, dataclass, replace
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ..driver import VOTER
+from ..driver.node import restart_marker
+from ..wording import counted
 
-# The weight of a drained node. It tells every machine that the node may go down. Applications prefer light nodes, so
-# they promote others. A node forgets its weight when it restarts.
-DRAINED_WEIGHT = (1 << 53) - 1  # the largest integer that all JSON readers preserve
+if TYPE_CHECKING:
+    from .drain_marker import DrainMarker
+
+# The weight of a drained node. It tells every machine that the node may go down.
+DRAINED_WEIGHT = restart_marker.DRAINED_WEIGHT
+
+NOT_PREFERRED = 1 << 30
 
 
 @dataclass(eq=False)
 class Member:
     """One member of a cluster.
 
-    role      0 voter, 1 stand-by, 2 spare
-    online    it answers; a voter must also name the leader
-    latency   in milliseconds
-    drained   it may go down at any time
-    replaced  it is not online, and another node runs at its address
-    cut_off   it is not online, although it answers: a voter that names no leader, or another one
-
-    `needs_restart`: it must not get the leadership before it was restarted.
+    role           0 voter, 1 stand-by, 2 spare
+    online         it answers; a voter must also name the leader
+    latency        in milliseconds
+    drained        it may go down at any time
+    marker         who drained it and when; None if the node has no drain marker, or if it was not read
+    drained_here   this user has drained it, on this machine
+    replaced       it is not online, and another node runs at its address
+    cut_off        it is not online, although it answers: a voter that names no leader, or another one
+    needs_restart  it must not get the leadership before it was restarted
+    avoided        why it should not get the leadership, such as "is evacuated"; "" if it may
+    preference     its place among the preferred leaders, from 0
     """
 
     id: int
@@ -37,9 +46,13 @@ class Member:
     weight: int | None = None
     latency: float | None = None
     drained: bool = False
+    marker: DrainMarker | None = None
+    drained_here: bool = False
     replaced: bool = False
     cut_off: bool = False
     needs_restart: bool = False
+    avoided: str = ""
+    preference: int = NOT_PREFERRED
 
     @property
     def answers(self) -> bool:
@@ -48,7 +61,14 @@ class Member:
     @property
     def absence(self) -> str:
         """A sentence that says why it is not online."""
-        return f"{self.address} {'answers, but does not follow the leader' if self.cut_off else 'does not answer'}"
+        if self.cut_off:
+            return f"{self.address} answers, but does not follow the leader"
+        return f"{self.address} does not answer"
+
+    @property
+    def drained_by_others(self) -> bool:
+        """Whether somebody else works on it, who will also undrain it."""
+        return self.marker is not None and not self.drained_here
 
     def changed(self, **facts: Any) -> Member:
         """A copy with some attributes changed."""
@@ -73,11 +93,11 @@ class Standing:
     @property
     def counts(self) -> str:
         """Only the numbers."""
-        return f"{self.voters} voter{'s' if self.voters != 1 else ''}, {self.online} online, quorum {self.quorum}"
+        return f"{counted(self.voters, 'voter')}, {self.online} online, quorum {self.quorum}"
 
     def __str__(self) -> str:
         if self.works:
-            return f"{self.counts}: works, tolerates {self.tolerates} more failure{'s' if self.tolerates != 1 else ''}"
+            return f"{self.counts}: works, tolerates {counted(self.tolerates, 'more failure')}"
         return f"{self.counts}: NO QUORUM, {-self.tolerates} more must come back"
 
 

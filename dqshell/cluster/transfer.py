@@ -1,104 +1,92 @@
-"""Move the leadership to another voter, and make sure that it arrived."""
+"""Move the leadership to another voter, and make sure that it arrived.
+
+`plan` chooses the next leader. `move` makes attempts (see handover.py) until the leadership has moved, and sees to it
+that the node which leads in the end answers queries.
+"""
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from time import monotonic
-
-from ..driver import Listener, Network, ServerInfo
-from ..driver.quirks.releases import KEEPS_TRANSACTIONS, identify
+from ..driver import Listener, Network
 from ..errors import (
-    Abandoned,
     AdministrationFailed,
-    Cancelled,
     Error,
     InterfaceError,
     LeaderElsewhere,
     MembershipChanging,
     NoLeader,
     NotLeader,
-    OutcomeUnknown,
+    Partial,
     Refused,
-    TimedOut,
     Unavailable,
+    partly_done,
 )
-from ..system.interrupts import sleep
+from .choice import best_leader
+from .handover import CHECK_THE_NETWORK, TransferPlan, hand_over
 from .node import Node, View
-from .plan import after_steps, best_leader
-from .probe import Poller, Watcher, once_led
+from .policy import Policy
+from .survey import PatientPoller
 from .target import Target
+from .transfer_guards import is_stuck, must_not_lead_again
 
-_POLL = 0.002  # seconds between two questions to the same node
-_SETTLED = 0.3  # seconds after which an unchanged answer is final
-_ELECTED = 3.0  # seconds in which the leadership may still move after a failed request
-_INFORMED = 2.0  # seconds for the new leader to learn the members
 _ATTEMPTS = 5
-_NO_VOTER = "server ID is not valid"  # libraft's message (RAFT_BADID) before it does anything
-CHECK_THE_NETWORK = "Check that the voters can reach each other, in both directions."
-_BY_ANOTHER = (NotLeader, MembershipChanging, Unavailable)  # errors if something else was faster
+
+# Why an attempt may fail, apart from LeaderElsewhere.
+_NODE_UNFIT = (AdministrationFailed, Refused)  # the chosen node cannot take over
+_OVERTAKEN = (NotLeader, MembershipChanging, Unavailable)  # something else has happened to the leader first
 
 
-@dataclass(eq=False)
-class TransferPlan:
-    """A possible transfer from `leader` to `heir`. `is_guarded`: only from this leader.
-
-    `took`: the milliseconds after which that leader reported success, once it has.
-    """
-
-    view: View
-    leader: Node
-    heir: Node
-    is_guarded: bool = False
-    took: float | None = None
-
-    @property
-    def is_done(self) -> bool:
-        return self.leader is self.heir
-
-    def __str__(self) -> str:
-        is_drained = any(member.id == self.heir.id and member.drained for member in self.view.members())
-        risk = ", which was drained and may go down" if is_drained else ""
-        return f"leadership moves from {self.leader.address} to {self.heir.address}{risk}"
-
-
-def plan(view: View, wanted: str | None, *, expected: str | None = None, away_from: str | None = None) -> TransferPlan:
+def plan(
+    view: View,
+    wanted: str | None,
+    *,
+    expected: str | None = None,
+    away_from: str | None = None,
+    policy: Policy | None = None,
+) -> TransferPlan:
     """Choose the new leader: `wanted` (address, id, or a unique prefix), or else the best voter that answers.
 
     `expected`: the node that must lead now. `away_from`: the node that must not lead afterwards; if it does not lead
     now, there is nothing to do. Raises NoLeader, Refused (the node cannot lead, or another leader was expected),
     InterfaceError (no such node).
     """
+    policy = policy or Policy()
     leader = view.leader
     if leader is None:
         message = "no node leads the cluster, so the leadership cannot be transferred"
         raise view.out_of_reach() or NoLeader(message, view.report())
     if expected is not None and view.find(expected) is not leader:
         raise Refused(f"{leader.address} leads, not {view.find(expected).address}")
-    avoided = leader if away_from is None else view.find(away_from)
-    if wanted is None:
-        heir = _best(view) if avoided is leader else leader
+    unwanted = leader if away_from is None else view.find(away_from)
+    if wanted is not None:
+        next_leader = view.find(wanted)
+        if away_from is not None and next_leader is unwanted:
+            raise InterfaceError(f"{next_leader.address} cannot both take and lose the leadership")
+        _check_that_it_can_lead(next_leader, view)
+    elif unwanted is leader:
+        next_leader = _best(view, policy)
     else:
-        heir = view.find(wanted)
-        if away_from is not None and heir is avoided:
-            raise InterfaceError(f"{heir.address} cannot both take and lose the leadership")
-        _check_that_it_can_lead(heir, view)
-    return TransferPlan(view, leader, heir, expected is not None)
+        next_leader = leader
+    return TransferPlan(view, leader, next_leader, expected is not None, _objection(next_leader, view, policy))
 
 
-def _best(view: View) -> Node:
-    heir = best_leader(view.members())
-    if heir is None:
-        for node in view.voters:
-            if node.restart_reason and node.is_online and not node.is_leader:
-                raise _needs_restart(node)
-        if view.cut_off:
-            raise Refused("no other voter follows the leader, so the leadership cannot move", advice=CHECK_THE_NETWORK)
-        down = [node.address for node in view.voters if not node.is_online]
-        raise Refused(
-            "no other voter answers, so the leadership cannot move",
-            advice=f"Start {' or '.join(down)} first." if down else "Add another voter first.",
-        )
-    return view.find(heir.address)
+def _objection(node: Node, view: View, policy: Policy) -> str:
+    member = next(member for member in policy.members(view) if member.id == node.id)
+    return "was drained and may go down" if member.drained else member.avoided
+
+
+def _best(view: View, policy: Policy) -> Node:
+    """The best next leader. Raises Refused, which says why there is none."""
+    best = best_leader(policy.members(view))
+    if best is not None:
+        return view.find(best.address)
+    for node in view.voters:
+        if node.restart_reason and node.is_online and not node.is_leader:
+            raise _needs_restart(node)
+    if view.cut_off:
+        raise Refused("no other voter follows the leader, so the leadership cannot move", advice=CHECK_THE_NETWORK)
+    down = [node.address for node in view.voters if not node.is_online]
+    advice = f"Start {' or '.join(down)} first." if down else "Add another voter first."
+    raise Refused("no other voter answers, so the leadership cannot move", advice=advice)
 
 
 def _check_that_it_can_lead(node: Node, view: View) -> None:
@@ -123,22 +111,9 @@ def _needs_restart(node: Node) -> Refused:
     )
 
 
-def likely_causes(heir: str) -> str:
-    """Why a voter that names the leader may fail to take over, as advice."""
-    return (
-        f"Likely causes: {heir} cannot connect to the other voters, although it hears them (check firewalls in both "
-        "directions); or it lags behind (check its link and its disk)."
-    )
-
-
 def consequence(leader: str, network: Network) -> str:
     """What it means for transactions, and for the data, if the node at `leader` loses the leadership."""
-    try:
-        with network.connect(leader) as connection:
-            keeps_transactions = identify(connection).may(KEEPS_TRANSACTIONS)
-    except Error:
-        keeps_transactions = False  # the transfer itself will show the problem
-    if keeps_transactions:  # the same release also damages data (see releases.MIXES_PAGES)
+    if must_not_lead_again(leader, network):  # the same release also damages data (see releases.MIXES_PAGES)
         return (
             f"transactions that are open on {leader} stay open: restart it before it leads again, or dqlite 1.18.2 may "
             "hide or damage data"
@@ -146,134 +121,138 @@ def consequence(leader: str, network: Network) -> str:
     return f"transactions that are open on {leader} are rolled back"
 
 
-def move(plan: TransferPlan, target: Target, listener: Listener, *, anywhere: bool) -> tuple[str, float | None]:
+def move(
+    plan: TransferPlan,
+    target: Target,
+    listener: Listener,
+    *,
+    anywhere: bool,
+    policy: Policy | None = None,
+    one_election: bool = False,
+) -> tuple[str, float | None]:
     """Carry out a plan, and try again if it fails.
 
+    anywhere      no node was requested, so any new leader is fine, and the next voter is tried. Otherwise, the
+                  leadership is moved on if another node takes it
+    one_election  do not try again after a lost election that the network may have caused
+
     Returns the address of the new leader, and for how many milliseconds there was none; None if this request was not
-    the only cause. `anywhere`: no node was requested, so any new leader is fine, and the next voter is tried.
-    Otherwise, the leadership is moved on if another node takes it. Raises as `carry_out` does.
+    the only cause. Raises as `hand_over` does, and Refused if the requested node answers no query.
     """
     target = target.reached_through(node.address for node in plan.view.nodes)
-    first = plan.leader.address
-    failed: list[int] = []
-    gaps: list[float | None] = []
-    for attempt in range(1, _ATTEMPTS + 1):
-        old = plan.leader.address
-        try:
-            gaps.append(carry_out(plan, target))
-            return plan.heir.address, _sum(gaps)
-        except (LeaderElsewhere, AdministrationFailed, Refused, *_BY_ANOTHER) as error:
-            problem: Error = error
-        gaps.append(problem.gap if isinstance(problem, LeaderElsewhere) else None)
-        if isinstance(problem, (AdministrationFailed, Refused)):
-            failed.append(plan.heir.id or 0)
-        if (isinstance(problem, _BY_ANOTHER) and plan.is_guarded) or (failed and not anywhere):
-            break
-        view = Poller(target, listener).look_with_leader()
-        assert view.leader is not None
-        if anywhere and view.leader.address != old:
-            return view.leader.address, _sum(gaps)
-        heir = best_leader(view.members(), failed) if anywhere else plan.heir
-        if heir is None or attempt == _ATTEMPTS:
-            break
-        node = f"{problem.node}: " if problem.node and isinstance(problem, _BY_ANOTHER) else ""
-        next_step = f"trying {heir.address}" if anywhere else "once more"
-        listener.notice(f"{node}{problem.message}; {next_step}")
-        plan = TransferPlan(view, view.leader, view.find(heir.address))
-        if plan.heir.restart_reason and not plan.is_done:
-            raise _needs_restart(plan.heir)
-        if plan.is_done:
-            return plan.heir.address, None
-    moved = [] if anywhere or plan.leader.address == first else [f"move the leadership to {plan.leader.address}"]
-    raise after_steps(problem, moved)
+    return _Move(plan, target, listener, policy or Policy(), anywhere, one_election).run()
 
 
-def _sum(gaps: list[float | None]) -> float | None:
-    known = [gap for gap in gaps if gap is not None]
-    return sum(known) if len(known) == len(gaps) else None
+class _Move:
+    """The attempts of one `move`."""
 
+    def __init__(
+        self, plan: TransferPlan, target: Target, listener: Listener, policy: Policy, anywhere: bool, one_election: bool
+    ) -> None:
+        self._plan = plan
+        self._target = target
+        self._listener = listener
+        self._policy = policy
+        self._anywhere = anywhere
+        self._one_election = one_election
+        self._unfit: set[int] = set()  # the ids of nodes that could not take over
+        self._gaps: list[float | None] = []  # milliseconds without a leader in each attempt; None if unknown
 
-def carry_out(plan: TransferPlan, target: Target) -> float | None:
-    """Send the request, then wait until the new leader and a majority of the voters say that it leads.
+    def run(self) -> tuple[str, float | None]:
+        leader = self._try_until_moved()
+        if is_stuck(leader, self._plan.leader.members, self._target.network, self._policy):
+            return self._move_on_from(leader), None
+        known = [gap for gap in self._gaps if gap is not None]
+        if len(known) < len(self._gaps):
+            return leader, None
+        return leader, sum(known)
 
-    Returns the milliseconds from the request until it led; None if the request failed, and it leads all the same.
-
-    First, the node has up to 2 s to learn the members. Everything after that may take `target.wait` seconds.
-
-    Raises LeaderElsewhere, TimedOut, AdministrationFailed, Refused (the node is no longer a voter), Abandoned
-    (interrupted after the request), and errors from the connection to the leader before the request.
-    """
-    if plan.is_done:
-        return 0.0
-    old, heir = plan.leader.address, plan.heir
-    assert heir.id is not None  # voters always have an id
-    with target.network.connect(old) as connection:
-        _wait_until_informed(heir.address, connection.cluster(), target)
-        refusal: OutcomeUnknown | None = None
-        begun = monotonic()
-        try:
-            try:
-                connection.transfer(heir.id, target.wait)
-                plan.took = (monotonic() - begun) * 1000
-            except OutcomeUnknown as error:  # old servers may even crash, and the leadership may move all the same
-                if error.message == _NO_VOTER:
-                    raise Refused(f"{heir.address} is no longer a voter, and only a voter can lead") from None
-                refusal = error
-            gap = _wait_until_it_leads(plan, target, begun, refusal)
-            return gap if refusal is None else None
-        except Cancelled:
-            raise Abandoned(
-                f"interrupted: {old} was asked to hand the leadership to {heir.address}",
-                advice="It may still do so: check the nodes.",
-            ) from None
-
-
-def _wait_until_informed(address: str, members: list[ServerInfo], target: Target) -> None:
-    """Wait until the node at `address` lists the same members.
-
-    If it takes the leadership while it stores a change of them, it leads without that change, although the other nodes
-    have it, permanently (libraft before 0.18, appendFollowerCb).
-    """
-    wait = min(target.wait, _INFORMED)
-    end = monotonic() + wait
-    try:
-        with target.network.connect(address, wait) as connection:
-            while connection.cluster() != members and monotonic() < end:
-                sleep(_POLL)
-    except Error:
-        pass  # the request itself will show any other problem
-
-
-def _wait_until_it_leads(plan: TransferPlan, target: Target, begun: float, refusal: OutcomeUnknown | None) -> float:
-    """Wait until a majority names the new leader. Returns the milliseconds until it led.
-
-    `refusal`: the old leader's error, if any. Even then, the leadership may move.
-    """
-    old, wanted = plan.leader.address, plan.heir.address
-    is_denied = isinstance(refusal, AdministrationFailed)
-    end = begun + target.wait if refusal is None else monotonic() + min(target.wait, _ELECTED)
-    leader, since = "", begun
-    with Watcher(target, interval=1.0) as watcher:
-        while True:
-            view = watcher.look(once_led())
-            now = view.leader.address if view.leader else ""
-            if now != leader:
-                leader, since = now, monotonic()
-            if view.leader_is_confirmed and leader == wanted:
-                return (since - begun) * 1000
-            if view.leader_is_confirmed and monotonic() - since > _SETTLED and not is_denied:
-                message = f"{old} gave up the leadership, and {leader} took it"
-                message += "" if leader == old else f", not {wanted}"
-                raise LeaderElsewhere(message, leader, (since - begun) * 1000)
-            if monotonic() > end:
+    def _try_until_moved(self) -> str:
+        plan = self._plan
+        for attempt in range(1, _ATTEMPTS + 1):
+            problem = self._attempt(plan)
+            if problem is None:
+                return plan.next_leader.address
+            if self._is_final(problem, plan):
                 break
-            sleep(_POLL)
-    if refusal is not None:
-        did_not = "did not" if is_denied else "did not say that it would"
-        message = f"{old} {did_not} transfer the leadership: {refusal.message}"
-        raise AdministrationFailed(message, node=old, advice=f"{likely_causes(wanted)} {AdministrationFailed.advice}")
-    silent = [node.address for node in view.voters if node.named_leader != wanted]
-    raise TimedOut(
-        f"after {target.wait:g} s these do not say that {wanted} leads: {', '.join(silent)}",
-        advice="The request was sent. Check the nodes to see which one leads.",
-    )
+            view = self._look()
+            assert view.leader is not None
+            if self._anywhere and view.leader.address != plan.leader.address:
+                return view.leader.address
+            next_leader = self._next_to_try(view)
+            if next_leader is None or attempt == _ATTEMPTS:
+                break
+            self._report_retry(problem, next_leader)
+            plan = TransferPlan(view, view.leader, next_leader)
+            if plan.is_done:
+                self._gaps.append(None)
+                return next_leader.address
+            if next_leader.restart_reason:
+                raise _needs_restart(next_leader)
+        assert problem is not None
+        raise self._after_moving_to(plan.leader.address, problem)
+
+    def _attempt(self, plan: TransferPlan) -> Error | None:
+        """Returns the error, if another attempt may help against it."""
+        try:
+            self._gaps.append(hand_over(plan, self._target, self._listener, self._policy))
+        except LeaderElsewhere as error:
+            self._gaps.append(error.gap)
+            return error
+        except _NODE_UNFIT as error:
+            self._gaps.append(None)
+            self._unfit.add(plan.next_leader.id or 0)
+            return error
+        except _OVERTAKEN as error:
+            self._gaps.append(None)
+            return error
+        return None
+
+    def _is_final(self, problem: Error, plan: TransferPlan) -> bool:
+        if isinstance(problem, LeaderElsewhere):
+            # If only the old leader can win, the others may be out of each other's reach, and each attempt would stop
+            # all writes for seconds. Not so with up to three voters: the old leader's vote is enough there.
+            is_taken_back = problem.leader == plan.leader.address
+            return self._one_election and is_taken_back and plan.view.quorum > 2
+        if isinstance(problem, _NODE_UNFIT):
+            return not self._anywhere
+        return plan.is_guarded
+
+    def _next_to_try(self, view: View) -> Node | None:
+        if not self._anywhere:
+            return view.find(self._plan.next_leader.address)
+        best = best_leader(self._policy.members(view), self._unfit)
+        return None if best is None else view.find(best.address)
+
+    def _report_retry(self, problem: Error, next_leader: Node) -> None:
+        what = problem.message
+        if problem.node and isinstance(problem, _OVERTAKEN):
+            what = f"{problem.node}: {what}"
+        next_step = f"trying {next_leader.address}" if self._anywhere else "once more"
+        self._listener.notice(f"{what}; {next_step}")
+
+    def _move_on_from(self, stuck: str) -> str:
+        """Take the leadership from a node that serves nobody. Returns the new leader, if any one is good enough."""
+        problem = Refused(
+            f"as the leader, {stuck} answered no query within {self._target.network.timeout:g} s",
+            advice=f"Restart {stuck}; it may need kill -9. A client has probably died in the middle of a result there.",
+        )
+        self._listener.warning(f"{problem.message}, so the leadership moves on. {problem.advice}")
+        try:
+            # The stuck node is marked now, so it is not chosen again.
+            onward = plan(self._look(), None, away_from=stuck, policy=self._policy)
+        except Refused:
+            raise self._after_moving_to(stuck, problem) from None
+        leader, _ = move(onward, self._target, self._listener, anywhere=True, policy=self._policy)
+        if self._anywhere and leader != self._plan.leader.address:
+            return leader
+        raise self._after_moving_to(leader, problem)
+
+    def _after_moving_to(self, leader: str, error: Error) -> Error:
+        """The error, which must not say that nothing was changed if another node leads by now."""
+        if leader == self._plan.leader.address:
+            return error
+        return partly_done(error, Partial(f"move the leadership to {leader}"))
+
+    def _look(self) -> View:
+        return PatientPoller(self._target, self._listener, self._policy.awaited).look_with_leader()

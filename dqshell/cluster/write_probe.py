@@ -1,4 +1,4 @@
-"""Prove with small writes that a database accepts them, and that a node has caught up."""
+"""Show with test writes that a database accepts them, and that a node has caught up."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from ..driver.quirks.releases import (
     KEEPS_TRANSACTIONS,
     KINDS,
     MIXES_DATABASES,
+    Releases,
     identify,
 )
 from ..driver.routing.databases import found_by
@@ -40,9 +41,8 @@ from .target import Target
 
 TABLE = "dqshell_undrain_"  # followed by 128 random bits
 
-_PASSING = (Busy, NotApplied, OutcomeUnknown)  # errors after which another attempt may succeed
 _LOOK = 2.0  # seconds for a node to tell its kind
-_DROPS = 5  # attempts to remove a mark
+_DROPS = 5  # attempts to remove a test table
 _REST = 5  # times the duration of a copy to wait before the next one, because the node makes copies in memory
 
 
@@ -57,16 +57,12 @@ def prove_write(database: str, view: View, target: Target, listener: Listener, r
     leader = view.leader.address if view.leader else target.addresses[0]
     begun = monotonic()
     kind = KINDS[0]
+    problem = ""
     try:
         with target.network.connect(leader) as connection:
             kind = identify(connection)
         if kind.may(MIXES_DATABASES):
-            # Opening a second database is enough to make them crash. So ask for a copy instead, preferably from a node
-            # that does not lead, because the node prepares the copy before it answers.
-            members = [node for node in view.nodes if node.is_online and node.role is not None]
-            members.sort(key=lambda node: node.is_leader)
-            if not has_database(database, [node.address for node in members], target.network):
-                raise Refused(f"there is no database {database!r}")
+            _check_without_opening(database, view, target.network)
         with target.session(database, listener, readonly=readonly, create=False) as session:
             session.limits.statement = target.wait  # a leader with a full disk may never answer
             begun = monotonic()
@@ -75,20 +71,33 @@ def prove_write(database: str, view: View, target: Target, listener: Listener, r
             session.run(f"PRAGMA user_version = {version!r}")
             session.run("COMMIT")
     except Busy:
-        problem = f"a transaction has blocked all writes to {database!r} for {monotonic() - begun:.0f} s"
-        if kind.may(KEEPS_TRANSACTIONS):
-            problem += f", and may hide rows that are committed. Transfer the leadership, then restart {leader}"
-        else:
-            problem += ". End it, or transfer the leadership: that rolls it back"
-            if kind.may(HANGS_ON_CUT_RESULTS):
-                problem += f". If its client is gone, restart {leader} before it leads again"
+        problem = _about_the_lock(database, monotonic() - begun, leader, kind)
     except NoLeader as error:
         problem = f"no write to {database!r} was tried: {error.message}"
     except DatabaseError as error:
         problem = f"a write to {database!r} failed: {error.message}"
-    else:
-        problem = ""
     return (monotonic() - begun) * 1000, problem
+
+
+def _check_without_opening(database: str, view: View, network: Network) -> None:
+    """Raise Refused if the database does not exist. On some servers, opening a second one is enough for a crash.
+
+    So ask for a copy instead, preferably from a node that does not lead: it prepares the copy before it answers.
+    """
+    members = [node for node in view.nodes if node.is_online and node.role is not None]
+    members.sort(key=lambda node: node.is_leader)
+    if not has_database(database, [node.address for node in members], network):
+        raise Refused(f"there is no database {database!r}")
+
+
+def _about_the_lock(database: str, seconds: float, leader: str, kind: Releases) -> str:
+    problem = f"a transaction has blocked all writes to {database!r} for {seconds:.0f} s"
+    if kind.may(KEEPS_TRANSACTIONS):
+        return f"{problem}, and may hide rows that are committed. Transfer the leadership, then restart {leader}"
+    problem += ". End it, or transfer the leadership: that rolls it back"
+    if kind.may(HANGS_ON_CUT_RESULTS):
+        problem += f". If its client is gone, restart {leader} before it leads again"
+    return problem
 
 
 def has_database(database: str, addresses: Iterable[str], network: Network) -> bool:
@@ -106,13 +115,13 @@ def _knows(address: str, database: str, network: Network) -> bool:
 def wait_until_caught_up(address: str, database: str, target: Target, listener: Listener, readonly: bool) -> None:
     """Wait until the node at `address` has applied everything that is committed now. The `database` must exist.
 
-    Every node applies the log in order. So a node that has a mark, which was just written through the leader, has
-    applied everything that was written before, in any database. The mark is an empty table in an existing database. We
-    do not create our own database for it: servers from 1.17.0 to 1.18.1 crash and mix up data when more than one is
+    Every node applies the log in order. So a node that has a test table, which was just created through the leader, has
+    applied everything that was written before, in any database. The table is empty, and goes into an existing database.
+    We do not create our own database for it: servers from 1.17.0 to 1.18.1 crash and mix up data when more than one is
     open (see releases.MIXES_DATABASES). For the same reason, we do not open a database to find out whether it exists.
 
     On servers where DUMP may crash, nothing tells whether it is safe on a node that lags. But these can delete a
-    database. So there, the mark does get its own, which never shrinks.
+    database. So there, the table does get its own, which never shrinks.
 
     Raises TimedOut, NoLeader, Refused (`readonly`), ReadCutOff if the node dies.
     """
@@ -122,15 +131,17 @@ def wait_until_caught_up(address: str, database: str, target: Target, listener: 
         database = TABLE + os.urandom(16).hex()
     with (
         target.session(database, listener, readonly=readonly, create=True) as session,
-        marked(session, clock, listener, is_ours) as mark,
+        temporary_table(session, clock, listener, is_ours) as table,
     ):
         while True:
             begun = monotonic()
             said = f"its copy of {database!r} does not show yet what was written last"
             try:
-                if not is_ours and _crashes_on_dump(address, target.network):
+                if not is_ours and _crashes_on_dump(address, target.network, target.network.timeout):
                     raise Refused(f"{address} has come back with a newer dqlite", advice="Run it again.")
-                if _has(address, database, mark.encode(), target.network, max(min(clock.left, PREPARING), 0.1)):
+                # A node that is far away or busy gets at least --timeout, even at the end of --wait.
+                patience = max(min(clock.left, PREPARING), target.network.timeout)
+                if _has(address, database, table.encode(), target.network, patience):
                     return
             except DatabaseError as error:
                 if not may_ask_another(error):
@@ -146,20 +157,20 @@ def wait_until_caught_up(address: str, database: str, target: Target, listener: 
 
 
 def needs_own_database(address: str, target: Target) -> bool:
-    """Whether the mark for this node gets a database of its own. If the node does not answer, another one tells."""
+    """Whether the test table for this node gets a database of its own. If it does not answer, another one tells."""
     for node in (address, *target.addresses):
         with suppress(DatabaseError):
-            return _crashes_on_dump(node, target.network)
+            return _crashes_on_dump(node, target.network, min(_LOOK, target.network.timeout))
     return False
 
 
-def _crashes_on_dump(address: str, network: Network) -> bool:
-    with network.connect(address, min(_LOOK, network.timeout)) as connection:
+def _crashes_on_dump(address: str, network: Network, timeout: float) -> bool:
+    with network.connect(address, timeout) as connection:
         return identify(connection).may(CRASHES_ON_DUMP)
 
 
 @contextmanager
-def marked(session: Session, clock: Poller, listener: Listener, is_ours: bool = False) -> Iterator[str]:
+def temporary_table(session: Session, clock: Poller, listener: Listener, is_ours: bool = False) -> Iterator[str]:
     """Create a table, and drop it at the end, or the whole database if it `is_ours`. Returns its name. Raises TimedOut.
 
     Both may be repeated after an unknown outcome: wherever the table is found, it was created after we began.
@@ -173,37 +184,51 @@ def marked(session: Session, clock: Poller, listener: Listener, is_ours: bool = 
                 is_there = may_be_there = True
             except Error as error:
                 may_be_there = may_be_there or error.outcome is not Outcome.NOT_APPLIED
-                if isinstance(error, Abandoned) or not isinstance(error, _PASSING):
+                if not _is_passing(error):
                     raise
                 if not clock.keep_waiting(f"{error.message}; once more"):
-                    raise TimedOut(f"no mark could be written in {session.database!r}: {error.message}") from None
+                    raise TimedOut(f"no test table could be created in {session.database!r}: {error.message}") from None
         yield name
     finally:
         listener.waiting("")
-        for left in reversed(range(_DROPS)) if may_be_there else ():
-            try:
-                session.delete_database() if is_ours else session.run(f"DROP TABLE IF EXISTS main.{name}")
-                break
-            except Error as error:
-                if isinstance(error, Abandoned) or not isinstance(error, _PASSING) or not left:
-                    listener.notice(f"an empty table {name} may be left in {session.database!r}: {error.message}")
-                    break
+        if may_be_there:
+            _drop(session, name, listener, is_ours)
 
 
-def _has(address: str, database: str, mark: bytes, network: Network, reply_timeout: float | None = None) -> bool:
-    """Whether the node has the database with the mark in it. Opens and stores nothing."""
+def _drop(session: Session, table: str, listener: Listener, with_database: bool) -> None:
+    """Never fails, because it also runs after an error, which must be the one that is reported."""
+    for attempt in range(1, _DROPS + 1):
+        try:
+            if with_database:
+                session.delete_database()
+            else:
+                session.run(f"DROP TABLE IF EXISTS main.{table}")
+            return
+        except Error as error:
+            if attempt == _DROPS or not _is_passing(error):
+                listener.notice(f"an empty table {table} may be left in {session.database!r}: {error.message}")
+                return
+
+
+def _is_passing(error: Error) -> bool:
+    """Whether another attempt may succeed, and the user still wants one."""
+    return isinstance(error, (Busy, NotApplied, OutcomeUnknown)) and not isinstance(error, Abandoned)
+
+
+def _has(address: str, database: str, name: bytes, network: Network, reply_timeout: float | None = None) -> bool:
+    """Whether the node has the database with this name in it. Opens and stores nothing."""
     with network.connect(address, reply_timeout and min(reply_timeout, network.timeout)) as connection:
         connection.timeout = reply_timeout or connection.timeout
-        end = b""
+        end = b""  # of the last piece, because the name may be split between two
         try:
             for event in connection.dump(database):
                 if not isinstance(event, bytes):
                     end = b""
                     continue
                 piece = end + event
-                if mark in piece:
+                if name in piece:
                     return True
-                end = piece[max(len(piece) - len(mark) + 1, 0) :]
+                end = piece[max(len(piece) - len(name) + 1, 0) :]
         except ProgrammingError as error:
             if error.code != 1002:  # there is no such database; older servers send two empty files
                 raise

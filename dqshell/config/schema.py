@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
+from typing import TypeGuard
 
 Setting = str | float | bool
 
@@ -36,18 +37,21 @@ class SettingType:
 
     def check(self, value: object) -> Setting:
         """Check a value from a TOML file. Raises ValueError with what was expected."""
-        if self is SERVERS and isinstance(value, list) and value and all(isinstance(one, str) and one for one in value):
+        if self in (SERVERS, NODES) and _is_list_of_texts(value):
             return ",".join(value)
         if self is ROUTES:
             return self._routes(value)
         if self.of is float and type(value) is int:
             value = float(value)
-        if type(value) is self.of:
-            if isinstance(value, str) and "\0" not in value and (not self.choices or value in self.choices):
-                return value
-            if isinstance(value, (int, float)) and (value is False or self.limits[0] <= value <= self.limits[1]):
-                return value
+        if type(value) is self.of and isinstance(value, (str, int, float)) and self._allows(value):
+            return value
         raise ValueError(self.words)
+
+    def _allows(self, value: Setting) -> bool:
+        if isinstance(value, str):
+            return "\0" not in value and (not self.choices or value in self.choices)
+        least, most = self.limits
+        return isinstance(value, bool) or least <= value <= most
 
     def _routes(self, value: object) -> str:
         """Pairs as one text, from a text, a list of texts, or a table."""
@@ -65,10 +69,16 @@ class SettingType:
             return self.check(_FLAGS.get(text.lower()))
         if self.of is str:
             return self.check(text)
+        if not text.isascii() or "_" in text:  # Python would read 1_000, and the digits of other scripts
+            raise ValueError(self.words)
         try:
-            return self.check(self.of(text) if text.isascii() and "_" not in text else None)
+            return self.check(self.of(text))
         except ValueError:
             raise ValueError(self.words) from None
+
+
+def _is_list_of_texts(value: object) -> TypeGuard[list[str]]:
+    return isinstance(value, list) and bool(value) and all(isinstance(one, str) and one for one in value)
 
 
 def number(least: float, most: float = _ANY, of: type = float) -> SettingType:
@@ -89,6 +99,7 @@ TEXT = SettingType("text")
 PATH = SettingType("a path", is_path=True)
 PIN = SettingType("a path, or a SHA-256 in hexadecimal", is_path=True)
 SERVERS = SettingType('text or a list of texts, like ["10.0.0.1:9001", "10.0.0.2:9001"]')
+NODES = SettingType('text or a list of texts, like ["10.0.0.1", "10.0.0.2:9001"]')
 ROUTES = SettingType("MEMBER=ADDRESS, like 10.0.0.1:9001=127.0.0.1:19001; several as a list or a table")
 FLAG = SettingType("true or false", bool)
 SECONDS = SettingType("a number of seconds", float)
@@ -205,6 +216,10 @@ CLUSTER = _table(
         SECONDS,
         "seconds after which a transaction without a statement is rolled back; 0 for never. By default 30, and only "
         "if it has just read, on dqlite 1.18.2 and later",
+    ),
+    Key("preferred_leaders", NODES, "the nodes that get the leadership when dqshell moves it, the best one first"),
+    Key(
+        "never_lead", NODES, "nodes that dqshell gives the leadership only if the leader must go, and no other is left"
     ),
 )
 

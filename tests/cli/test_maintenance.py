@@ -54,8 +54,8 @@ def test_the_vote_and_the_leadership_go_and_the_vote_comes_back(fresh_cluster: C
     node = cluster.addresses[leader - 1]
 
     shown = run(cluster, "plan", "drain", "--", node)
-    assert shown.stdout.splitlines()[0] == f"1. make {cluster.addresses[3]} a voter"
-    assert shown.stdout.splitlines()[1].startswith("2. move the leadership to ")
+    assert shown.stdout.splitlines()[0].startswith("1. move the leadership to ")
+    assert shown.stdout.splitlines()[1] == f"2. make {cluster.addresses[3]} a voter"
     assert shown.stdout.splitlines()[2:-2] == [
         f"3. make {node} a spare",
         f"before: {THREE}",
@@ -132,7 +132,7 @@ def test_what_somebody_changed_after_the_drain_stays_as_it_is(fresh_cluster: Clu
     assert shown.stdout.startswith(f"1. make {substitute} a voter\n")
     done = run(cluster, "undrain", node)
     assert (done.code, done.stdout) == (0, f"{node} is a voter and follows; {THREE}\n"), "nothing is to be asked"
-    assert done.stderr.splitlines() == [Facts(f"notice: {substitute} stays a stand-by")]
+    assert done.stderr.splitlines() == [Facts(f"notice: {substitute} stays a stand-by"), Facts("has not restarted")]
     assert list(state.rglob("*.json")) == []
 
 
@@ -258,7 +258,7 @@ def test_two_operators_drain_two_nodes_at_the_same_time(fresh_cluster: ClusterFa
     for number, end in enumerate(ends):
         assert end.code in (0, 1, 7), end
         if end.code:
-            assert (end.code == 1) == ("Done before: " in end.stderr), end
+            assert (end.code == 1) == ("done before: " in end.stderr), end
             assert "The cluster has changed since this was planned" in end.stderr
             with drain(number) as again:
                 assert again.finish().code == 0

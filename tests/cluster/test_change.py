@@ -9,12 +9,14 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from dqshell.cluster import change
+from dqshell.cluster import member_change
 from dqshell.cluster import plan as plans
-from dqshell.cluster.change import carry_out, survey, wait_until_followed
+from dqshell.cluster import survey as surveying
+from dqshell.cluster.change import carry_out
 from dqshell.cluster.plan import AssignStep, Plan, TransferStep
 from dqshell.cluster.probe import Poller
 from dqshell.cluster.quorum import DRAINED_WEIGHT
+from dqshell.cluster.survey import survey, wait_until_followed
 from dqshell.cluster.target import Target
 from dqshell.driver import ROLE_NAMES, SPARE, STANDBY, VOTER, Connection, Network
 from dqshell.driver.quirks.releases import KINDS, REFUSES_LARGE_MESSAGES, Releases
@@ -246,7 +248,7 @@ def test_a_later_answer_does_not_settle_what_an_earlier_one_left_open(
         if first == "lost":
             raise NotLeader("not the leader")
 
-    monkeypatch.setattr(change, "_send", send)
+    monkeypatch.setattr(member_change, "_send", send)
     with pytest.raises(OutcomeUnknown) as caught:
         carry_out(spare_becomes(cluster, STANDBY), target_of(cluster, wait=4), Notices())
     assert len(sent) == 1 + (first == "lost")
@@ -315,14 +317,14 @@ def test_a_request_that_failed_in_the_leaders_log_may_still_happen(
 ) -> None:
     """The leader steps down, and the next one may have it. So it is not a refusal, and is sent again."""
     cluster = fresh_cluster(1, spares=1)
-    send, failures = change._send, [AdministrationFailed(message)]
+    send, failures = member_change._send, [AdministrationFailed(message)]
 
     def fail_once(*arguments: Any) -> None:
         if failures:
             raise failures.pop()
         send(*arguments)
 
-    monkeypatch.setattr(change, "_send", fail_once)
+    monkeypatch.setattr(member_change, "_send", fail_once)
     notices = Notices()
     carry_out(spare_becomes(cluster, STANDBY), target_of(cluster), notices)
     assert roles(cluster)[1] == "stand-by"
@@ -379,8 +381,8 @@ def test_who_cannot_get_the_data_may_have_a_limit(
     def fail(*_: object) -> None:
         raise failure
 
-    monkeypatch.setattr(change, "_send", fail)
-    monkeypatch.setattr(change, "identify", lambda _: kind)
+    monkeypatch.setattr(member_change, "_send", fail)
+    monkeypatch.setattr(member_change, "identify", lambda _: kind)
     spare = AssignStep(4711, cluster.addresses[0], VOTER)
     with pytest.raises(Error) as caught:
         carry_out(Plan(members(cluster), [spare]), target_of(cluster, wait=0.1), Notices(), force=True)
@@ -420,7 +422,7 @@ def test_a_member_that_was_recovered_alone_is_in_the_way_only_if_it_is_named(mon
     """Or else nobody could remove it."""
     cluster = voters(3)
     cluster.recover_alone(3)
-    monkeypatch.setattr(change, "look", lambda *_, **__: cluster.view)
+    monkeypatch.setattr(surveying, "look", lambda *_, **__: cluster.view)
     assert survey(Target(["n1.invalid:1", "n2.invalid:1"], Network(STEP)), Notices()).leader is cluster.nodes[0]
     with pytest.raises(Refused):
         survey(Target(["n2.invalid:1", "n3.invalid:1"], Network(STEP)), Notices())
@@ -575,7 +577,7 @@ def test_a_refusal_after_a_step_that_was_done_does_not_say_that_nothing_was_chan
         carry_out(Plan(members(cluster), steps), target_of(cluster), Killer())
     assert caught.value.exit_code is ExitCode.FAILED
     assert caught.value.message.endswith(
-        f". Done before: make {spare} a stand-by. Not done: make {leaving.address} a spare"
+        f"; done before: make {spare} a stand-by; not done: make {leaving.address} a spare"
     )
     assert roles(cluster) == ["voter", "voter", "voter", "stand-by"]
 

@@ -6,19 +6,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.cluster.plan import (
-    AddStep,
-    AssignStep,
-    Plan,
-    TransferStep,
-    add,
-    assign,
-    best_leader,
-    drain,
-    remove,
-    substitute,
-    undrain,
-)
+from dqshell.cluster.choice import best_leader, substitute
+from dqshell.cluster.plan import AddStep, AssignStep, Plan, TransferStep, add, assign, drain, remove, undrain
 from dqshell.cluster.quorum import Member, Standing
 from dqshell.wire.messages import SPARE, STANDBY, VOTER
 from tests.facts import Facts
@@ -237,8 +226,8 @@ def three(dead: int | None = None, spares: int = 0) -> list[Member]:
 def test_a_plan_is_told_step_by_step_with_the_arithmetic() -> None:
     members = three(spares=1)
     assert drain(members, members[0]).lines() == [
-        "1. make n4.invalid:1 a voter",
-        "2. move the leadership to n2.invalid:1",
+        "1. move the leadership to n2.invalid:1",
+        "2. make n4.invalid:1 a voter",
         "3. make n1.invalid:1 a spare",
         "before: 3 voters, 3 online, quorum 2: works, tolerates 1 more failure",
         "after:  3 voters, 3 online, quorum 2: works, tolerates 1 more failure",
@@ -331,9 +320,9 @@ def test_who_is_to_go_down_itself_does_not_vote_instead() -> None:
     members = three(spares=2)
     assert str(drain(marked(members, 4), members[1]).steps[0]) == "make n5.invalid:1 a voter"
     assert drain(marked(members, 4, 5), members[1]).steps == []
-    assert str(drain(members, members[0]).steps[1]) == "move the leadership to n2.invalid:1"
-    assert str(drain(marked(members, 2), members[0]).steps[1]) == "move the leadership to n3.invalid:1"
-    assert str(drain(marked(members, 2, 3), members[0]).steps[1]) == "move the leadership to n2.invalid:1", (
+    assert str(drain(members, members[0]).steps[0]) == "move the leadership to n2.invalid:1"
+    assert str(drain(marked(members, 2), members[0]).steps[0]) == "move the leadership to n3.invalid:1"
+    assert str(drain(marked(members, 2, 3), members[0]).steps[0]) == "move the leadership to n2.invalid:1", (
         "else nobody leads"
     )
 

@@ -8,10 +8,11 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.cluster.events import Watch
+from dqshell.cluster.findings import Findings
 from dqshell.cluster.health import Health
 from dqshell.cluster.plan import AssignStep, drain, remove
 from dqshell.cluster.quorum import Member, Standing
-from dqshell.cluster.quorum_check import Proof, ProofStep, is_needed, with_proof
+from dqshell.cluster.quorum_check import QuorumCheckStep, is_needed, with_check
 from dqshell.driver import VOTER
 from dqshell.repl.appearance import toolbar
 from tests.cli.program import within
@@ -39,12 +40,12 @@ def test_each_safe_drain_is_proven_by_a_majority_that_stays_and_no_node_leads_tw
                 [at] = [at for at, step in enumerate(plan.steps) if isinstance(step, AssignStep) and step.id == node.id]
                 assert Standing(plan.states[at + 1]).quorum < Standing(plan.states[at]).quorum
                 continue
-            proven = with_proof(plan, node)
+            proven = with_check(plan, node)
             assert proven is not None, (members, node)
-            [step] = [step for step in proven.steps if isinstance(step, ProofStep)]
+            [step] = [step for step in proven.steps if isinstance(step, QuorumCheckStep)]
             assert step.needed >= Standing(plan.meanwhile).quorum
-            assert all(one.online and one.role == VOTER and one.id != node.id for one in step.witnesses)
-            leaders = [*(one.address for one in members if one.leads), *step.heirs]
+            assert all(one.online and one.role == VOTER and one.id != node.id for one in step.candidates)
+            leaders = [*(one.address for one in members if one.leads), *step.next_leaders]
             assert len(set(leaders)) == len(leaders)
             assert [(one.id, one.role) for one in proven.after] == [(one.id, one.role) for one in plan.after]
             assert not proven.dangers
@@ -56,18 +57,18 @@ def test_the_proof_comes_before_the_vote_goes_and_leaves_out_drained_voters() ->
     members = [
         Member(number, f"n{number}.invalid:1", VOTER, leads=number == 1, drained=number == 2) for number in range(1, 6)
     ]
-    proven = with_proof(remove(members, members[0]), members[0])
+    proven = with_check(remove(members, members[0]), members[0])
     assert proven is not None
     assert [str(step) for step in proven.steps] == [
-        "prove that n3.invalid:1, n4.invalid:1 and n5.invalid:1 can commit without n1.invalid:1: "
-        "move the leadership to n3.invalid:1, then to n4.invalid:1, then to n5.invalid:1",
+        "prove that n5.invalid:1, n4.invalid:1 and n3.invalid:1 can commit without n1.invalid:1: "
+        "move the leadership to n5.invalid:1, then to n4.invalid:1, then to n3.invalid:1",
         "remove n1.invalid:1 from the cluster",
     ]
 
 
 def test_voters_fit_only_if_each_has_heard_each() -> None:
-    proof = Proof(heard={"a": {"a", "b", "c"}, "b": {"a", "b", "c"}, "c": {"b", "c"}})
-    assert (proof.fit("ab"), proof.fit("bc"), proof.fit("abc")) == (True, True, False)
+    proof = Findings(heard={"a": {"a", "b", "c"}, "b": {"a", "b", "c"}, "c": {"b", "c"}})
+    assert (proof.are_connected("ab"), proof.are_connected("bc"), proof.are_connected("abc")) == (True, True, False)
     assert proof.problems == [Facts("a did not hear c")]
 
 

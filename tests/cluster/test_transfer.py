@@ -9,10 +9,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.cluster import transfer as transfer_module
+from dqshell.cluster import transfer_guards
+from dqshell.cluster.handover import TransferPlan, hand_over
 from dqshell.cluster.probe import look
 from dqshell.cluster.target import Target
-from dqshell.cluster.transfer import TransferPlan, consequence, move, plan
+from dqshell.cluster.transfer import consequence, move, plan
 from dqshell.driver import Connection, Network, Session
 from dqshell.driver.quirks.releases import KEEPS_TRANSACTIONS, KINDS, MIXES_PAGES, Releases
 from dqshell.errors import (
@@ -46,7 +47,7 @@ if TYPE_CHECKING:
 def carry_out(planned: TransferPlan, wait: float = 15.0) -> float | None:
     """One attempt; the milliseconds without a leader."""
     nodes = [node.address for node in planned.view.nodes]
-    return transfer_module.carry_out(planned, Target(nodes, Network(), wait))
+    return hand_over(planned, Target(nodes, Network(), wait))
 
 
 carry_out_somewhere = partial(move, anywhere=True)
@@ -82,7 +83,10 @@ def test_leadership_moves_to_the_node_that_is_named_by(kind: str, cluster: Sandb
     old = leader_of(cluster)
     new = another(cluster, old)
     planned = plan(look(cluster.addresses), NAMES[kind](cluster, new))
-    assert (planned.leader.address, planned.heir.address) == (cluster.addresses[old - 1], cluster.addresses[new - 1])
+    assert (planned.leader.address, planned.next_leader.address) == (
+        cluster.addresses[old - 1],
+        cluster.addresses[new - 1],
+    )
     assert str(planned) == (f"leadership moves from {cluster.addresses[old - 1]} to {cluster.addresses[new - 1]}")
     gap = carry_out(planned)
     # The target itself says so, and so does a majority, as soon as it is over.
@@ -96,7 +100,7 @@ def test_leadership_moves_to_the_node_that_is_named_by(kind: str, cluster: Sandb
 def test_the_plan_tells_what_the_server_does_with_open_transactions(
     kind: Releases, cluster: Sandbox, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(transfer_module, "identify", lambda _: kind)
+    monkeypatch.setattr(transfer_guards, "identify", lambda _: kind)
     told = consequence(cluster.addresses[0], Network())
     assert ("rolled back" in told) != kind.may(KEEPS_TRANSACTIONS)
     assert ("restart it before it leads again" in told) == kind.may(MIXES_PAGES)
@@ -108,7 +112,7 @@ def test_without_a_name_it_moves_to_a_voter_that_answers(fresh_cluster: ClusterF
     dead = another(cluster, old)
     cluster.kill(dead)
     planned = transfer(cluster, None)
-    assert planned.heir.address == cluster.addresses[6 - old - dead - 1]
+    assert planned.next_leader.address == cluster.addresses[6 - old - dead - 1]
     assert leader_of(cluster, [old, 6 - old - dead]) == 6 - old - dead
 
 
@@ -192,7 +196,7 @@ def test_of_two_transfers_at_the_same_time_both_end_and_one_leader_is_left(fresh
     def run(planned: TransferPlan) -> None:
         try:
             carry_out(planned, wait=3.0)
-            ends.append(planned.heir.address)
+            ends.append(planned.next_leader.address)
         except Error as error:
             ends.append(type(error).__name__)
 
@@ -204,9 +208,9 @@ def test_of_two_transfers_at_the_same_time_both_end_and_one_leader_is_left(fresh
     assert len(ends) == 2, "a transfer hangs"
     leader = cluster.addresses[leader_of(cluster) - 1]
     assert {leader, *ends} <= {leader, "NotLeader", "AdministrationFailed", "LeaderElsewhere", "TimedOut"} | {
-        planned.heir.address for planned in plans
+        planned.next_leader.address for planned in plans
     }
-    assert leader in {planned.heir.address for planned in plans}
+    assert leader in {planned.next_leader.address for planned in plans}
 
 
 def test_the_old_leader_gone_before_the_order_means_that_nothing_was_done(fresh_cluster: ClusterFactory) -> None:
@@ -285,16 +289,16 @@ def test_an_interrupt_behind_the_order_leaves_it_unknown(
         carry_out(planned)
     assert caught.value.exit_code is ExitCode.UNKNOWN
     assert caught.value.message == Facts(
-        f"interrupted: {planned.leader.address} was asked", f"the leadership to {planned.heir.address}"
+        f"interrupted: {planned.leader.address} was asked", f"the leadership to {planned.next_leader.address}"
     )
-    wait_until(lambda: leads(planned.heir.address), "it did not take the leadership")
+    wait_until(lambda: leads(planned.next_leader.address), "it did not take the leadership")
 
 
 def misled(cluster: Sandbox) -> TransferPlan:
     """A plan whose order names one node, while another one is waited for."""
     planned = plan(look(cluster.addresses), None)
-    expected = next(node for node in planned.view.nodes if node not in (planned.leader, planned.heir))
-    expected.id = planned.heir.id
+    expected = next(node for node in planned.view.nodes if node not in (planned.leader, planned.next_leader))
+    expected.id = planned.next_leader.id
     return TransferPlan(planned.view, planned.leader, expected)
 
 
@@ -304,15 +308,15 @@ def test_a_target_that_was_demoted_meanwhile_is_refused_and_somebody_else_does_w
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
     target = Target(cluster.addresses, Network())
     planned = plan(look(cluster.addresses), None)
-    assert planned.heir.id is not None
+    assert planned.next_leader.id is not None
     with Connection.connect(planned.leader.address) as connection:
-        connection.assign(planned.heir.id, SPARE)
+        connection.assign(planned.next_leader.id, SPARE)
     with pytest.raises(Refused) as caught:
         carry_out_there(planned, target, Notices())
-    assert caught.value.message == Facts(planned.heir.address, "no longer a voter")
+    assert caught.value.message == Facts(planned.next_leader.address, "no longer a voter")
     assert leads(planned.leader.address)
     leader, _ = carry_out_somewhere(planned, target, Notices())
-    assert leader not in (planned.leader.address, planned.heir.address)
+    assert leader not in (planned.leader.address, planned.next_leader.address)
     assert leads(leader)
 
 
@@ -344,7 +348,7 @@ def test_leadership_that_goes_elsewhere_is_noticed_at_once(fresh_cluster: Cluste
     assert monotonic() - begun < AT_ONCE
     assert leads(caught.value.leader)
     assert caught.value.message == Facts(
-        f"{planned.leader.address} gave up", f"{caught.value.leader} took it", f"not {planned.heir.address}"
+        f"{planned.leader.address} gave up", f"{caught.value.leader} took it", f"not {planned.next_leader.address}"
     )
 
 
@@ -356,11 +360,11 @@ def test_it_is_moved_on_to_the_node_that_was_asked_for_and_else_is_left_where_it
     planned, heard = misled(cluster), Notices()
     leader, _ = carry_out_somewhere(planned, target, heard)
     assert leads(leader)
-    assert leader not in (planned.leader.address, planned.heir.address)
+    assert leader not in (planned.leader.address, planned.next_leader.address)
     assert heard.heard == []
     planned = misled(cluster)
     carry_out_there(planned, target, heard)
-    assert leads(planned.heir.address)
+    assert leads(planned.next_leader.address)
     assert [line.rpartition("; ")[2] for line in heard.heard] == ["once more"]
 
 
@@ -376,7 +380,7 @@ def test_the_time_without_a_leader_is_that_of_all_attempts(
         monkeypatch.undo()
         raise LeaderElsewhere("it was taken back", planned.leader.address, 2000.0)
 
-    monkeypatch.setattr("dqshell.cluster.transfer.carry_out", taken_back)
+    monkeypatch.setattr("dqshell.cluster.transfer.hand_over", taken_back)
     _, gap = carry(planned, Target(cluster.addresses, Network()), heard)
     assert len(heard.heard) == 1
     assert gap is not None
@@ -389,7 +393,7 @@ def test_where_the_leader_dies_before_the_order_it_is_named_and_nobody_counts_th
     cluster = fresh_cluster()
     planned, heard = plan(look(cluster.addresses), None), Notices()
     cluster.kill(leader_of(cluster))
-    assert carry_out_there(planned, Target(cluster.addresses, Network()), heard) == (planned.heir.address, None)
+    assert carry_out_there(planned, Target(cluster.addresses, Network()), heard) == (planned.next_leader.address, None)
     assert heard.heard[0] == f"{planned.leader.address}: cannot connect: connection refused; once more"
 
 
@@ -455,7 +459,7 @@ def test_away_from_a_node_that_leads_is_anywhere_else_and_otherwise_there_is_not
     away = plan(look(cluster.addresses), None, away_from=here)
     assert (away.leader.address, away.is_done) == (here, False)
     assert plan(look(cluster.addresses), None, away_from=there).is_done
-    assert plan(look(cluster.addresses), there, away_from=here).heir.address == there
+    assert plan(look(cluster.addresses), there, away_from=here).next_leader.address == there
     with pytest.raises(InterfaceError):
         plan(look(cluster.addresses), here, away_from=here)
 
@@ -463,11 +467,11 @@ def test_away_from_a_node_that_leads_is_anywhere_else_and_otherwise_there_is_not
 def test_where_the_transfer_fails_the_next_voter_is_tried(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
     planned = plan(look(cluster.addresses), None)
-    target = cluster.addresses.index(planned.heir.address) + 1
+    target = cluster.addresses.index(planned.next_leader.address) + 1
     cluster.pause(target)
     heard = Notices()
     leader, _ = carry_out_somewhere(planned, Target(cluster.addresses, Network(1.0), LIMIT), heard)
-    other = next(node for node in planned.view.nodes if node not in (planned.leader, planned.heir))
+    other = next(node for node in planned.view.nodes if node not in (planned.leader, planned.next_leader))
     assert leader == other.address
     assert leads(other.address)
     assert heard.heard[0].startswith(f"{planned.leader.address} did not transfer the leadership: ")

@@ -8,7 +8,7 @@ import pytest
 
 from dqshell.cluster.probe import Poller
 from dqshell.cluster.target import Target
-from dqshell.cluster.write_probe import TABLE, _has, has_database, marked, wait_until_caught_up
+from dqshell.cluster.write_probe import TABLE, _has, has_database, temporary_table, wait_until_caught_up
 from dqshell.driver import Listener, Network, Session
 from dqshell.errors import (
     Abandoned,
@@ -102,7 +102,7 @@ def clock(wait: float) -> Poller:
 
 
 def mark(session: Answers, clock: Poller, listener: Listener) -> AbstractContextManager[str]:
-    return marked(cast("Session", session), clock, listener)
+    return temporary_table(cast("Session", session), clock, listener)
 
 
 def test_a_mark_is_written_and_removed_again_until_both_are_certain() -> None:
@@ -117,7 +117,7 @@ def test_a_mark_is_written_and_removed_again_until_both_are_certain() -> None:
 def test_no_mark_is_made_in_time_or_the_user_has_enough() -> None:
     session = Answers(Busy("locked"))
     with (
-        pytest.raises(TimedOut, match=r"no mark .* in 'x': locked"),
+        pytest.raises(TimedOut, match=r"no test table .* in 'x': locked"),
         mark(session, clock(0), Listener()),
     ):
         pass

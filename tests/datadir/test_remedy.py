@@ -5,8 +5,9 @@ from __future__ import annotations
 import pytest
 
 from dqshell.cluster import plan as plans
-from dqshell.cluster.plan import Plan, remedy
+from dqshell.cluster.plan import Plan
 from dqshell.cluster.quorum import Member
+from dqshell.cluster.remedy import remedy
 from dqshell.driver import SPARE, VOTER
 
 from ..cluster.every import led_clusters

@@ -18,16 +18,12 @@ from ...driver.transport.dial import check_address
 from ...errors import ConfigurationError, InterfaceError, Refused
 from ..framework.call import Call
 from ..framework.catalog import plannable
-from ..framework.operator import Operator, member
+from ..framework.operator import Operator, member, no_proof_option
 from ..framework.options import change_options, connection_options, dry_run_option, show_options, yes_option
 from ..framework.parsing import Command, Kind
 from .nodes import find_node
 
 ROLES = {name.replace("-", ""): role for role, name in enumerate(ROLE_NAMES)}
-
-no_proof_option = click.option(
-    "--no-proof", is_flag=True, help="do not move the leadership to prove that the other voters can commit"
-)
 
 
 def _role(text: str) -> int:
@@ -59,7 +55,7 @@ def identity(text: str) -> int:
 def assign(call: Call, node: str, role: str, *, no_proof: bool) -> None:
     """Make NODE a voter, a standby or a spare. If it leads and will not vote, the leadership moves first.
 
-    Before a voter loses its vote, the others are proven as for `drain`.
+    Before a voter loses its vote, a quorum check shows that the others can commit, as for `drain`.
 
     Examples:
       dqshell assign 10.0.0.3:9001 standby
@@ -76,7 +72,7 @@ def _assign(operator: Operator, members: Sequence[Member], node: Member, new: in
         operator.console.line(f"{node.address} is a {ROLE_NAMES[new]} already")
         return
     operator.check("assign", node.address)
-    plan = operator.with_proof(plan, node, "--no-proof" if no_proof else "")
+    plan = operator.with_quorum_check(plan, node, "--no-proof" if no_proof else "")
     question = f"Make {node.address} a {ROLE_NAMES[new]} (it is a {ROLE_NAMES[node.role]} now)"
     if operator.carry_out(plan, question):
         operator.conclude(f"{node.address} is a {ROLE_NAMES[new]}")
@@ -99,19 +95,16 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> None:
     operator = call.operator()
     operator.check("add", address)
     view, members = operator.members()
-    newcomer = look(
-        [address],
-        operator.target.network,
-        wait_rule=lambda heard, waiting: 0.0 if any(node.address == address for node in heard) else None,
-    ).find(address)
-    number = _known_identity(newcomer, view) if number is None else number
+    newcomer = _look_at(address, operator)
+    if number is None:
+        number = _known_identity(newcomer, view)
     there = next((found for found in members if address == found.address or number == found.id), None)
     if there is not None and (there.address, there.id) != (address, number):
         raise Refused(
             f"{there.address} is already a member, with the id {there.id:x}",
             advice=f"If that node is gone for good, remove {there.address} first.",
         )
-    if there is not None:
+    if there is not None:  # an earlier run may have ended between the two steps
         _assign(operator, members, there, there.role if role is None else new)
         return
     _check_that_it_is_free(newcomer, view)
@@ -119,6 +112,15 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> None:
     if operator.carry_out(plan, f"Add {address} as a {ROLE_NAMES[new]}, with the id {number:x}"):
         _forget_drain(operator, Member(number, address, new, weight=newcomer.weight, online=newcomer.is_online))
         operator.conclude(f"{address} is a {ROLE_NAMES[new]}")
+
+
+def _look_at(address: str, operator: Operator) -> Node:
+    """What the node at this address says. The members that it lists may be long gone, so nothing waits for them."""
+
+    def once_it_has_answered(heard: Sequence[Node], _waiting: Sequence[Node]) -> float | None:
+        return 0.0 if any(node.address == address for node in heard) else None
+
+    return look([address], operator.target.network, wait_rule=once_it_has_answered).find(address)
 
 
 def _known_identity(newcomer: Node, view: View) -> int:
@@ -163,20 +165,21 @@ def _check_that_it_is_free(newcomer: Node, view: View) -> None:
 def remove(call: Call, node: str, *, no_proof: bool) -> None:
     """Remove NODE from the cluster. If it leads, the leadership moves first.
 
-    Before a voter is removed, the others are proven as for `drain`.
+    Before a voter is removed, a quorum check shows that the others can commit, as for `drain`.
 
     Examples:
       dqshell remove 10.0.0.3:9001
     """
     operator = call.operator()
     view, members = operator.members()
-    if (found := view.find(node)).role is None:
+    found = view.find(node)
+    if found.role is None:
         operator.console.line(f"{found.address} is not a member")
         return
     leaving = member(view, members, node)
     operator.check("remove", leaving.address)
     question = f"Remove {leaving.address} (a {ROLE_NAMES[leaving.role]}) for good"
-    plan = operator.with_proof(plans.remove(members, leaving), leaving, "--no-proof" if no_proof else "")
+    plan = operator.with_quorum_check(plans.remove(members, leaving), leaving, "--no-proof" if no_proof else "")
     if operator.carry_out(plan, question):
         _forget_drain(operator, leaving)
         operator.conclude(f"{leaving.address} is no longer a member")
@@ -204,7 +207,9 @@ def weight(call: Call, node: str, n: str, *, dry_run: bool) -> None:
     """
     if not (n.isascii() and n.isdigit() and int(n) < 1 << 64):
         raise InterfaceError(f"N: expected a whole number from 0 to {(1 << 64) - 1}, not {n!r}")
-    console, found, number = call.console, _answering(call, node), int(n)
+    console = call.console
+    found = _answering(call, node)
+    number = int(n)
     if found.restart_reason:
         console.notice(f"this also removes the mark that {found.address} must be restarted: {found.restart_reason}")
     if found.weight == number and not found.restart_reason:
@@ -227,7 +232,8 @@ def describe(call: Call, node: str) -> None:
     Examples:
       dqshell describe 10.0.0.4:9001
     """
-    console, found = call.console, _answering(call, node, lenient=True)
+    console = call.console
+    found = _answering(call, node, lenient=True)
     facts = found.address, found.failure_domain, found.weight
     # As go-dqlite does, in the formats that its shell has.
     if console.settings.mode == "json":
@@ -269,7 +275,8 @@ def plan(call: Call, *words: str) -> None:
 @connection_options
 def transfer(call: Call, voter: str | None = None, *, expect_leader: str | None, away_from: str | None) -> None:
     """Move the leadership to VOTER (an address, an id, or the beginning of one), or to the best voter: one that
-    answers, preferably in another failure domain, and quickly. If that fails, the next one is tried.
+    answers, preferably in another failure domain, and quickly. If that fails, the next one is tried. The settings
+    preferred_leaders and never_lead go before that.
 
     Waits until the new leader and a majority of the voters confirm it, at most `--wait` seconds.
 
@@ -280,17 +287,17 @@ def transfer(call: Call, voter: str | None = None, *, expect_leader: str | None,
     """
     operator = call.operator()
     console, target = operator.console, operator.target
-    plan = moving.plan(operator.survey(), voter, expected=expect_leader, away_from=away_from)
+    plan = moving.plan(operator.survey(), voter, expected=expect_leader, away_from=away_from, policy=operator.policy)
     if plan.is_done:
-        console.line(f"{plan.heir.address} leads already")
+        console.line(f"{plan.next_leader.address} leads already")
         return
-    operator.warn_if_taken_back([(plan.heir.address, VOTER)])
+    operator.warn_if_taken_back([(plan.next_leader.address, VOTER)])
     text = f"{plan}; {moving.consequence(plan.leader.address, target.network)}"
     if operator.dry_run:
         console.line(text)
         return
     console.confirm(text)
-    leader, gap = moving.move(plan, target, console, anywhere=voter is None)
+    leader, gap = moving.move(plan, target, console, anywhere=voter is None, policy=operator.policy)
     what = f"no leader for {gap:.0f} ms" if gap is not None else "not only because of this request"
     console.line(f"{plan.leader.address} -> {leader}, {what}")
     call.leadership_moved()

@@ -10,16 +10,17 @@ import click
 
 from ...cluster import drains
 from ...cluster.agreement import disagreements, outdated
+from ...cluster.findings import Findings
 from ...cluster.health import GREEN, Health, for_a_majority
 from ...cluster.node import Node, View
 from ...cluster.probe import Poller, keeping, look, once_heard, once_led
 from ...cluster.quorum import DRAINED_WEIGHT
-from ...cluster.quorum_check import Proof, prove_all
+from ...cluster.quorum_check import check_all, in_turn
 from ...cluster.target import Target
 from ...cluster.transfer import consequence
 from ...cluster.write_probe import prove_write
 from ...config.schema import MILLISECONDS, number
-from ...driver import ROLE_NAMES, VOTER, Connection, Search
+from ...driver import ROLE_NAMES, Connection, Search
 from ...driver.routing.leader import search_with_others
 from ...errors import Cancelled, ConfigurationError, ExitCode, NoLeader, Refused, Unavailable
 from ...output.console import Cell, Console
@@ -203,7 +204,7 @@ def leader(call: Call, *, id: bool, fresh: bool, wait: float | None) -> None:
     console, target, patient = call.console, call.target, wait is not None
     view = _look_briefly(console, target)
     if (fresh or call.must_be_fresh) and not view.leader_is_confirmed:
-        from ...cluster.change import survey
+        from ...cluster.survey import survey
 
         view = survey(target, console, patient)
     if view.leader is None and target.wait:
@@ -367,21 +368,21 @@ def health(
     return ExitCode.OK if found.state == GREEN else ExitCode.NOT_HEALTHY
 
 
-def _prove(call: Call, view: View) -> Proof:
+def _prove(call: Call, view: View) -> Findings:
     """Ask, then pass the leadership to each voter. Drained ones are left out, because they may go down."""
     assert view.leader is not None
     console, target = call.console, call.target
-    voters = [one for one in drains.marked(view.members()) if one.role == VOTER and one.online]
-    if heirs := [one.address for one in voters if not one.leads and not one.drained]:
+    policy = call.operator().policy
+    if heirs := in_turn(drains.marked(policy.members(view))):
         what_then = consequence(view.leader.address, target.network)
         console.confirm(f"Move the leadership to {', then to '.join(heirs)}; {what_then}")
-    proof = prove_all([view.leader.address, *heirs], target, console)
+    proof = check_all([view.leader.address, *heirs], target, console, policy)
     if proof.has_moved:
         call.leadership_moved()
     return proof
 
 
-def _unchecked(view: View, proof: Proof | None, has_written: bool) -> list[str]:
+def _unchecked(view: View, proof: Findings | None, has_written: bool) -> list[str]:
     """What may be wrong although nobody sees it, and the option that checks it."""
     if view.leader is None:
         return []

@@ -204,10 +204,11 @@ class Call:
 
     def operator(self) -> Operator:
         """Changes the cluster, with a plan and a question, as --yes, --force and --dry-run say."""
-        from .operator import Operator
+        from .operator import Operator, policy_of
 
         force, dry_run = (bool(self.values.get(name)) for name in ("force", "dry_run"))
-        return Operator(self.console, self.target, force=force, dry_run=dry_run)
+        policy = policy_of(None if self.at_prompt else self.chosen, self.console, self.known_databases())
+        return Operator(self.console, self.target, policy=policy, force=force, dry_run=dry_run)
 
     @property
     def product(self) -> str | None:

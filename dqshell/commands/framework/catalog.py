@@ -25,10 +25,10 @@ class CommandEntry(NamedTuple):
     at_prompt: bool = False
 
     def load(self) -> Command:
-        name = self.name.rpartition(" ")[2]
-        command: Command = getattr(
-            import_module(f"dqshell.commands.{self.module}"), "import_" if name == "import" else name
-        )
+        function = self.name.rpartition(" ")[2].replace("-", "_")
+        if function == "import":
+            function = "import_"  # a keyword of Python
+        command: Command = getattr(import_module(f"dqshell.commands.{self.module}"), function)
         return command
 
 
@@ -40,6 +40,7 @@ _ENTRIES = (
     CommandEntry("Look", "history", "past.history", "show what changed, and when: rows, with old and new values"),
     CommandEntry("Look", "compare", "data.compare", "check whether all nodes hold the same data", at_prompt=True),
     CommandEntry("Look", "report", "cluster.report", "describe the cluster on one page, for a ticket"),
+    CommandEntry("Maintain", "rolling-restart", "cluster.rolling", "restart the nodes, one at a time", at_prompt=True),
     CommandEntry("Maintain", "drain", "cluster.maintenance", "prepare a node for being down", at_prompt=True),
     CommandEntry("Maintain", "undrain", "cluster.maintenance", "take a node back into service", at_prompt=True),
     CommandEntry("Maintain", "transfer", "cluster.membership", "move the leadership to another voter", at_prompt=True),
@@ -91,6 +92,7 @@ COMMANDS = {entry.name: entry for entry in _ENTRIES}
 
 
 def plannable() -> list[str]:
+    """The commands that may follow `plan`."""
     return [name for name, entry in COMMANDS.items() if entry.at_prompt and _has_dry_run(entry.load())]
 
 
@@ -108,7 +110,8 @@ def split(arguments: Sequence[str]) -> tuple[str, list[str]]:
         return "sql", list(arguments)
     if name == "plan":
         inner, others = _take_word(rest, options_of(sql_options))
-        if (inner := inner.removeprefix(".")) in plannable():
+        inner = inner.removeprefix(".")
+        if inner in plannable():
             return inner, ["--dry-run", *others]
     elif any(one.startswith(f"{name} ") for one in COMMANDS):
         inner, others = _take_word(rest, COMMANDS[name].load().options)
@@ -123,6 +126,9 @@ def _take_word(arguments: Sequence[str], options: Sequence[click.Option]) -> tup
     left, values = found.args, list(found.params.values())
     for number, word in enumerate(left):
         place = len(arguments) - len(left) + number
-        if (word == "-" or not word.startswith("-")) and arguments[:place].count("--") <= values.count("--"):
+        is_option = word.startswith("-") and word != "-"
+        # After "--", a word is an argument and no command; unless that "--" was the value of an option.
+        follows_dashes = arguments[:place].count("--") > values.count("--")
+        if not is_option and not follows_dashes:
             return word, [*arguments[:place], *arguments[place + 1 :]]
     return "", list(arguments)

@@ -109,9 +109,12 @@ class DotCommandSpec:
 
     @property
     def usage(self) -> str:
+        words = self.arguments.split()
         if len(self.options) > 1:
-            return " ".join(filter(None, (f".{self.name}", self.arguments, "[OPTION...]")))
-        return " ".join(filter(None, (f".{self.name}", *[f"[{long(one)}]" for one in self.options], self.arguments)))
+            words.append("[OPTION...]")
+        elif self.options:
+            words.insert(0, f"[{long(self.options[0])}]")
+        return " ".join([f".{self.name}", *words])
 
     @property
     def kinds(self) -> list[str]:
@@ -130,7 +133,8 @@ class DotCommandSpec:
         if self.options:
             before = "FILE..." in self.arguments
             options, words = given_options(words, self.options, f".{self.name}", before, notice)
-        if not sum(not word.startswith("[") for word in self.arguments.split()) <= len(words) <= self.most:
+        required = [word for word in self.arguments.split() if not word.startswith("[")]
+        if not len(required) <= len(words) <= self.most:
             raise InterfaceError(f"usage: {self.usage}", advice=f".help {self.name} explains it.")
         return options, words
 
@@ -189,8 +193,11 @@ def named(commands: Mapping[str, DotCommandSpec], name: str) -> DotCommandSpec:
     name = _SHORT.get(name, name)
     if name in _ELSEWHERE:
         raise InterfaceError(f".{name} is not a command", advice=_ELSEWHERE[name])
-    found = [known for known in commands if known == name] or [known for known in commands if known.startswith(name)]
-    if len(meant := _oldest(found)) == 1:
+    if name in commands:
+        return commands[name]
+    found = [known for known in commands if known.startswith(name)]
+    meant = _oldest(found)
+    if len(meant) == 1:
         return commands[meant[0]]
     if not found and name in PROGRAM_COMMANDS:
         advice = f"Type it in a shell; dqshell {name} --help explains it.{_NEARER.get(name, '')}"
@@ -218,6 +225,7 @@ _RELEASED = (
     "edit eqp excel",
     "compare",
     "models query-models references size",
+    "rolling-restart",
 )
 
 # The same as in sqlite3.

@@ -5,84 +5,84 @@ Refuse or mention what the cluster's product takes back, or would be broken by.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
-from ...cluster import drains, quorum_check
-from ...cluster.change import carry_out, survey
+import click
+
+from ...cluster import quorum_check
+from ...cluster.administrator import Administrator, still_present
 from ...cluster.node import View
-from ...cluster.plan import Plan, TransferStep, after_steps, remedy
+from ...cluster.plan import Plan
+from ...cluster.policy import Policy
 from ...cluster.quorum import Member, Standing
+from ...cluster.remedy import remedy
 from ...cluster.target import Target
 from ...cluster.transfer import consequence
+from ...cluster.transfer_guards import must_not_lead_again
+from ...config import settings
+from ...config.settings import ChosenSettings
 from ...driver import SPARE
-from ...driver.node.restart_marker import set_weight
-from ...errors import Cancelled, Error, NoLeader, Outcome, Refused
+from ...driver.routing.cluster_cache import Databases
+from ...driver.routing.from_settings import select
+from ...errors import NoLeader, Refused
 from ...output.console import Console
 
 if TYPE_CHECKING:
     from ...cluster.product_members import Membership
+    from ...products import Product
+
+no_proof_option = click.option(
+    "--no-proof", is_flag=True, help="skip the quorum check, which moves the leadership through the other voters"
+)
 
 
-class Operator:
-    """Changes the cluster `target`, and informs the user through `console`.
+class Operator(Administrator):
+    """An administrator who shows plans on the `console`, and asks there. `dry_run`: only show the plan."""
 
-    `force`: ignore safety checks. `dry_run`: only show the plan. `done`: descriptions of all changes so far.
-    `is_proven`: False if a node is given up without a proof that the other voters can commit.
-    """
-
-    def __init__(self, console: Console, target: Target, *, force: bool = False, dry_run: bool = False) -> None:
+    def __init__(
+        self,
+        console: Console,
+        target: Target,
+        *,
+        policy: Policy | None = None,
+        force: bool = False,
+        dry_run: bool = False,
+    ) -> None:
+        super().__init__(target, console, policy or Policy(), force)
         self.console = console
-        self.target = target
-        self.force = force
         self.dry_run = dry_run
-        self.done: list[str] = []
-        self.is_proven = True
-        self._view = View([])  # the latest
 
-    def survey(self, patient: bool = False) -> View:
-        """The cluster, with a leader that a majority names. `patient`: wait for a majority.
-
-        Raises NoLeader, Refused (there are several clusters).
-        """
-        self._view = survey(self.target, self.console, patient)
-        return self._view
-
-    def members(self, patient: bool = False) -> tuple[View, list[Member]]:
-        """The same, and its members, with drained ones marked."""
-        view = self.survey(patient)
-        return view, drains.marked(view.members())
-
-    def with_proof(self, plan: Plan, node: Member, declined: str = "") -> Plan:
-        """Add the proof that the other voters can commit without `node`, if the plan needs one.
+    def with_quorum_check(self, plan: Plan, node: Member, declined: str = "") -> Plan:
+        """Add the check that the other voters can commit without `node`, if the plan needs one.
 
         `declined`: why the user wants none. Then, or if it is impossible, say so and return the same plan.
         """
         if plan.dangers:
             self.is_proven = False
-        elif quorum_check.is_needed(plan, node):
-            proven = None if declined else quorum_check.with_proof(plan, node)
-            if proven is not None:
-                return proven
-            self.is_proven = False
-            why = declined or "too few of them are online, not drained, and in no need of a restart"
-            self.tell(f"not proven: that the other voters can commit without {node.address} ({why})")
+            return plan
+        if not quorum_check.is_needed(plan, node):
+            return plan
+        if not declined:
+            leader = next(member for member in plan.before if member.leads)
+            may_return = not must_not_lead_again(leader.address, self.target.network)
+            checked = quorum_check.with_check(plan, node, may_return=may_return)
+            if checked is not None:
+                return checked
+        self.is_proven = False
+        why = declined or quorum_check.why_impossible(plan.before, node)
+        self.tell(f"not proven: that the other voters can commit without {node.address} ({why})")
         return plan
 
     def show(self, plan: Plan) -> None:
         """Show the plan. Raises Refused if it is dangerous."""
         for line in plan.lines():
             self.tell(line)
-        leaders = [member.address for member in plan.before if member.leads]
-        leaders += [heir for step in plan.steps if isinstance(step, TransferStep) for heir in step.heirs]
+        leaders = [member.address for member in plan.before if member.leads] + plan.next_leaders
         for leader in leaders[:-1]:
             self.tell(consequence(leader, self.target.network))
         for member in plan.before:
-            if member.replaced:
-                self.console.notice(f"{member.address} does not count: another node runs at its address")
-            elif member.cut_off:
-                self.console.notice(f"{member.address} does not count: it answers, but does not follow the leader")
+            self._remark_on(member, plan)
         if plan.dangers and not self.force:
             advice = f"{remedy(plan)} --force does it anyway.".lstrip()
             raise Refused(f"not done: {'; '.join(plan.dangers)}", advice=advice)
@@ -90,9 +90,22 @@ class Operator:
             self.console.notice(f"forced, although {danger}")
         self.warn_if_taken_back(plan.new_roles)
 
+    def _remark_on(self, member: Member, plan: Plan) -> None:
+        if member.replaced:
+            self.console.notice(f"{member.address} does not count: another node runs at its address")
+        elif member.cut_off:
+            self.console.notice(f"{member.address} does not count: it answers, but does not follow the leader")
+        if member.drained_by_others:
+            self.console.notice(f"{member.address} was {member.marker}, and has not restarted since")
+        if member.avoided and member.address in plan.next_leaders:
+            self.console.notice(f"{member.address} {member.avoided}, but no other voter can take the leadership")
+
     def tell(self, line: str) -> None:
         """Show what will be done: as the result of a dry run, otherwise as a notice."""
-        (self.console.line if self.dry_run else self.console.notice)(line)
+        if self.dry_run:
+            self.console.line(line)
+        else:
+            self.console.notice(line)
 
     def carry_out(self, plan: Plan, question: str) -> bool:
         """Show the plan, ask the question, and perform the plan. Returns False if that was only a dry run."""
@@ -101,30 +114,6 @@ class Operator:
             self.console.confirm(question)
             self.perform(plan)
         return not self.dry_run
-
-    def perform(self, plan: Plan) -> None:
-        """Carry out a plan that was shown. Raises as `dqshell.cluster.change.carry_out` does."""
-        if not carry_out(plan, self.target, self.console, force=self.force):
-            self.is_proven = False
-        self.done += map(str, plan.steps)
-
-    def weigh(self, node: Member, weight: int) -> None:
-        """Set a node's weight, which may mark it as drained. A node that does not answer needs no mark."""
-        if node.answers:
-            try:
-                with self.target.network.connect(node.address) as connection:
-                    set_weight(connection, weight)
-            except Error as error:
-                kept = "may have kept" if error.outcome is Outcome.UNKNOWN else "has kept"
-                self.console.notice(f"{node.address} {kept} its old weight: {error.message}")
-
-    @contextmanager
-    def reporting_changes(self) -> Iterator[None]:
-        """Add the changes done so far to any error, and never claim that nothing was changed if something was."""
-        try:
-            yield
-        except (Error, Cancelled) as error:
-            raise after_steps(error, self.done) from None
 
     def conclude(self, what: str) -> None:
         """Report the result and the present quorum, even if there is no leader any more."""
@@ -144,21 +133,24 @@ class Operator:
         if product is None or not product.manages or self.force:
             return
         if change == "add":
-            why, advice = "prepares new members itself", f"Run: {product.add_command()}"
-        elif change == "remove":
-            found = self._membership()
-            product, listed = found.product or product, found.at(address)
-            if found.members and listed is None:
-                return  # only dqlite knows it
-            why = f"would keep {address} in its own list, and may then refuse new members"
-            if product.takes_in_again:
-                why = f"would take {address} in again within seconds"
-            is_lost = any(node.address == address and not node.is_online for node in self._view.nodes)
-            advice = f"Run: {product.remove_command(listed.name if listed else '', address, is_lost)}"
-        else:
+            raise _taken_back(product, "prepares new members itself", f"Run: {product.add_command()}")
+        if change == "assign":
             why = f"chooses the voters itself, and would change {address} back within seconds"
-            advice = product.about_roles()
-        raise Refused(f"not done: {product.title} {why}", advice=f"{advice}\n  --force does it anyway.")
+            raise _taken_back(product, why, product.about_roles())
+        self._check_removal(address, product)
+
+    def _check_removal(self, address: str, assumed: Product) -> None:
+        found = self._membership()
+        product = found.product or assumed
+        listed = found.at(address)
+        if found.members and listed is None:
+            return  # only dqlite knows it
+        why = f"would keep {address} in its own list, and may then refuse new members"
+        if product.takes_in_again:
+            why = f"would take {address} in again within seconds"
+        name = listed.name if listed else ""
+        is_lost = any(node.address == address and not node.is_online for node in self.view.nodes)
+        raise _taken_back(product, why, f"Run: {product.remove_command(name, address, is_lost)}")
 
     def warn_if_taken_back(self, roles: Iterable[tuple[str, int]]) -> None:
         """Say which of these new roles, by address, the product takes away again because of its own roles."""
@@ -173,18 +165,36 @@ class Operator:
     def _membership(self) -> Membership:
         from ...cluster import product_members  # all products take long to import, and Tab needs none
 
-        return product_members.ask(self._view if self._view.nodes else self.survey(), self.target.network)
+        if not self.view.nodes:
+            self.survey()
+        return product_members.ask(self.view, self.target.network)
+
+
+def _taken_back(product: Product, why: str, advice: str) -> Refused:
+    return Refused(f"not done: {product.title} {why}", advice=f"{advice}\n  --force does it anyway.")
+
+
+def policy_of(chosen: ChosenSettings | None, console: Console, databases: Databases) -> Policy:
+    """The rules for the leadership in a cluster's settings. Raises ConfigurationError.
+
+    `chosen` is None at the prompt, which keeps only the name of its cluster, if it has one.
+    """
+    policy = Policy(databases=databases)
+    if chosen is None and console.cluster:
+        variables = console.environment.variables
+        chosen = select({"cluster": console.cluster}, variables, settings.load(variables))
+    if chosen is None:
+        return policy
+    policy.preferred = _names(chosen.text("preferred_leaders"))
+    policy.never = _names(chosen.text("never_lead"))
+    return policy
+
+
+def _names(setting: str | None) -> list[str]:
+    return (setting or "").replace(",", " ").split()
 
 
 def member(view: View, members: Sequence[Member], wanted: str) -> Member:
     """The member of `view` with this address, id, or unique prefix. Raises InterfaceError, Refused (not a member)."""
     node = view.find(wanted)
     return still_present(members, node.id, node.address)
-
-
-def still_present(members: Sequence[Member], id: int | None, address: str) -> Member:
-    """The member with this id among the present ones. Raises Refused if it is no longer a member."""
-    for found in members:
-        if found.id == id:
-            return found
-    raise Refused(f"{address} is not a member of this cluster")

@@ -1,8 +1,10 @@
 """Mark a node that must be restarted, on the node itself.
 
 A node has a weight, which it keeps only in memory. So a mark in the weight is seen from every machine, and disappears
-exactly when the node restarts. The mark is in the high bits. The low ones keep the weight, also that of a drained node.
-Applications prefer light nodes as voters, which suits a marked one.
+exactly when the node restarts. Applications prefer light nodes as voters, which suits a marked one.
+
+    high 11 bits  the restart marker
+    low 53 bits   the node's real weight, or a drain marker in its place (see cluster/drain_marker.py)
 """
 
 from __future__ import annotations
@@ -12,6 +14,12 @@ from enum import Enum
 from .connection import Connection
 
 _WEIGHT_BITS = 53
+
+DRAINED_WEIGHT = (1 << _WEIGHT_BITS) - 1  # the largest integer that all JSON readers preserve
+"""The drain marker without details, as earlier versions set it. Every drained node is shown with this weight."""
+
+DETAILED_DRAIN_MARKERS = range(8_100_000_000_000_000, 8_700_000_000_000_000)
+"""The drain markers that also tell who drained the node, and when."""
 
 
 class RestartMark(Enum):
@@ -43,7 +51,14 @@ _MARKS = {mark.value: mark for mark in RestartMark}
 
 
 def split_weight(weight: int) -> tuple[int, RestartMark | None]:
-    """The weight without a mark, and the mark."""
+    """The weight without a restart marker, and that marker. The weight of any drained node is DRAINED_WEIGHT."""
+    weight, mark = _split(weight)
+    if weight in DETAILED_DRAIN_MARKERS:
+        return DRAINED_WEIGHT, mark
+    return weight, mark
+
+
+def _split(weight: int) -> tuple[int, RestartMark | None]:
     mark = _MARKS.get(weight >> _WEIGHT_BITS)
     if mark is None:
         return weight, None
@@ -58,12 +73,18 @@ def _joined(weight: int, mark: RestartMark | None) -> int:
 
 def set_mark(connection: Connection, mark: RestartMark | None) -> None:
     """Mark the node, or remove COMMITTING (None). The other marks stay until it restarts. Raises DatabaseError."""
-    weight, present = split_weight(connection.describe().weight)
+    weight, present = _split(connection.describe().weight)
     if present is not mark and present in (None, RestartMark.COMMITTING):
         connection.weight(_joined(weight, mark))
 
 
+def exact_weight(connection: Connection) -> int:
+    """The node's weight without a restart marker, but with the details of a drain marker. Raises DatabaseError."""
+    weight, _ = _split(connection.describe().weight)
+    return weight
+
+
 def set_weight(connection: Connection, weight: int) -> None:
     """Change the node's weight, and keep its mark. Raises DatabaseError."""
-    _, mark = split_weight(connection.describe().weight)
+    _, mark = _split(connection.describe().weight)
     connection.weight(_joined(weight, mark))

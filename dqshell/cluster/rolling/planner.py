@@ -1,0 +1,164 @@
+"""Decide whose turn it is in a rolling restart, and whether the cluster allows it now."""
+
+from __future__ import annotations
+
+from ...errors import Refused
+from .. import drains
+from ..administrator import Administrator
+from ..drain import perhaps_shutting_down
+from ..plan import Members, Plan
+from ..quorum import Member
+from ..quorum_check import QuorumCheckStep
+from ..transfer_guards import must_not_lead_again
+from ..undrain import Undrain
+from .command import is_on_this_machine
+from .schedule import Schedule, as_restarted, foresee, order_nodes, plan_drain
+from .state import Phase, RunState
+
+
+class Planner:
+    """Keeps the order and the findings in `state` up to date. Its methods raise Refused.
+
+    A node goes down only while all others are up and undrained. That is more than the quorum needs. But a node that is
+    down may be that of another rolling restart, which has no other way to show itself.
+
+    absent     the nodes that were down or drained at the start, if the user has chosen to do without them
+    lead_once  the nodes on dqlite 1.18.2
+    own        the address of the node on this machine, or ""
+    """
+
+    def __init__(
+        self, admin: Administrator, members: Members, state: RunState, checks: bool, skips_absent: bool
+    ) -> None:
+        self._admin = admin
+        self._state = state
+        self._checks = checks
+        others = self._others(members)
+        if not skips_absent:
+            _demand_all_up(others, "--force leaves such nodes out, as long as the quorum holds.")
+        for sentence in perhaps_shutting_down(others).values():
+            admin.listener.warning(f"{sentence}. If so, wait until it is back")
+        self.absent = {one.address for one in others if not one.online or one.drained}
+        online = [one.address for one in members if one.online]
+        self.lead_once = {address for address in online if must_not_lead_again(address, admin.target.network)}
+        local = [one.address for one in members if is_on_this_machine(one.address)]
+        self.own = local[0] if len(local) == 1 else ""  # several are a sandbox
+        admin.policy.awaited -= self.absent
+        admin.policy.former_leaders = state.former_leaders  # the same set, so that each transfer adds to the state
+
+    def foresee(self) -> Schedule:
+        """Put the nodes in order, and plan all drains. That of an unfinished turn may have to be done again."""
+        state, turn = self._state, self._state.turn
+        self._notice_other_leader()
+        members = self._members()
+        done = list(state.restarted)
+        if turn is not None and turn.phase is not Phase.DRAINING:
+            state.heard.pop(turn.address, None)
+            members = _after_return(turn.address, members)
+            if turn.counts:
+                done.append(turn.address)
+        wanted = set(state.named or [one.address for one in members])
+        self._put_in_order(members, wanted.difference(done, self.absent))
+        return foresee(members, state.order, done, self._earlier_checks(), self.lead_once)
+
+    def next_drain(self) -> tuple[Member, Plan]:
+        """The node whose turn it is, and the plan to drain it as the cluster is now."""
+        state = self._state
+        _, members = self._admin.members()
+        _demand_all_up([one for one in self._others(members) if one.address not in self.absent])
+        by_address = {one.address: one for one in members}
+        for address in state.order:
+            if address not in by_address:
+                raise Refused(f"{address} is no longer a member of this cluster")
+        pending = set(state.order)
+        if self._notice_other_leader():
+            members = self._members()
+            self._put_in_order(members, pending)
+        node = by_address[state.order[0]]
+        if not node.online:
+            raise Refused(f"not done: {node.absence}", advice="Wait until it is back, or start it.")
+        return node, plan_drain(members, state.order, state.restarted, self._earlier_checks())
+
+    def learn_from(self, plan: Plan) -> None:
+        """Keep what a drain has shown, for the next ones. It may have failed."""
+        state, leader = self._state, self._admin.view.leader
+        if leader is not None:
+            state.leader = leader.address
+        for step in plan.steps:
+            if isinstance(step, QuorumCheckStep) and step.findings.leaders:
+                state.leader = step.findings.leader
+                state.heard = step.findings.heard
+                if step.failure:
+                    self._forget_checks()
+
+    def check_before_restart(self, address: str) -> None:
+        """Another rolling restart may have taken a node down while this one was drained."""
+        for member in self._admin.view.members():
+            if not member.online and member.address not in self.absent:
+                raise Refused(f"{member.absence}, so {address} must not go down", advice="Wait until it is back.")
+
+    def _members(self) -> list[Member]:
+        return drains.marked(self._admin.policy.members(self._admin.view))
+
+    def _others(self, members: Members) -> list[Member]:
+        """The members but for the one whose turn it is."""
+        turn = self._state.turn
+        return [one for one in members if turn is None or one.address != turn.address]
+
+    def _earlier_checks(self) -> dict[str, set[str]] | None:
+        return self._state.heard if self._checks else None
+
+    def _put_in_order(self, members: Members, pending: set[str]) -> None:
+        state, turn = self._state, self._state.turn
+        first = []
+        if turn is not None and turn.phase is Phase.DRAINING:
+            first = [turn.address]
+        pending = pending.difference(first)
+        # An order is made for the quorum checks that came before, so it stays as long as it can.
+        order = [address for address in state.order if address in pending]
+        if set(order) != pending:
+            order = order_nodes(members, pending, self._checks, self.own)
+        state.order = [*first, *order]
+
+    def _notice_other_leader(self) -> bool:
+        """Whether the leadership has moved without us. Then the earlier checks and the order no longer hold."""
+        state, leader = self._state, self._admin.view.leader
+        assert leader is not None
+        expected = state.leader
+        state.leader = leader.address
+        if expected in ("", leader.address):
+            return False
+        self._admin.listener.notice(f"{leader.address} leads now instead of {expected}, so the rest is planned anew")
+        if expected in self.lead_once:
+            state.former_leaders.add(expected)
+        self._forget_checks()
+        state.order = []
+        return True
+
+    def _forget_checks(self) -> None:
+        """A former leader on 1.18.2 cannot take part in a new check, so what is known about it has to do."""
+        state = self._state
+        state.heard = {one: heard for one, heard in state.heard.items() if one in state.former_leaders}
+
+
+def _demand_all_up(members: Members, last_resort: str = "") -> None:
+    for member in members:
+        if member.drained_by_others:
+            problem = f"{member.address} was {member.marker}, and has not restarted since"
+            advice = "Wait until that maintenance has ended."
+        elif not member.online:
+            problem = member.absence
+            advice = "Wait until it is back, or start it."
+        elif member.drained:
+            problem = f"{member.address} is drained"
+            advice = "Undrain it when it has restarted."
+        else:
+            continue
+        raise Refused(f"not done: {problem}", advice=f"{advice} {last_resort}".rstrip())
+
+
+def _after_return(address: str, members: Members) -> list[Member]:
+    """The members as they will be when this node has restarted, and is undrained."""
+    members = [as_restarted(one) if one.address == address else one for one in members]
+    node = next(one for one in members if one.address == address)
+    return Undrain(members, node, drains.find(node, members)).plan.after

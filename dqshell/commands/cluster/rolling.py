@@ -1,0 +1,225 @@
+"""Restart the nodes of a cluster, one at a time."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import ExitStack
+from functools import partial
+
+import click
+
+from ...cluster import quorum_check
+from ...cluster.quorum import Member, Standing
+from ...cluster.rolling.report import NodeReport, NodeState
+from ...cluster.rolling.run import Options, RollingRestart
+from ...cluster.rolling.state import only_run
+from ...cluster.write_probe import TABLE, has_database, needs_own_database
+from ...config.schema import SECONDS
+from ...driver import ROLE_NAMES, SPARE
+from ...errors import Cancelled, Error
+from ...output.console import Cell
+from ...wording import counted, plural
+from ..framework.call import Call
+from ..framework.operator import Operator, member, no_proof_option
+from ..framework.options import connection_options, dry_run_option, format_option, yes_option
+from ..framework.parsing import Command, Kind
+
+_REBOOT = 900.0  # seconds for a node to restart, unless --wait is given
+_STABLE = 5.0
+
+
+def _command(text: str) -> str:
+    if not text.strip():  # as from an unset variable
+        raise ValueError("a shell command")
+    return text
+
+
+@click.command(cls=Command, changes=True)
+@click.argument("node", type=Kind("NODE"), nargs=-1)
+@click.option("--exec", type=Kind("SHELL", _command), help="the shell command that restarts a node or its machine")
+@click.option("--database", type=Kind("DATABASE"), help="the application's database, instead of the configured one")
+@click.option(
+    "--stable",
+    type=Kind("SECONDS", SECONDS.parse),
+    help=f"how long a node must stay up after its restart  [default: {_STABLE:g}]",
+)
+@click.option("--start-over", is_flag=True, help="also restart the nodes that an interrupted run has restarted")
+@no_proof_option
+@yes_option
+@click.option("--force", is_flag=True, help="leave out nodes that are down or drained; the quorum is never given up")
+@dry_run_option
+@format_option
+@connection_options
+def rolling_restart(call: Call, *wanted: str, no_proof: bool, format: str | None) -> None:
+    """Restart all nodes, or those named, one at a time, with as few elections as possible.
+
+    Each node is drained. Then the command of --exec runs, with NODE, NODE_HOST and NODE_NAME in its environment;
+    without --exec, you are asked to restart the node. When it has really restarted, has stayed up for a moment and has
+    caught up, it is undrained. The exit code of the command alone decides nothing. Each node has 900 seconds to
+    restart, unless --wait is given.
+
+    It stops at the first problem, and shows the state of each node. Run it again to go on from there, also after Ctrl-C
+    or a reboot of this machine.
+
+    If the database is known, write transactions get up to 5 seconds to end before the leadership moves.
+
+    Examples:
+      dqshell -C lxd rolling-restart --exec 'ssh "$NODE_HOST" sudo reboot'
+      dqshell rolling-restart --dry-run
+      dqshell rolling-restart 10.0.0.1:9001 10.0.0.2:9001
+    """
+    operator = call.operator()
+    operator.force = False  # here, --force only leaves nodes out
+    ask = partial(operator.console.tell, "notice", shown=True)  # even with --quiet
+    members = _look_at_all(operator)
+    named = list(dict.fromkeys(member(operator.view, members, one).address for one in wanted))
+    operator.policy.database = _database(call, operator)
+    with ExitStack() as stack:
+        if not operator.dry_run:
+            stack.enter_context(only_run(members))
+        options = _options(call, checks=not no_proof)
+        rolling = RollingRestart(operator, members, named, options, ask)
+        if not (operator.dry_run and format):
+            _show_schedule(operator, rolling)
+        if not operator.dry_run:
+            _run(operator, rolling, with_steps=format is not None)
+    if format is not None:
+        _show_nodes(operator, rolling, with_steps=True)
+    elif not operator.dry_run:
+        operator.conclude(_summary(rolling))
+
+
+def _run(operator: Operator, rolling: RollingRestart, with_steps: bool) -> None:
+    finished = (NodeState.DONE_EARLIER, NodeState.LEFT_OUT)
+    count = sum(report.state not in finished for report in rolling.reports.values())
+    operator.console.confirm(f"Restart {counted(count, 'node')}")
+    try:
+        rolling.run()
+    except (Error, Cancelled):
+        _show_nodes(operator, rolling, with_steps)
+        raise
+
+
+def _look_at_all(operator: Operator) -> list[Member]:
+    """The members. Each has had the whole --timeout to answer, because each is needed."""
+    _, members = operator.members()
+    operator.policy.awaited.update(one.address for one in members)
+    if not all(one.answers for one in members):
+        _, members = operator.members()
+    return members
+
+
+def _database(call: Call, operator: Operator) -> str:
+    """The application's database, or "". Raises Error if it does not exist: opening it would create it."""
+    database = call.values["database"] or (call.database if call.has_database() else None)
+    if not database:
+        return ""
+    leader = operator.view.leader
+    assert leader is not None
+    is_known = call.known_databases().has(database, leader.members)
+    if not is_known and not has_database(database, [leader.address], operator.target.network):
+        raise Error(f"the cluster has no database {database!r}, or nothing in it")
+    return str(database)
+
+
+def _options(call: Call, checks: bool) -> Options:
+    values = call.values
+    wait = values["wait"]
+    if wait is None:
+        wait = max(call.target.wait, _REBOOT)  # the usual one is meant for an election
+    return Options(
+        command=values["exec"] or "",
+        variables=call.environment.variables,
+        has_terminal=call.environment.interactive,
+        checks=checks,
+        wait=wait,
+        stable=_STABLE if values["stable"] is None else values["stable"],
+        skips_absent=bool(values["force"]),
+        start_over=bool(values["start_over"]),
+    )
+
+
+def _show_schedule(operator: Operator, rolling: RollingRestart) -> None:
+    for number, report in enumerate(rolling.reports.values(), 1):
+        role = "leader" if report.node.leads else ROLE_NAMES[report.node.role]
+        heading = f"{number}. {report.called} ({role})"
+        if report.state is not NodeState.PENDING:
+            heading += f": {report.state.value}"
+        operator.tell(heading)
+        for step in _steps(rolling, report):
+            operator.tell(f"   {step}")
+    if rolling.schedule.last_transfer is not None:
+        operator.tell(f"in the end, {rolling.schedule.last_transfer}")
+    restart = "the command restarts it" if rolling.options.command else "you restart it"
+    operator.tell(f"each node is drained, {restart}, and it is undrained when it is back")
+    for remark in (*_about_the_cost(operator, rolling), *_about_the_limits(operator, rolling)):
+        operator.tell(remark)
+
+
+def _steps(rolling: RollingRestart, report: NodeReport) -> list[str]:
+    """The steps of a node's drain."""
+    plan = rolling.schedule.drains.get(report.node.address)
+    if plan is None:
+        return []
+    return [_in_short(step) for step in plan.steps]
+
+
+def _in_short(step: object) -> str:
+    if not isinstance(step, quorum_check.QuorumCheckStep):
+        return str(step)
+    if not step.next_leaders:
+        return "quorum check: the earlier ones suffice"
+    return f"quorum check: move the leadership to {', then to '.join(step.next_leaders)}"
+
+
+def _about_the_cost(operator: Operator, rolling: RollingRestart) -> Iterator[str]:
+    plans = rolling.schedule.drains.values()
+    if plans:
+        worst = min((Standing(plan.meanwhile) for plan in plans), key=lambda standing: standing.tolerates)
+        yield f"while a node is down: {worst}"
+    elections = rolling.schedule.elections
+    if not elections:
+        return
+    moves = f"the leadership moves {plural(elections, 'once', f'{elections} times')}"
+    if operator.policy.database:
+        yield f"{moves}, when no write transaction runs in {operator.policy.database!r}, or after 5 s"
+    else:
+        yield f"{moves}, and ends the open transactions; with --database, writes may finish first"
+
+
+def _about_the_limits(operator: Operator, rolling: RollingRestart) -> Iterator[str]:
+    drains = rolling.schedule.drains
+    nodes = [rolling.reports[address].node for address in drains]
+    if not rolling.options.checks and any(quorum_check.is_needed(drains[one.address], one) for one in nodes):
+        yield "not proven: that the other voters can commit while a node is down (--no-proof)"
+    keeping = [one for one in nodes if one.role != SPARE and not drains[one.address].takes_vote_of(one)]
+    if keeping and not needs_own_database(keeping[0].address, operator.target):
+        if operator.policy.database:
+            yield f"to see that a node has caught up, an empty table {TABLE}... is created and dropped"
+        else:
+            yield "not checked: whether a node has caught up; that needs --database"
+    if rolling.planner.own in drains:
+        yield f"{rolling.planner.own} is on this machine: if that reboots, run the rolling restart again afterwards"
+
+
+def _show_nodes(operator: Operator, rolling: RollingRestart, with_steps: bool) -> None:
+    columns = ["node", "name", "role", "state", "exit_code", "seconds"]
+    rows: list[list[Cell]] = []
+    for address, report in rolling.reports.items():
+        role = ROLE_NAMES[report.node.role]
+        rows.append([address, report.name or None, role, report.state.value, report.command_exit, report.seconds])
+        if with_steps:
+            rows[-1].append(_steps(rolling, report))
+    if with_steps:
+        columns.append("steps")
+    operator.console.show(columns, rows)
+
+
+def _summary(rolling: RollingRestart) -> str:
+    states = [report.state for report in rolling.reports.values()]
+    text = f"restarted {counted(states.count(NodeState.DONE), 'node')}"
+    if NodeState.DONE_EARLIER in states:
+        text += f", and {states.count(NodeState.DONE_EARLIER)} in an earlier run"
+    if NodeState.LEFT_OUT in states:
+        text += f", and left out {states.count(NodeState.LEFT_OUT)}"
+    return text
