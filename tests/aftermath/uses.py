@@ -67,6 +67,8 @@ USES = {
     "plan": Use("plan drain {leader}"),
     "drain": Use("drain {leader} --yes"),
     "undrain": Use("undrain {follower} --yes", before="drain {follower} --yes --no-proof"),
+    # The command restarts nothing, so the run ends when its node has been drained and waited for.
+    "rolling-restart": Use(f"rolling-restart --yes --exec true --wait 3 --database {DATABASE}", codes=(124,)),
     "transfer": Use("transfer {follower} --yes"),
     "add": Use("add {follower} --id {id} --role voter --yes", before="remove {follower} --yes --force --no-proof"),
     "remove": Use("remove {follower} --yes --force"),

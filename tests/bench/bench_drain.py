@@ -1,72 +1,74 @@
-"""How long a drain of a sound cluster pauses writes: less than 100 ms.
+"""What maintenance costs the applications of a sound cluster: no pause of their writes should exceed 100 ms.
 
-Run it by `./dev bench drain`. A session writes all the time, on nodes with libdqlite's own timing. The figure of a
-drain is the longest time between two applied writes while it runs, as a program of its own.
+Run it by `./dev bench drain`. A bare client writes all the time, on nodes with libdqlite's own timing. A pause is the
+time between two applied writes while dqshell runs, as a program of its own. Elections are counted by the term in the
+nodes' files.
 """
 
 from __future__ import annotations
 
 import statistics
 import tempfile
-import threading
-import time
-from contextlib import suppress
-from itertools import pairwise
+from contextlib import contextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
 
-from dqshell.driver import Session
-from dqshell.errors import Error
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import dqshell
+from tests.cluster.reboots import Machines, Writer, restart, term_of
 from tests.driver.nodes import leader_of
 
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
 DRAINS = 7
-PAUSE = 0.002  # seconds between two writes
+ROLLING_RESTARTS = 3  # of the same cluster, so that the later ones meet connections from before a restart
 
 
-class Writer(threading.Thread):
-    """Writes until `ended` is set. `times`: when each write was applied."""
+class Cost(NamedTuple):
+    """Of one rolling restart. `pause`: the longest one, in milliseconds."""
 
-    def __init__(self, addresses: list[str]) -> None:
-        super().__init__()
-        self.addresses = addresses
-        self.ended = threading.Event()
-        self.times = [time.monotonic()]
+    elections: int
+    failed_writes: int
+    pause: float
 
-    def run(self) -> None:
-        with Session(self.addresses, "demo", create=True) as session:
-            session.run("CREATE TABLE t (n)")
-            while not self.ended.wait(PAUSE):
-                with suppress(Error):
-                    session.run("INSERT INTO t VALUES (1)")
-                    self.times.append(time.monotonic())
 
-    def catch_up(self) -> int:
-        """Wait for the next write, and return its number."""
-        count = len(self.times)
-        while len(self.times) == count and self.is_alive():
-            time.sleep(PAUSE)
-        return count
+@contextmanager
+def busy_cluster(voters: int, others: int, role: str) -> Iterator[tuple[Sandbox, Writer, Path]]:
+    with Sandbox.private(voters, spares=others) as sandbox, tempfile.TemporaryDirectory() as state:
+        servers = "-s", ",".join(sandbox.addresses)
+        for address in sandbox.addresses[voters:]:
+            assert dqshell(*servers, "assign", "--yes", address, role, XDG_STATE_HOME=state).code == 0
+        assert dqshell(*servers, "demo", "CREATE TABLE t (n)", XDG_STATE_HOME=state).code == 0
+        with Writer(sandbox, "demo") as writer:
+            yield sandbox, writer, Path(state)
 
 
 def pauses(voters: int, spares: int, leads: bool) -> list[float]:
     """The longest pause of each drain, in milliseconds. `leads`: drain the leader, not a follower."""
     found = []
-    with Sandbox.private(voters, spares=spares) as sandbox, tempfile.TemporaryDirectory() as state:
-        writer = Writer(sandbox.addresses)
-        writer.start()
-        try:
-            for _ in range(DRAINS):
-                leader = leader_of(sandbox, list(range(1, voters + 1)))
-                words = "-s", ",".join(sandbox.addresses), "--yes", sandbox.addresses[(leader - leads) % voters]
-                first = writer.catch_up()
-                done = dqshell("drain", *words, XDG_STATE_HOME=state)
-                assert "can go down" in done.stdout, done
-                times = writer.times[first : writer.catch_up() + 1]
-                found.append(max(after - before for before, after in pairwise(times)) * 1000)
-                assert dqshell("undrain", *words, XDG_STATE_HOME=state).code == 0
-        finally:
-            writer.ended.set()
-            writer.join()
+    with busy_cluster(voters, spares, "spare") as (sandbox, writer, state):
+        for _ in range(DRAINS):
+            leader = leader_of(sandbox, list(range(1, voters + 1)))
+            words = "-s", ",".join(sandbox.addresses), "--yes", sandbox.addresses[(leader - leads) % voters]
+            first = writer.catch_up()
+            done = dqshell("drain", *words, XDG_STATE_HOME=str(state))
+            assert "can go down" in done.stdout, done
+            found.append(writer.longest_pause(first))
+            assert dqshell("undrain", *words, XDG_STATE_HOME=str(state)).code == 0
+    return found
+
+
+def rolling_restarts(voters: int, standbys: int, *options: str) -> list[Cost]:
+    found = []
+    with busy_cluster(voters, standbys, "standby") as (sandbox, writer, state):
+        machines = Machines(state, lambda address, _: restart(sandbox, address))
+        words = "-s", ",".join(sandbox.addresses), "--database", "demo", "--stable", "1", *options
+        for _ in range(ROLLING_RESTARTS):
+            term, failed, first = term_of(sandbox), len(writer.failed), writer.catch_up()
+            done = machines.rolling_restart(*words)
+            assert done.code == 0, done
+            found.append(Cost(term_of(sandbox) - term, len(writer.failed) - failed, writer.longest_pause(first)))
     return found
 
 
@@ -77,8 +79,20 @@ def main() -> None:
             found = pauses(voters, spares, leads)
             medians.append(statistics.median(found))
             what = f"{voters} voters{' and a spare' * spares}, {'the leader' if leads else 'a follower'}"
-            print(f"{what:<34} median {medians[-1]:4.0f} ms, longest {max(found):4.0f} ms", flush=True)
+            print(f"drain, {what:<34} median {medians[-1]:4.0f} ms, longest {max(found):4.0f} ms", flush=True)
+    beyond = []
+    for voters, standbys, *options in (3, 0), (3, 2), (5, 0), (5, 2), (3, 0, "--no-proof"), (5, 0, "--no-proof"):
+        elections, failed, found = zip(*rolling_restarts(voters, standbys, *options), strict=True)
+        medians.append(statistics.median(found))
+        beyond.append(max(elections) - (1 if options else voters + 1))
+        what = " ".join([f"{voters} voters, {standbys} stand-bys", *options])
+        print(
+            f"rolling restart, {what:<33} at most {max(elections)} elections and {max(failed)} failed writes; "
+            f"longest pause: median {medians[-1]:4.0f} ms, longest {max(found):4.0f} ms",
+            flush=True,
+        )
     print(f"in the worst median {max(medians):.0f} ms, of 100 that are allowed")
+    print(f"elections beyond those allowed: {max(0, *beyond)}")
 
 
 if __name__ == "__main__":

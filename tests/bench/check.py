@@ -33,7 +33,7 @@ GOALS = {
     "kube": [("ten times the rows", "take", "<=", 10)] * 2 + [("restore of", "took", "<=", 100)],  # milliseconds
     "growth": [("ten times the size", "at most", "<=", 15)],
     "failover": [("in the median", "", "<=", 100)],  # milliseconds
-    "drain": [("in the worst median", "", "<=", 100)],  # milliseconds
+    "drain": [("in the worst median", "", "<=", 100), ("elections beyond", "allowed:", "<=", 0)],  # milliseconds
 }
 
 

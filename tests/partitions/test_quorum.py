@@ -6,11 +6,13 @@ L leads, B and C follow. After each "can go down", the node is killed, and a wri
 from __future__ import annotations
 
 import json
+from itertools import combinations
 from typing import TYPE_CHECKING
 
 import pytest
 
 from tests.cli.program import within
+from tests.conftest import server_version
 from tests.facts import Facts
 from tests.partitions.sites import until
 
@@ -53,6 +55,15 @@ def check_refusal(site: Site, *words: str) -> Finished:
     assert "drained" not in run(site, "health", "--wait", "0").stdout
     assert site.can_write()
     return done
+
+
+def check_that_all_hear_the_leader(site: Site, done: Finished) -> None:
+    """After a failed transfer, the leadership returns. On dqlite 1.18.2 it must not, and the message says so."""
+    leader = site.by_role()[0].address
+    if server_version() == (1, 18, 2):
+        assert done.stderr == Facts(f"to {leader}")
+    else:
+        until(lambda: {site.named_leader(node) for node in site.nodes[:3]} == {leader}, "all to hear the leader")
 
 
 def test_a_deaf_voter_counts_nowhere(site: Site) -> None:
@@ -105,8 +116,37 @@ def test_the_leader_stays_if_the_others_cannot_reach_each_other(site: Site) -> N
     site.deafen(b, c)
     assert run(site, "health").code == 0
     done = run(site, "drain", "--yes", leader.address)
-    assert (done.code, done.stdout, done.stderr) == (7, "", Facts("not proven", "does not hear", "has moved")), done
+    assert (done.code, done.stdout, done.stderr) == (7, "", Facts("not proven", "does not hear")), done
+    check_that_all_hear_the_leader(site, done)
     assert site.can_write()
+
+
+@pytest.mark.slow
+def test_the_leadership_returns_if_a_follower_cannot_hear_the_next_leader(new_site: Callable[..., Site]) -> None:
+    """With a spare to take the vote, the drain has a plain transfer, and no quorum check."""
+    site = new_site(spares=1)
+    leader, b, c, _ = site.by_role()
+    site.deafen(b, c)
+    done = run(site, "drain", "--yes", leader.address)
+    assert (done.code in (1, 7), done.stdout, done.stderr) == (True, "", Facts("did not hear", "network")), done
+    check_that_all_hear_the_leader(site, done)
+    assert roles(site) == ["voter", "voter", "voter", "spare"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("voters", [4, 5])
+def test_a_drain_stops_after_one_lost_election(new_site: Callable[..., Site], voters: int) -> None:
+    """Only the leader reaches the others, so none of them can be elected. Each attempt stops all writes."""
+    site = new_site(voters)
+    leader, *followers = site.by_role()
+    for one, other in combinations(followers, 2):
+        site.deafen(one, other)
+    done = run(site, "drain", "--yes", leader.address)
+    assert (done.code, done.stderr) == (7, Facts("Check the network")), done
+    assert ("trying" in done.stderr, "once more" in done.stderr) == (False, False), done
+    assert done.stderr.count("could not take") <= 1
+    assert site.by_role()[0] is leader
+    assert "drained" not in run(site, "health", "--wait", "0").stdout
 
 
 @pytest.mark.parametrize("place", [0, 1])

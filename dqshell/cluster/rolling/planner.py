@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+from time import monotonic
+
 from ...errors import Refused
+from ...system.interrupts import sleep
 from .. import drains
 from ..administrator import Administrator
 from ..drain import perhaps_shutting_down
+from ..handover import CHECK_THE_NETWORK
 from ..plan import Members, Plan
 from ..quorum import Member
 from ..quorum_check import QuorumCheckStep
@@ -14,6 +19,23 @@ from ..undrain import Undrain
 from .command import is_on_this_machine
 from .schedule import Schedule, as_restarted, foresee, order_nodes, plan_drain
 from .state import Phase, RunState
+
+_FIRST_DATA = 3.0  # seconds for a new stand-by to get its first data; until then, it looks like a wiped node
+
+
+def look_at_all(admin: Administrator, absent: Collection[str] = ()) -> list[Member]:
+    """The members. All but the `absent` ones are needed, so from now on each gets the whole --timeout."""
+    _, members = admin.members()
+    addresses = {one.address for one in members}.difference(absent)
+    not_awaited = addresses - admin.policy.awaited
+    admin.policy.awaited |= addresses
+    if any(not one.answers and one.address in not_awaited for one in members):
+        _, members = admin.members()
+    end = monotonic() + _FIRST_DATA
+    while any(one.replaced and one.address in addresses for one in members) and monotonic() < end:
+        sleep(0.1)
+        _, members = admin.members()
+    return members
 
 
 class Planner:
@@ -64,7 +86,7 @@ class Planner:
     def next_drain(self) -> tuple[Member, Plan]:
         """The node whose turn it is, and the plan to drain it as the cluster is now."""
         state = self._state
-        _, members = self._admin.members()
+        members = look_at_all(self._admin, self.absent)
         _demand_all_up([one for one in self._others(members) if one.address not in self.absent])
         by_address = {one.address: one for one in members}
         for address in state.order:
@@ -146,6 +168,12 @@ def _demand_all_up(members: Members, last_resort: str = "") -> None:
         if member.drained_by_others:
             problem = f"{member.address} was {member.marker}, and has not restarted since"
             advice = "Wait until that maintenance has ended."
+        elif member.replaced:
+            problem = f"{member.address} does not count: another node runs at its address"
+            advice = "Remove it, and add the new node."
+        elif member.cut_off:
+            problem = member.absence
+            advice = CHECK_THE_NETWORK
         elif not member.online:
             problem = member.absence
             advice = "Wait until it is back, or start it."

@@ -9,7 +9,8 @@ from functools import partial
 import click
 
 from ...cluster import quorum_check
-from ...cluster.quorum import Member, Standing
+from ...cluster.quorum import Standing
+from ...cluster.rolling.planner import look_at_all
 from ...cluster.rolling.report import NodeReport, NodeState
 from ...cluster.rolling.run import Options, RollingRestart
 from ...cluster.rolling.state import only_run
@@ -71,7 +72,7 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool, format: str | None
     operator = call.operator()
     operator.force = False  # here, --force only leaves nodes out
     ask = partial(operator.console.tell, "notice", shown=True)  # even with --quiet
-    members = _look_at_all(operator)
+    members = look_at_all(operator)
     named = list(dict.fromkeys(member(operator.view, members, one).address for one in wanted))
     operator.policy.database = _database(call, operator)
     with ExitStack() as stack:
@@ -100,26 +101,21 @@ def _run(operator: Operator, rolling: RollingRestart, with_steps: bool) -> None:
         raise
 
 
-def _look_at_all(operator: Operator) -> list[Member]:
-    """The members. Each has had the whole --timeout to answer, because each is needed."""
-    _, members = operator.members()
-    operator.policy.awaited.update(one.address for one in members)
-    if not all(one.answers for one in members):
-        _, members = operator.members()
-    return members
-
-
 def _database(call: Call, operator: Operator) -> str:
-    """The application's database, or "". Raises Error if it does not exist: opening it would create it."""
-    database = call.values["database"] or (call.database if call.has_database() else None)
-    if not database:
-        return ""
+    """The application's database; "" if none is known to exist. Raises Error if that of --database does not."""
+    database: str | None = call.values["database"] or call.database
     leader = operator.view.leader
-    assert leader is not None
+    if not database or leader is None:
+        return ""
+    # Opening it would create it, and some servers crash with a second database.
     is_known = call.known_databases().has(database, leader.members)
-    if not is_known and not has_database(database, [leader.address], operator.target.network):
-        raise Error(f"the cluster has no database {database!r}, or nothing in it")
-    return str(database)
+    if is_known or has_database(database, [leader.address], operator.target.network):
+        return database
+    problem = f"the cluster has no database {database!r}, or nothing in it"
+    if call.values["database"]:
+        raise Error(problem)
+    operator.console.notice(problem)
+    return ""
 
 
 def _options(call: Call, checks: bool) -> Options:
