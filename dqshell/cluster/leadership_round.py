@@ -27,7 +27,12 @@ from .quorum import Member
 from .survey import PatientPoller
 from .target import Target
 
-_REST = 0.25  # seconds between two transfers, in which waiting writers get their turn
+# Seconds between two transfers. In the short rest, waiting writers get their turn. The long one is for clusters whose
+# nodes are restarted: a follower may lose its first answers to a new leader on a connection from before a restart. It
+# gets another chance with each heartbeat, twice a second, and until then a transfer to it would stop the writes.
+SHORT_REST = 0.25
+LONG_REST = 2.0
+
 _PROMPT = 50.0  # milliseconds; a transfer takes a few, and an election comes after thousands
 _SLOW = 500.0  # milliseconds that a transfer may take on a busy machine
 
@@ -38,12 +43,15 @@ class LeadershipRound:
     `is_given_up`: a transfer has left the cluster without a leader, so no further one is tried.
     """
 
-    def __init__(self, findings: Findings, target: Target, listener: Listener, policy: Policy) -> None:
+    def __init__(
+        self, findings: Findings, target: Target, listener: Listener, policy: Policy, rest: float = SHORT_REST
+    ) -> None:
         self.findings = findings
         self.is_given_up = False
         self._target = target
         self._listener = listener
         self._policy = policy
+        self._rest = rest
         self._view = View([])
         self._last_transfer: TransferPlan | None = None
         self._checked_before = set(findings.heard)
@@ -115,7 +123,7 @@ class LeadershipRound:
     def _move_to(self, address: str) -> None:
         """Move the leadership, or note why that fails. Then look again."""
         if self.findings.has_moved:
-            sleep(_REST)
+            sleep(self._rest)
         self._listener.waiting(f"moving the leadership to {address}")
         self._last_transfer = None
         try:

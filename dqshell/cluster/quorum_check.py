@@ -28,7 +28,7 @@ from ..wording import joined, listed
 from .choice import leader_class, possible_leaders
 from .findings import Findings
 from .handover import CHECK_THE_NETWORK
-from .leadership_round import LeadershipRound
+from .leadership_round import LONG_REST, SHORT_REST, LeadershipRound
 from .plan import AssignStep, Members, Plan, TransferStep
 from .policy import Policy
 from .quorum import Member, majority
@@ -171,10 +171,11 @@ def _better_than_last(group: Members, members: Members) -> Member | None:
 def check_without(step: QuorumCheckStep, target: Target, listener: Listener, policy: Policy) -> str:
     """Carry out the step, and say what it has proven. Raises Refused if it fails; NoLeader."""
     findings = step.findings
-    leadership = LeadershipRound(findings, target, listener, policy)
+    is_in_series = step.earlier is not None
+    leadership = LeadershipRound(findings, target, listener, policy, LONG_REST if is_in_series else SHORT_REST)
     leadership.pass_around(lambda: _best_group(step))
     if _has_succeeded(step):
-        leadership.end_on_best(_best_group(step), by_class=step.earlier is None)
+        leadership.end_on_best(_best_group(step), by_class=not is_in_series)
     if _has_succeeded(step):  # still, after that move
         for address in findings.failed:
             listener.notice(f"{findings.failure(address)}. {findings.advice(address)}")

@@ -238,11 +238,11 @@ class _Move:
             advice=f"Restart {stuck}; it may need kill -9. A client has probably died in the middle of a result there.",
         )
         self._listener.warning(f"{problem.message}, so the leadership moves on. {problem.advice}")
-        try:
-            # The stuck node is marked now, so it is not chosen again.
-            onward = plan(self._look(), None, away_from=stuck, policy=self._policy)
-        except Refused:
-            raise self._after_moving_to(stuck, problem) from None
+        view = self._look()
+        best = best_leader(self._policy.members(view), later=[self._plan.leader.id or 0])  # the first one wants to go
+        if best is None:
+            raise self._after_moving_to(stuck, problem)
+        onward = plan(view, best.address)
         leader, _ = move(onward, self._target, self._listener, anywhere=True, policy=self._policy)
         if self._anywhere and leader != self._plan.leader.address:
             return leader
