@@ -43,6 +43,7 @@ class Statement:
     changes_rows      is an INSERT, REPLACE, UPDATE or DELETE
     returning         has a RETURNING clause
     pragma            (name, argument or None), folded; also for EXPLAIN PRAGMA
+    pragma_schema     the schema before the name of a PRAGMA, folded; "" if there is none
     is_local          creates or sets something that belongs to this connection only
     makes_temporary   creates a temporary object or attaches a database
     lasts             may change something that outlives the connection, or begins or ends a transaction
@@ -52,7 +53,7 @@ class Statement:
 
     def __init__(self, sql: str) -> None:
         self.sql = sql = _the_only_one(sql)
-        self.control = self.savepoint = ""
+        self.control = self.savepoint = self.pragma_schema = ""
         self.pragma: tuple[str, str | None] | None = None
         self.reads = self.yields_rows = self.changes_rows = self.returning = False
         self.is_local = self.deletes_database = False
@@ -112,6 +113,7 @@ class Statement:
         name = folded_name(next(words, ""))
         token = next(words, "")
         if token == ".":
+            self.pragma_schema = name
             name = folded_name(next(words, ""))
             token = next(words, "")
         argument = None

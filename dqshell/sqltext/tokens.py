@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from itertools import pairwise
 
 from .patterns import COMMENT, QUOTED_NAME, STRING
+from .quoting import folded_name
 
 # One token of SQL, as in SQLite's src/tokenize.c. Any character beyond ASCII may be part of a name. The pattern lists
 # the characters that a name cannot contain: that compiles in 1 ms, and the opposite in 8 ms. It is compiled on first
@@ -71,6 +73,14 @@ def outside_parentheses(words: Iterator[str]) -> Iterator[str]:
         if depth == 0:
             yield word
         depth += word == "("
+
+
+def called_functions(words: Iterable[str]) -> frozenset[str]:
+    """The folded names that stand before a parenthesis.
+
+    These are all functions that the tokens call, and also some keywords, and tables with a list of columns.
+    """
+    return frozenset(folded_name(word) for word, after in pairwise(words) if after == "(")
 
 
 def has_open_comment(sql: str) -> bool:

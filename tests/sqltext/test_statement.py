@@ -495,3 +495,11 @@ def test_a_second_statement_is_refused_where_sqlite_sees_one(sql: str) -> None:
 def test_the_time_is_linear_in_the_length(sql: str) -> None:
     for text in (sql, f"WITH x AS ({sql}", f"INSERT returning {sql}", f"PRAGMA {sql}", f"SAVEPOINT {sql}"):
         Statement(text)
+
+
+@pytest.mark.parametrize(
+    ("sql", "schema"),
+    [("PRAGMA cache_size=1", ""), ('/* a.b */ PRAGMA "Temp" . cache_size=1', "temp"), ("SELECT a.b", "")],
+)
+def test_the_schema_of_a_pragma(sql, schema):
+    assert Statement(sql).pragma_schema == schema

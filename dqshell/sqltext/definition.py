@@ -1,0 +1,119 @@
+"""Tell from the tokens of a CREATE statement what SQLite's PRAGMAs do not show.
+
+Comments, names and text values never count, even if they spell a keyword.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import cached_property
+from itertools import islice, pairwise, takewhile
+
+from .quoting import folded_name
+from .tokens import Token, called_functions, outside_parentheses, read_tokens, tokens
+
+_CONFLICT_ACTIONS = frozenset(("ROLLBACK", "ABORT", "FAIL", "IGNORE", "REPLACE"))
+# An action follows one of these pairs of tokens.
+_BEFORE_AN_ACTION = frozenset((("ON", "CONFLICT"), ("INSERT", "OR"), ("UPDATE", "OR"), ("RAISE", "(")))
+
+
+class Definition:
+    """The CREATE statement of a table, index, view or trigger. Each fact is worked out when it is first asked for."""
+
+    def __init__(self, sql: str) -> None:
+        self.sql = sql
+
+    @property
+    def is_virtual(self) -> bool:
+        return list(islice(tokens(self.sql), 2)) == ["CREATE", "VIRTUAL"]
+
+    @cached_property
+    def has_autoincrement(self) -> bool:
+        # The word is reserved, so a name that is spelled like it must have quotes.
+        return "AUTOINCREMENT" in tokens(self.sql)
+
+    @cached_property
+    def has_foreign_keys(self) -> bool:
+        return "REFERENCES" in tokens(self.sql)  # reserved, too
+
+    @cached_property
+    def is_without_rowid(self) -> bool:
+        return ("WITHOUT", "ROWID") in pairwise(outside_parentheses(tokens(self.sql)))
+
+    @cached_property
+    def conflict_actions(self) -> frozenset[str]:
+        return conflict_actions(self.sql)
+
+    @cached_property
+    def functions(self) -> frozenset[str]:
+        """The folded names of the functions that it may call anywhere. See `called_functions`."""
+        return called_functions(tokens(self.sql))
+
+    @cached_property
+    def functions_in_defaults(self) -> frozenset[str]:
+        """The folded names of the functions that the defaults of its columns may call."""
+        found: set[str] = set()
+        for part in self.parts:
+            default = after_keyword("DEFAULT", part)
+            if default[:1] == ["("]:  # a call is allowed only in parentheses
+                found |= called_functions(in_parentheses(default))
+        return frozenset(found)
+
+    @cached_property
+    def parts(self) -> list[list[Token]]:
+        """The tokens of each column and each table constraint of a CREATE TABLE."""
+        parts: list[list[Token]] = [[]]
+        for token in self._tokens:
+            if token.depth == 1 and token == ",":
+                parts.append([])
+            elif token.depth > 0:
+                parts[-1].append(token)
+        return [part for part in parts if part]
+
+    @property
+    def options(self) -> list[Token]:
+        """The tokens after the columns of a CREATE TABLE, such as STRICT."""
+        if not self.parts:
+            return []
+        backwards = list(takewhile(lambda token: token != ")", reversed(self._tokens)))
+        return backwards[::-1]
+
+    def column(self, name: str) -> list[Token]:
+        """The tokens that define the column with this folded name; none if there is no such column."""
+        return next((part for part in self.parts if folded_name(part[0]) == name), [])
+
+    @cached_property
+    def _tokens(self) -> list[Token]:
+        return read_tokens(self.sql)
+
+
+def conflict_actions(sql: str) -> frozenset[str]:
+    """The actions that any SQL names for a violated constraint, such as "FAIL".
+
+    They stand in ON CONFLICT FAIL, INSERT OR FAIL, UPDATE OR FAIL and RAISE(FAIL, ...). REPLACE INTO counts, too.
+    """
+    found = set()
+    before = ("", "")
+    for word in tokens(sql):
+        if word in _CONFLICT_ACTIONS and before in _BEFORE_AN_ACTION:
+            found.add(word)
+        before = (before[1], word)
+        if before == ("REPLACE", "INTO"):
+            found.add("REPLACE")
+    return frozenset(found)
+
+
+def after_keyword(keyword: str, part: Sequence[Token]) -> Sequence[Token]:
+    """The tokens of a column or constraint after a keyword that is not in inner parentheses; none if it is absent."""
+    for place, token in enumerate(part):
+        if token.depth == 1 and token.upper() == keyword:
+            return part[place + 1 :]
+    return []
+
+
+def in_parentheses(words: Sequence[Token]) -> Sequence[Token]:
+    """The tokens from an opening parenthesis to the one that closes it."""
+    for place, token in enumerate(words):
+        if token == ")" and token.depth == words[0].depth:
+            return words[: place + 1]
+    return words

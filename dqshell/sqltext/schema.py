@@ -1,0 +1,314 @@
+"""Ask a live database about its schema.
+
+The reader needs only a function that runs a query, so it works alike on a session, on a connection to a node, and on a
+connection of Python's sqlite3:
+
+    schema = SchemaReader(lambda sql, params: connection.execute(sql, params).fetchall())
+    for key in schema.foreign_keys_to("users"):
+        ...
+
+Each method runs exactly one query, keeps nothing, and raises what the function raises. Names are compared as SQLite
+does. What only the text of a CREATE statement tells is in definition.py.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from itertools import groupby
+from typing import Any, NamedTuple
+
+from .definition import Definition
+from .quoting import fold, quoted, text_literal
+
+Query = Callable[[str, Sequence[str]], Sequence[Sequence[Any]]]
+"""Runs SQL with these values for its parameters, and returns all rows."""
+
+MAIN_AND_TEMP = ""
+"""In place of a schema: both, as for a name that has no schema before it. A temporary table hides one in main."""
+
+_ROWID_NAMES = ("rowid", "_rowid_", "oid")
+_IS_STORED_TABLE = "s.type = 'table' AND s.rootpage > 0"
+
+
+class SchemaObject(NamedTuple):
+    """A row of sqlite_schema.
+
+    kind   "table", "index", "view" or "trigger"
+    table  the table that an index or trigger belongs to; otherwise its own name
+    root   its first page; 0 for views, triggers and virtual tables
+    sql    its CREATE statement; "" for the index behind a constraint
+    """
+
+    kind: str
+    name: str
+    table: str
+    root: int
+    sql: str
+    schema: str = "main"
+
+    @property
+    def is_internal(self) -> bool:
+        """Whether SQLite has made it by itself, such as sqlite_sequence or the index of a primary key."""
+        return self.name.startswith("sqlite_")
+
+    @property
+    def is_virtual(self) -> bool:
+        return self.kind == "table" and not self.root
+
+    @property
+    def is_stored_table(self) -> bool:
+        """Whether it is a table with pages of its own."""
+        return self.kind == "table" and self.root > 0
+
+    @property
+    def definition(self) -> Definition:
+        return Definition(self.sql)
+
+
+class Column(NamedTuple):
+    """A column. `default` is SQL. `key_position`: its place in the primary key, counted from 1; or 0."""
+
+    name: str
+    type: str
+    is_not_null: bool
+    default: str | None
+    key_position: int
+    is_generated: bool
+
+
+class Table(NamedTuple):
+    """A table or view. `columns` are those of SELECT *. `has_key_index`: an index enforces its primary key."""
+
+    name: str
+    columns: list[Column]
+    has_key_index: bool
+    is_without_rowid: bool
+    is_view: bool
+
+    @property
+    def writable_columns(self) -> list[Column]:
+        return [column for column in self.columns if not column.is_generated]
+
+    @property
+    def primary_key(self) -> tuple[str, ...]:
+        in_order = sorted(self.columns, key=lambda column: column.key_position)
+        return tuple(column.name for column in in_order if column.key_position)
+
+    @property
+    def is_keyed_by_rowid(self) -> bool:
+        """Whether its primary key is another name for the rowid.
+
+        The type does not tell: INTEGER PRIMARY KEY DESC is none. But all other primary keys have an index.
+        """
+        return bool(self.primary_key) and not self.has_key_index
+
+    @property
+    def rowid_name(self) -> str:
+        """A name of the rowid that no column has taken; "" if there is none, or no rowid."""
+        if self.is_without_rowid or self.is_view:
+            return ""
+        taken = {fold(column.name) for column in self.columns}
+        return next((name for name in _ROWID_NAMES if name not in taken), "")
+
+    @property
+    def hidden_rowid(self) -> str:
+        """`rowid_name`, unless the primary key already shows the rowid."""
+        return "" if self.is_keyed_by_rowid else self.rowid_name
+
+
+class Index(NamedTuple):
+    """An index of `table`.
+
+    origin   "pk" for the primary key, "u" for a UNIQUE constraint, "c" for CREATE INDEX
+    columns  the name of each, or None for an expression, with its collation
+    sql      its CREATE statement, or ""
+    """
+
+    table: str
+    name: str
+    origin: str
+    is_unique: bool
+    is_partial: bool
+    columns: list[tuple[str | None, str]]
+    sql: str
+
+
+class ForeignKey(NamedTuple):
+    """The `columns` of `table` refer to the `parent_columns` of `parent`, which need not exist.
+
+    The parent and its columns are spelled as in the REFERENCES clause. If that names no columns, `is_implicit` is true,
+    and they are those of the parent's primary key. Actions are such as "CASCADE" or "NO ACTION".
+    """
+
+    table: str
+    columns: tuple[str, ...]
+    parent: str
+    parent_columns: tuple[str, ...]
+    is_implicit: bool
+    on_update: str
+    on_delete: str
+
+    @property
+    def fits_parent(self) -> bool:
+        """Whether each column has one in the parent. If not, SQLite refuses writes with "foreign key mismatch"."""
+        return len(self.columns) == len(self.parent_columns)
+
+
+class SchemaReader:
+    """Reads one schema of a database: "main", "temp", an attached one, or MAIN_AND_TEMP.
+
+    To list the objects of "temp" opens the temporary database, which matters to some servers (see `spills` in
+    driver/quirks/refusals.py).
+    """
+
+    def __init__(self, query: Query, schema: str = "main") -> None:
+        self._query = query
+        self._schema = schema
+        # The last argument of a PRAGMA function.
+        self._in_schema = f", {text_literal(schema)}" if schema else ""
+
+    def objects(self, *kinds: str, table: str | None = None, mentioning: Sequence[str] = ()) -> list[SchemaObject]:
+        """The objects of these kinds, or of all, in the order of their creation.
+
+        `table`: only that table, and its indexes and triggers. `mentioning`: only those with one of these words
+        anywhere in their SQL. That only saves the transfer of the others; ask each `definition` what the word means.
+        """
+        conditions = [_is_one_of(kinds)]
+        params = []
+        if table is not None:
+            conditions.append("s.tbl_name = ? COLLATE NOCASE")
+            params.append(table)
+        if mentioning:
+            conditions.append(_mentions(mentioning))
+        return self._objects(" AND ".join(conditions), params)
+
+    def find(self, name: str, *kinds: str) -> SchemaObject | None:
+        """The object with this name, if it is of one of these kinds. A trigger may have the name of a table."""
+        found = self._objects(f"{_is_one_of(kinds)} AND s.name = ? COLLATE NOCASE", [name])
+        return max(found, key=lambda one: one.schema == "temp", default=None)
+
+    def triggers(self, table: str) -> list[SchemaObject]:
+        return self.objects("trigger", table=table)
+
+    def table(self, name: str) -> Table | None:
+        """A table or view; None if there is none. The query fails for a view of something that does not exist."""
+        catalog = f"{quoted(self._schema or 'main')}.sqlite_master"  # leaves the temporary database closed
+        is_view = f"EXISTS (SELECT 1 FROM {catalog} WHERE type = 'view' AND name = ? COLLATE NOCASE)"
+        sql = (
+            f"SELECT {_table_fields('?', self._in_schema)}, {is_view} "
+            f"FROM pragma_table_xinfo(?{self._in_schema}) AS c WHERE c.hidden <> 1"
+        )
+        rows = self._query(sql, [name] * 4)
+        return _table(name, rows) if rows else None
+
+    def stored_tables(self) -> list[Table]:
+        """All tables except virtual ones, whose columns only a server that has their module can tell."""
+        rows = self._query(
+            f"SELECT s.name, {_table_fields('s.name', ', s.schema')}, 0 "
+            f"FROM {self._catalog} AS s, pragma_table_xinfo(s.name, s.schema) AS c WHERE {_IS_STORED_TABLE}",
+            [],
+        )
+        return [_table(name, [row[1:] for row in same]) for name, same in groupby(rows, lambda row: row[0])]
+
+    def column_names(self, *kinds: str) -> dict[str, list[str]]:
+        """The columns of all objects of these kinds: "table", "view". One broken view makes the query fail."""
+        rows = self._query(
+            f"SELECT s.name, c.name FROM {self._catalog} AS s, pragma_table_xinfo(s.name, s.schema) AS c "
+            f"WHERE {_is_one_of(kinds)} AND c.hidden <> 1",
+            [],
+        )
+        return {name: [column for _, column in same] for name, same in groupby(rows, lambda row: row[0])}
+
+    def indexes(self, table: str | None = None) -> list[Index]:
+        """The indexes of a table, or of all. Those of constraints come first, and then the oldest."""
+        condition, params = _of_table(table)
+        rows = self._query(
+            f"""SELECT s.name, i.name, i.origin, i."unique", i.partial,
+                (SELECT sql FROM {self._catalog} WHERE type = 'index' AND name = i.name AND schema = s.schema),
+                c.name, c.coll
+            FROM {self._catalog} AS s, pragma_index_list(s.name, s.schema) AS i,
+                pragma_index_xinfo(i.name, s.schema) AS c
+            WHERE {condition} AND c."key" ORDER BY s.name, i.origin = 'c', i.seq DESC, c.seqno""",
+            params,
+        )
+        found = []
+        for (owner, name, origin, is_unique, is_partial, sql), same in groupby(rows, lambda row: tuple(row[:6])):
+            columns = [(column, collation) for *_, column, collation in same]
+            found.append(Index(owner, name, origin, bool(is_unique), bool(is_partial), columns, sql or ""))
+        return found
+
+    def foreign_keys(self, table: str | None = None) -> list[ForeignKey]:
+        """The foreign keys that a table has, or all. SQLite lists those of a table from the last to the first."""
+        return self._foreign_keys(*_of_table(table))
+
+    def foreign_keys_to(self, parent: str) -> list[ForeignKey]:
+        """The foreign keys that refer to a table, including its own."""
+        return self._foreign_keys(f'{_IS_STORED_TABLE} AND k."table" = ? COLLATE NOCASE', [parent])
+
+    @property
+    def _catalog(self) -> str:
+        """A subquery with the rows of sqlite_master, each with its position and the name of its schema."""
+        schemas = [self._schema] if self._schema else ["main", "temp"]
+        selects = [
+            f"SELECT *, rowid AS position, {text_literal(name)} AS schema FROM {quoted(name)}.sqlite_master"
+            for name in schemas
+        ]
+        return f"({' UNION ALL '.join(selects)})"
+
+    def _objects(self, condition: str, params: Sequence[str]) -> list[SchemaObject]:
+        fields = "s.type, s.name, s.tbl_name, ifnull(s.rootpage, 0), ifnull(s.sql, ''), s.schema"
+        rows = self._query(f"SELECT {fields} FROM {self._catalog} AS s WHERE {condition} ORDER BY s.position", params)
+        return [SchemaObject(*row) for row in rows]
+
+    def _foreign_keys(self, condition: str, params: Sequence[str]) -> list[ForeignKey]:
+        # The parent is looked up only if it is a stored table: the PRAGMA fails for a broken view.
+        implicit = f"""SELECT c.name FROM {self._catalog} AS p, pragma_table_info(p.name, p.schema) AS c
+            WHERE p.name = k."table" COLLATE NOCASE AND p.schema = s.schema AND p.rootpage > 0 AND c.pk = k.seq + 1"""
+        rows = self._query(
+            f"""SELECT s.name, k.id, k."table", k."to" IS NULL, k.on_update, k.on_delete,
+                k."from", ifnull(k."to", ({implicit}))
+            FROM {self._catalog} AS s, pragma_foreign_key_list(s.name, s.schema) AS k
+            WHERE {_mentions(["REFERENCES"])} AND {condition}""",
+            params,
+        )
+        found = []
+        for (table, _, parent, is_implicit, *actions), same in groupby(rows, lambda row: tuple(row[:6])):
+            pairs = [row[6:] for row in same]
+            columns = tuple(column for column, _ in pairs)
+            parent_columns = tuple(column for _, column in pairs if column is not None)
+            found.append(ForeignKey(table, columns, parent, parent_columns, bool(is_implicit), *actions))
+        return found
+
+
+def _is_one_of(kinds: Sequence[str]) -> str:
+    if not kinds:
+        return "1"
+    return f"s.type IN ({', '.join(map(text_literal, kinds))})"
+
+
+def _mentions(words: Sequence[str]) -> str:
+    # Not LIKE, whose meaning PRAGMA case_sensitive_like changes.
+    return "(" + " OR ".join(f"instr(upper(s.sql), {text_literal(word.upper())})" for word in words) + ")"
+
+
+def _of_table(table: str | None) -> tuple[str, list[str]]:
+    """The condition for one stored table, or for all, with its parameters."""
+    if table is None:
+        return _IS_STORED_TABLE, []
+    return f"{_IS_STORED_TABLE} AND s.name = ? COLLATE NOCASE", [table]
+
+
+def _table_fields(name: str, in_schema: str) -> str:
+    """What `_table` needs about the column `c` and its table, except whether that is a view. Both arguments are SQL."""
+    has_key_index = f"EXISTS (SELECT 1 FROM pragma_index_list({name}{in_schema}) WHERE origin = 'pk')"
+    is_stored_as_index = f"EXISTS (SELECT 1 FROM pragma_index_info({name}{in_schema}))"  # WITHOUT ROWID
+    return f'c.name, c.type, c."notnull", c.dflt_value, c.pk, c.hidden > 1, {has_key_index}, {is_stored_as_index}'
+
+
+def _table(name: str, rows: Sequence[Sequence[Any]]) -> Table:
+    columns = [
+        Column(column, declared, bool(is_not_null), default, key_position, bool(is_generated))
+        for column, declared, is_not_null, default, key_position, is_generated, *_ in rows
+    ]
+    *_, has_key_index, is_without_rowid, is_view = rows[0]
+    return Table(name, columns, bool(has_key_index), bool(is_without_rowid), bool(is_view))
