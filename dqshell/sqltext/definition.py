@@ -46,12 +46,12 @@ class Definition:
 
     @cached_property
     def functions(self) -> frozenset[str]:
-        """The folded names of the functions that it may call anywhere. See `called_functions`."""
+        """The folded names of the functions that it calls anywhere."""
         return called_functions(tokens(self.sql))
 
     @cached_property
     def functions_in_defaults(self) -> frozenset[str]:
-        """The folded names of the functions that the defaults of its columns may call."""
+        """The folded names of the functions that the defaults of its columns call."""
         found: set[str] = set()
         for part in self.parts:
             default = after_keyword("DEFAULT", part)

@@ -49,8 +49,10 @@ def parameters(sql: str) -> Iterator[tuple[re.Match[str], int]]:
             number = highest + 1
         elif name[0] != "?":
             number = known.setdefault(name, highest + 1)
-        elif not 0 < (number := int(name[1:])) <= _MOST:
-            continue  # an error that the server reports
+        else:
+            number = int(name[1:])
+            if not 0 < number <= _MOST:
+                continue  # an error that the server reports
         highest = max(highest, number)
         yield match, number
 

@@ -13,7 +13,9 @@ def unquoted(token: str) -> str:
     quote = token[:1]
     if quote == "[":
         return token[1:-1]
-    return token[1:-1].replace(quote * 2, quote) if quote and quote in "'\"`" else token
+    if quote in ("'", '"', "`"):
+        return token[1:-1].replace(quote * 2, quote)
+    return token
 
 
 def fold(name: str) -> str:

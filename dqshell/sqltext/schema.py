@@ -28,6 +28,11 @@ MAIN_AND_TEMP = ""
 
 _ROWID_NAMES = ("rowid", "_rowid_", "oid")
 _IS_STORED_TABLE = "s.type = 'table' AND s.rootpage > 0"
+# `hidden` is 1 for the hidden columns of a virtual table, and 2 or 3 for generated columns.
+_COLUMN = 'c.name, c.type, c."notnull", c.dflt_value, c.pk, c.hidden > 1'
+_IS_VISIBLE = "c.hidden <> 1"
+_HAS_KEY_INDEX = "EXISTS (SELECT 1 FROM pragma_index_list({}) WHERE origin = 'pk')"
+_IS_WITHOUT_ROWID = "EXISTS (SELECT 1 FROM pragma_index_info({}))"  # such a table is stored as an index
 
 
 class SchemaObject(NamedTuple):
@@ -103,17 +108,19 @@ class Table(NamedTuple):
         return bool(self.primary_key) and not self.has_key_index
 
     @property
-    def rowid_name(self) -> str:
-        """A name of the rowid that no column has taken; "" if there is none, or no rowid."""
+    def rowid_names(self) -> list[str]:
+        """The names of the rowid that no column has taken; none if there is no rowid."""
         if self.is_without_rowid or self.is_view:
-            return ""
+            return []
         taken = {fold(column.name) for column in self.columns}
-        return next((name for name in _ROWID_NAMES if name not in taken), "")
+        return [name for name in _ROWID_NAMES if name not in taken]
 
     @property
     def hidden_rowid(self) -> str:
-        """`rowid_name`, unless the primary key already shows the rowid."""
-        return "" if self.is_keyed_by_rowid else self.rowid_name
+        """A name for the rowid if no column shows it; otherwise, or if it cannot be named, ""."""
+        if self.is_keyed_by_rowid or not self.rowid_names:
+            return ""
+        return self.rowid_names[0]
 
 
 class Index(NamedTuple):
@@ -121,7 +128,6 @@ class Index(NamedTuple):
 
     origin   "pk" for the primary key, "u" for a UNIQUE constraint, "c" for CREATE INDEX
     columns  the name of each, or None for an expression, with its collation
-    sql      its CREATE statement, or ""
     """
 
     table: str
@@ -130,7 +136,6 @@ class Index(NamedTuple):
     is_unique: bool
     is_partial: bool
     columns: list[tuple[str | None, str]]
-    sql: str
 
 
 class ForeignKey(NamedTuple):
@@ -190,51 +195,64 @@ class SchemaReader:
     def triggers(self, table: str) -> list[SchemaObject]:
         return self.objects("trigger", table=table)
 
+    def names(self, *with_columns: str) -> Sequence[Sequence[Any]]:
+        """Only names, which is fast even for thousands of tables.
+
+        The rows are (kind, name, None) for each object that is not SQLite's own, and (None, table, column) for each
+        column of the kinds `with_columns`: "table", "view". One broken view makes the query fail.
+        """
+        sql = f"SELECT s.type, s.name, NULL FROM {self._catalog} AS s WHERE s.name NOT GLOB 'sqlite_*'"
+        if with_columns:
+            sql += f""" UNION ALL SELECT NULL, s.name, c.name
+                FROM {self._catalog} AS s, pragma_table_xinfo(s.name, s.schema) AS c
+                WHERE {_is_one_of(with_columns)} AND {_IS_VISIBLE}"""
+        return self._query(sql, [])
+
+    def columns(self, table: str) -> list[Column]:
+        """The columns of a table or view; none if it does not exist. The query fails for a broken view."""
+        sql = f"SELECT {_COLUMN} FROM pragma_table_xinfo(?{self._in_schema}) AS c WHERE {_IS_VISIBLE}"
+        return [_column(*row) for row in self._query(sql, [table])]
+
     def table(self, name: str) -> Table | None:
-        """A table or view; None if there is none. The query fails for a view of something that does not exist."""
+        """A table or view; None if it does not exist. The query fails for a broken view."""
         catalog = f"{quoted(self._schema or 'main')}.sqlite_master"  # leaves the temporary database closed
         is_view = f"EXISTS (SELECT 1 FROM {catalog} WHERE type = 'view' AND name = ? COLLATE NOCASE)"
-        sql = (
-            f"SELECT {_table_fields('?', self._in_schema)}, {is_view} "
-            f"FROM pragma_table_xinfo(?{self._in_schema}) AS c WHERE c.hidden <> 1"
+        arguments = f"?{self._in_schema}"
+        rows = self._query(
+            f"""SELECT {_HAS_KEY_INDEX.format(arguments)}, {_IS_WITHOUT_ROWID.format(arguments)}, {is_view}, {_COLUMN}
+            FROM pragma_table_xinfo({arguments}) AS c WHERE {_IS_VISIBLE}""",
+            [name] * 4,
         )
-        rows = self._query(sql, [name] * 4)
         return _table(name, rows) if rows else None
 
     def stored_tables(self) -> list[Table]:
         """All tables except virtual ones, whose columns only a server that has their module can tell."""
+        arguments = "s.name, s.schema"
+        # LIMIT keeps SQLite from merging the subquery into the join, which would repeat its PRAGMAs for each column.
+        tables = f"""SELECT {arguments}, {_HAS_KEY_INDEX.format(arguments)} AS has_key_index,
+            {_IS_WITHOUT_ROWID.format(arguments)} AS is_without_rowid
+            FROM {self._catalog} AS s WHERE {_IS_STORED_TABLE} LIMIT -1"""
         rows = self._query(
-            f"SELECT s.name, {_table_fields('s.name', ', s.schema')}, 0 "
-            f"FROM {self._catalog} AS s, pragma_table_xinfo(s.name, s.schema) AS c WHERE {_IS_STORED_TABLE}",
+            f"""SELECT s.name, has_key_index, is_without_rowid, 0, {_COLUMN}
+            FROM ({tables}) AS s, pragma_table_xinfo({arguments}) AS c""",
             [],
         )
         return [_table(name, [row[1:] for row in same]) for name, same in groupby(rows, lambda row: row[0])]
-
-    def column_names(self, *kinds: str) -> dict[str, list[str]]:
-        """The columns of all objects of these kinds: "table", "view". One broken view makes the query fail."""
-        rows = self._query(
-            f"SELECT s.name, c.name FROM {self._catalog} AS s, pragma_table_xinfo(s.name, s.schema) AS c "
-            f"WHERE {_is_one_of(kinds)} AND c.hidden <> 1",
-            [],
-        )
-        return {name: [column for _, column in same] for name, same in groupby(rows, lambda row: row[0])}
 
     def indexes(self, table: str | None = None) -> list[Index]:
         """The indexes of a table, or of all. Those of constraints come first, and then the oldest."""
         condition, params = _of_table(table)
         rows = self._query(
-            f"""SELECT s.name, i.name, i.origin, i."unique", i.partial,
-                (SELECT sql FROM {self._catalog} WHERE type = 'index' AND name = i.name AND schema = s.schema),
-                c.name, c.coll
+            f"""SELECT s.name, i.name, i.origin, i."unique", i.partial, c.name, c.coll
             FROM {self._catalog} AS s, pragma_index_list(s.name, s.schema) AS i,
                 pragma_index_xinfo(i.name, s.schema) AS c
             WHERE {condition} AND c."key" ORDER BY s.name, i.origin = 'c', i.seq DESC, c.seqno""",
             params,
         )
         found = []
-        for (owner, name, origin, is_unique, is_partial, sql), same in groupby(rows, lambda row: tuple(row[:6])):
+        for (owner, name, origin, is_unique, is_partial), same in groupby(rows, lambda row: tuple(row[:5])):
             columns = [(column, collation) for *_, column, collation in same]
-            found.append(Index(owner, name, origin, bool(is_unique), bool(is_partial), columns, sql or ""))
+            found.append(Index(owner, name, origin, bool(is_unique), bool(is_partial), columns))
         return found
 
     def foreign_keys(self, table: str | None = None) -> list[ForeignKey]:
@@ -261,12 +279,12 @@ class SchemaReader:
         return [SchemaObject(*row) for row in rows]
 
     def _foreign_keys(self, condition: str, params: Sequence[str]) -> list[ForeignKey]:
-        # The parent is looked up only if it is a stored table: the PRAGMA fails for a broken view.
-        implicit = f"""SELECT c.name FROM {self._catalog} AS p, pragma_table_info(p.name, p.schema) AS c
-            WHERE p.name = k."table" COLLATE NOCASE AND p.schema = s.schema AND p.rootpage > 0 AND c.pk = k.seq + 1"""
+        # The parent's key is looked up only if that is a stored table, because the PRAGMA fails for a broken view.
+        implicit = """SELECT name FROM pragma_table_info(k."table", s.schema) WHERE pk = k.seq + 1"""
+        is_stored = f"""k."table" COLLATE NOCASE IN (SELECT name FROM {self._catalog} AS s WHERE {_IS_STORED_TABLE})"""
         rows = self._query(
             f"""SELECT s.name, k.id, k."table", k."to" IS NULL, k.on_update, k.on_delete,
-                k."from", ifnull(k."to", ({implicit}))
+                k."from", ifnull(k."to", CASE WHEN {is_stored} THEN ({implicit}) END)
             FROM {self._catalog} AS s, pragma_foreign_key_list(s.name, s.schema) AS k
             WHERE {_mentions(["REFERENCES"])} AND {condition}""",
             params,
@@ -298,17 +316,11 @@ def _of_table(table: str | None) -> tuple[str, list[str]]:
     return f"{_IS_STORED_TABLE} AND s.name = ? COLLATE NOCASE", [table]
 
 
-def _table_fields(name: str, in_schema: str) -> str:
-    """What `_table` needs about the column `c` and its table, except whether that is a view. Both arguments are SQL."""
-    has_key_index = f"EXISTS (SELECT 1 FROM pragma_index_list({name}{in_schema}) WHERE origin = 'pk')"
-    is_stored_as_index = f"EXISTS (SELECT 1 FROM pragma_index_info({name}{in_schema}))"  # WITHOUT ROWID
-    return f'c.name, c.type, c."notnull", c.dflt_value, c.pk, c.hidden > 1, {has_key_index}, {is_stored_as_index}'
+def _column(name: str, declared: str, is_not_null: int, default: str | None, key: int, is_generated: int) -> Column:
+    return Column(name, declared, bool(is_not_null), default, key, bool(is_generated))
 
 
 def _table(name: str, rows: Sequence[Sequence[Any]]) -> Table:
-    columns = [
-        Column(column, declared, bool(is_not_null), default, key_position, bool(is_generated))
-        for column, declared, is_not_null, default, key_position, is_generated, *_ in rows
-    ]
-    *_, has_key_index, is_without_rowid, is_view = rows[0]
-    return Table(name, columns, bool(has_key_index), bool(is_without_rowid), bool(is_view))
+    """Each row has three facts about the table, and then one column."""
+    has_key_index, is_without_rowid, is_view = map(bool, rows[0][:3])
+    return Table(name, [_column(*row[3:]) for row in rows], has_key_index, is_without_rowid, is_view)

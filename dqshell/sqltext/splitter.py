@@ -7,13 +7,23 @@ with `; END ;`. Text may arrive in pieces that are cut anywhere. Each piece is s
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from typing import cast
 
 from ..errors import InterfaceError, ProgrammingError
 from .patterns import NO_CODE, QUOTED_RUN
 
-# The states of sqlite3_complete. In PLAIN and BODY, only a semicolon matters; in the others, the next token does.
+# The states of sqlite3_complete. They serve only to recognize a trigger, and to find its end.
+#
+#   state       the statement so far            a semicolon              what matters next
+#   _START      nothing                         is skipped               the next token
+#   _EXPLAIN    EXPLAIN ...                     ends it                  the next token
+#   _CREATE     [EXPLAIN ...] CREATE [TEMP]     ends it                  the next token
+#   _PLAIN      is no trigger                   ends it                  only a semicolon
+#   _BODY       ... TRIGGER ...                 leads to _SEMICOLON      only a semicolon
+#   _SEMICOLON  ... TRIGGER ... ;               changes nothing          the next token
+#   _END        ... TRIGGER ... ; END           ends it                  the next token
 _START, _PLAIN, _EXPLAIN, _CREATE, _BODY, _SEMICOLON, _END = range(7)
 
 # The next state, by the token's word ...
@@ -40,12 +50,12 @@ _WORD = r"[^\x00-#%-/:-@\[-\^`{-\x7f]"  # letters, digits, _, $ and anything bey
 _BLANK = r"[ \t\r\n\f]"
 _SPACE = rf"{_BLANK}*(?:(?:{_COMMENT}){_BLANK}*){{0,500}}"
 
-_run = re.compile(_RUN).match
+# These two match everywhere, if only the empty text.
+_run = cast("Callable[[str, int], re.Match[str]]", re.compile(_RUN).match)
+_between = cast("Callable[[str, int], re.Match[str]]", re.compile(_SPACE).match)
+_word = re.compile(f"{_WORD}+").match
 # A complete statement that does not begin like CREATE or EXPLAIN, with the blanks after it. Compiled on first use.
 _WHOLE = rf"""(?=[^ \t\r\n\f;'"`\[/-])(?![CcEe][RrXx])({_RUN});{_SPACE}"""
-_between = re.compile(_SPACE).match
-_word = re.compile(f"{_WORD}+").match
-
 
 _begins_late = re.compile(r"\n[ \t\r\n\f;]").search
 _NOT_PLAIN = ('"', "`", "[", "--", "/*", "trigger")
@@ -84,6 +94,12 @@ class SplitStatement:
     line: int
 
 
+def skip_plain_text(sql: str) -> int:
+    """A position before which no statement ends. As a rule, it is that of the first semicolon outside of quotes and
+    comments, or the size of the text."""
+    return _run(sql, 0).end()
+
+
 def _one_a_line(text: str) -> Sequence[str]:
     """The statements of a text with exactly one on each line, as in dumps; empty if the text needs a closer look."""
     if not text.endswith(";\n") or text[0] in " \t\r\f;" or _begins_late(text):
@@ -91,10 +107,10 @@ def _one_a_line(text: str) -> Sequence[str]:
     statements = text.split(";\n")
     statements.pop()
     code = "".join(text.split("'")[::2]).lower()  # without strings, if nothing else can contain a quote
-    is_plain = text.count("\n") == code.count(";") == code.count(";\n") == len(statements) and not any(
-        mark in code for mark in _NOT_PLAIN
-    )
-    return statements if is_plain else ()
+    ends_only_at_line_ends = text.count("\n") == code.count(";") == code.count(";\n") == len(statements)
+    if not ends_only_at_line_ends or any(mark in code for mark in _NOT_PLAIN):
+        return ()
+    return statements
 
 
 class Splitter:
@@ -108,6 +124,10 @@ class Splitter:
         self.line = 1
         self._carry = ""  # the last characters, if their meaning depends on the next ones
         self._reset()
+        # About the piece that is being scanned. Positions are within it.
+        self._found: list[SplitStatement] = []
+        self._begin = 0  # where the current statement begins; 0 if that was in an earlier piece
+        self._seen = 0  # `line` has counted the newlines up to here
 
     def _reset(self) -> None:
         self.begun = 0
@@ -148,97 +168,112 @@ class Splitter:
             line = self.line
             self.line += len(lines)
             return [SplitStatement(text, line) for line, text in enumerate(lines, line)]
-        found: list[SplitStatement] = []
         text = self._carry + text
         self._carry = ""
+        self._begin = self._seen = 0
+        code_begin = self._skip_to_closer(text, 0) if self._closer else 0
+        self._scan(text, code_begin)
+        end = len(text) - len(self._carry)
+        self._count_lines(text, end)
+        if self.begun:
+            self._parts.append(text[self._begin : end])
+            self._code.append(max(code_begin - self._begin, 0))
+        found, self._found = self._found, []
+        return found
+
+    def _scan(self, text: str, position: int) -> None:
+        """Skip all that cannot change the state, read the next token, and so on to the end of the piece."""
         size = len(text)
-        position = self._skip(text, 0) if self._closer else 0
-        code = position  # the text before it continues a string or comment
-        begin = 0  # of the statement
-        seen = 0  # lines are counted up to here
-        opened = -1  # start of the last string, name or comment
         match_whole = re.compile(_WHOLE).match if ";" in text else None
         while position < size:
             state = self._state
             if state in (_PLAIN, _BODY):
-                position = _run(text, position).end()  # type: ignore[union-attr]  # always matches
-            elif not self.begun:
-                position = _between(text, position).end()  # type: ignore[union-attr]  # always matches
-                seen = self._count_lines(text, seen, position)
-                while match_whole and (whole := match_whole(text, position)):
-                    found.append(SplitStatement(whole[1], self.line))
-                    position = whole.end()
-                    seen = self._count_lines(text, seen, position)
+                position = _run(text, position).end()
             else:
-                position = _between(text, position).end()  # type: ignore[union-attr]  # always matches
+                position = _between(text, position).end()
+                if match_whole and not self.begun:
+                    position = self._take_whole_statements(text, position, match_whole)
             if position == size:
                 break
-            char = text[position]
-            if char == ";":
-                if state in (_BODY, _SEMICOLON):
-                    self._state = _SEMICOLON
-                else:
-                    if self.begun:
-                        self._parts.append(text[begin:position])
-                        found.append(SplitStatement("".join(self._parts), self.begun))
-                    self._reset()
-                position += 1
+            if text[position] != ";":
+                position = self._read_token(text, position)
                 continue
-            if char in "-/":
-                pair = text[position : position + 2]
-                if pair in _CLOSERS:
-                    opened = position
-                    self._closer = _CLOSERS[pair]
-                    position = self._skip(text, position + 2)
-                    continue
-                if len(pair) == 1:
-                    self._carry = pair
-                    break
-            # A token other than a semicolon or a comment.
-            if not self.begun:
-                begin = position
-                seen = self._count_lines(text, seen, begin)
-                self.begun = self.line
-            if char in _CLOSERS:
-                opened = position
-                self._closer = _CLOSERS[char]
-                position = self._skip(text, position + 1)
-            elif state in _WORDS and (word := _word(text, position)):
-                position = word.end()
-                if position == size:  # the word may continue; if so, it is too long to matter
-                    self._carry = text[max(word.start(), size - _LONGEST_WORD - 1) :]
-                    break
-                if position - word.start() <= _LONGEST_WORD:
-                    self._state = _WORDS[state].get(word.group().lower(), _OTHERWISE[state])
-                    continue
+            if state in (_BODY, _SEMICOLON):
+                self._state = _SEMICOLON
             else:
-                position += 1
-            self._state = _OTHERWISE.get(state, state)
-        if self._closer and opened >= 0:
-            seen = self._count_lines(text, seen, opened)
-            self._open_line = self.line
-        end = size - len(self._carry)
-        self._count_lines(text, seen, end)
+                self._end_statement(text, position)
+            position += 1
+
+    def _take_whole_statements(
+        self, text: str, position: int, match_whole: Callable[[str, int], re.Match[str] | None]
+    ) -> int:
+        """Take the statements that need no states, one match each. Returns the position after them."""
+        while whole := match_whole(text, position):
+            self.line += text.count("\n", self._seen, position)
+            self._seen = position
+            self._found.append(SplitStatement(whole[1], self.line))
+            position = whole.end()
+        return position
+
+    def _end_statement(self, text: str, semicolon: int) -> None:
         if self.begun:
-            self._parts.append(text[begin:end])
-            self._code.append(max(code - begin, 0))
-        return found
+            self._parts.append(text[self._begin : semicolon])
+            self._found.append(SplitStatement("".join(self._parts), self.begun))
+        self._reset()
+
+    def _read_token(self, text: str, position: int) -> int:
+        """Read a comment, or a token other than a semicolon. Returns the position after it."""
+        char = text[position]
+        if char in "-/":
+            pair = text[position : position + 2]
+            if pair in _CLOSERS:
+                return self._enter(text, position, pair)
+            if len(pair) == 1:  # the next piece tells whether a comment begins here
+                self._carry = pair
+                return len(text)
+        if not self.begun:
+            self._begin = position
+            self.begun = self._count_lines(text, position)
+        state = self._state
+        word = _word(text, position) if state in _WORDS else None
+        if word is None:
+            self._state = _OTHERWISE.get(state, state)
+            if char in _CLOSERS:
+                return self._enter(text, position, char)
+            return position + 1
+        end = word.end()
+        if end == len(text):  # the next piece may continue the word; of a long one, the end shows that it is no keyword
+            self._carry = word[0][-_LONGEST_WORD - 1 :]
+        else:
+            self._state = _WORDS[state].get(word[0].lower(), _OTHERWISE[state])
+        return end
+
+    def _enter(self, text: str, position: int, opener: str) -> int:
+        """Begin a string, a quoted name or a comment. Returns the position after it, or the size of the text."""
+        self._closer = _CLOSERS[opener]
+        end = self._skip_to_closer(text, position + len(opener))
+        if self._closer:
+            self._open_line = self._count_lines(text, position)
+        return end
 
     def finish(self) -> SplitStatement | None:
         """End the input. Returns the last statement if it lacks only its semicolon. Raises IncompleteStatement if more
         is missing."""
         self.feed("\n")  # resolves the last characters
-        inside = _OPEN.get(self._closer) or ("trigger" if self._state in (_BODY, _SEMICOLON) else "")
+        inside = _OPEN.get(self._closer, "")
+        if not inside and self._state in (_BODY, _SEMICOLON):
+            inside = "trigger"
         if not inside:
-            return SplitStatement("".join(self._parts)[:-1], self.begun) if self.begun else None
+            if self.begun:
+                return SplitStatement("".join(self._parts)[:-1], self.begun)
+            return None
         message = f"the input ends inside {_INSIDE[inside]}"
         if self._closer:
             message += f", which begins in line {self._open_line}"
         raise IncompleteStatement(message, self.begun or self._open_line)
 
-    def _skip(self, text: str, position: int) -> int:
-        """Skip to the end of the open string, name or comment. Returns the position after it, or the size of the
-        text."""
+    def _skip_to_closer(self, text: str, position: int) -> int:
+        """Skip the rest of the open string, name or comment. Returns the position after it, or the size of the text."""
         end = text.find(self._closer, position)
         if end < 0:
             if self._closer == "*/" and text.endswith("*", position):
@@ -248,7 +283,8 @@ class Splitter:
         self._closer = ""
         return end
 
-    def _count_lines(self, text: str, seen: int, to: int) -> int:
-        """Count the lines between two positions, and return the second."""
-        self.line += text.count("\n", seen, to)
-        return to
+    def _count_lines(self, text: str, position: int) -> int:
+        """Advance `line` to this position, and return it."""
+        self.line += text.count("\n", self._seen, position)
+        self._seen = position
+        return self.line

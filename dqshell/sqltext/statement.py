@@ -8,27 +8,21 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from functools import cached_property
-from itertools import pairwise
+from itertools import islice, pairwise
 
 from ..errors import ProgrammingError
-from .patterns import NO_CODE
 from .pragmas import ACTING_PRAGMAS, ANSWERING_PRAGMAS, LOCAL_PRAGMAS, READING_PRAGMAS, SILENT_PRAGMAS
-from .quoting import folded_name
-from .target import StatementTarget, target_of
-from .tokens import outside_parentheses, tokens
+from .quoting import fold, folded_name
+from .target import CHANGING_VERBS, StatementTarget, tables_read, target_of
+from .tokens import called_functions, outside_parentheses, spans, tokens
 
 # A plain first word. It is all that most statements need, so they are not tokenized.
 _FIRST_WORD = re.compile(r"[ \t\n\f\r]*([A-Za-z]+)(?=[ \t\n\f\r(]|\Z)").match
-# Semicolons, and everything that can contain one without ending the statement.
-_SEMICOLON = f"{NO_CODE}|;"
 
 BEGIN, COMMIT, ROLLBACK = "BEGIN", "COMMIT", "ROLLBACK"
 SAVEPOINT, RELEASE, ROLLBACK_TO = "SAVEPOINT", "RELEASE", "ROLLBACK TO"
 _CONTROLS = {BEGIN: BEGIN, COMMIT: COMMIT, "END": COMMIT, ROLLBACK: ROLLBACK, SAVEPOINT: SAVEPOINT, RELEASE: RELEASE}
-_BEFORE_A_NAME = frozenset("EXISTS IF INDEX NOT TABLE TRIGGER UNIQUE VIEW VIRTUAL".split())
-_BEGIN_TO_WRITE = frozenset(("IMMEDIATE", "EXCLUSIVE"))
 _READS = frozenset(("SELECT", "VALUES"))
-_CHANGES = frozenset(("INSERT", "REPLACE", "UPDATE", "DELETE"))
 
 
 class Statement:
@@ -57,15 +51,11 @@ class Statement:
         self.pragma: tuple[str, str | None] | None = None
         self.reads = self.yields_rows = self.changes_rows = self.returning = False
         self.is_local = self.deletes_database = False
-        first = _FIRST_WORD(sql)
-        words = tokens(sql, first.end() if first else 0)
-        self.verb = first[1].upper() if first else next(words, "")
-        if self.verb == "WITH":
-            self.verb = _verb_after_with(words)
+        self.verb, words = _verb_and_rest(sql)
         if self.verb in _READS:
             self.yields_rows = True
-            self.reads = not _optimizes(sql)
-        elif self.verb in _CHANGES:
+            self.reads = not self._optimizes()
+        elif self.verb in CHANGING_VERBS:
             self.changes_rows = True
             self.returning = self.yields_rows = _has_returning(sql)
         elif self.verb in _CONTROLS:
@@ -75,7 +65,7 @@ class Statement:
         elif self.verb == "PRAGMA":
             self._pragma(words)
         elif self.verb == "CREATE":
-            self.is_local = _is_temporary(words)
+            self.is_local = self._creates_temporary(words)
         elif self.verb == "ATTACH":
             self.is_local = True
         elif not self.verb:
@@ -93,15 +83,35 @@ class Statement:
     def takes_write_lock(self) -> bool:
         """Whether other connections may be unable to write from this statement until the end of its transaction."""
         if self.control == BEGIN:
-            return not _BEGIN_TO_WRITE.isdisjoint(tokens(self.sql))
+            return list(islice(tokens(self.sql), 1, 2)) in (["IMMEDIATE"], ["EXCLUSIVE"])
         return self.writes
+
+    def mentions(self, text: str) -> bool:
+        """Whether this text, given in small letters, stands anywhere in it, even in a comment or a value.
+
+        That decides nothing. It only saves the time for reading the tokens of a statement that cannot be concerned.
+        """
+        return text in self.sql.lower()
 
     def calls(self, *functions: str) -> bool:
         """Whether its own text calls one of these functions, which are given in small letters."""
         lowered = self.sql.lower()
         if not any(function in lowered for function in functions):  # only saves the time for reading the tokens
             return False
-        return any(after == "(" and folded_name(word) in functions for word, after in pairwise(tokens(self.sql)))
+        return not called_functions(tokens(self.sql)).isdisjoint(functions)
+
+    def reads_from(self, table: str) -> bool:
+        """Whether its own text has this table, given in small letters, after a FROM, JOIN or IN."""
+        return self.mentions(table) and any(name == table for _, name in tables_read(tokens(self.sql)))
+
+    def _optimizes(self) -> bool:
+        """Whether a query uses optimize() of FTS4 or the table pragma_optimize, which write."""
+        return self.mentions("optimize") and (self.calls("optimize") or self.reads_from("pragma_optimize"))
+
+    def _creates_temporary(self, words: Iterator[str]) -> bool:
+        if next(words, "") in ("TEMP", "TEMPORARY"):
+            return True
+        return self.mentions("temp") and self.target is not None and fold(self.target.schema) == "temp"
 
     def _explain(self, words: Iterator[str]) -> None:
         self.reads = True
@@ -122,7 +132,8 @@ class Statement:
             if argument in ("-", "+"):
                 argument += next(words, "")
         self.pragma = (name, argument)
-        acts = name in ACTING_PRAGMAS or (argument is not None and name not in READING_PRAGMAS)
+        sets = argument is not None and name not in READING_PRAGMAS
+        acts = sets or name in ACTING_PRAGMAS
         self.reads = not acts
         self.yields_rows = name in ANSWERING_PRAGMAS or not (acts or name in SILENT_PRAGMAS)
         self.is_local = acts and name in LOCAL_PRAGMAS
@@ -138,53 +149,44 @@ class Statement:
 
 
 def _the_only_one(sql: str) -> str:
-    """The statement in `sql`, up to its semicolon. Servers run only the first of several, and drop or half-apply the
-    rest."""
+    """The statement in `sql`, up to its semicolon.
+
+    Several are refused, because servers run only the first, and drop or half-apply the rest.
+    """
     before, _, behind = sql.partition(";")
     if not behind.strip("; \t\n\r\f"):
         return before
-    end = next(_ends(sql), len(sql))
+    from .splitter import Splitter, skip_plain_text  # it compiles long patterns, which few programs need
+
+    # Nearly all others have their semicolons in values, or a comment at the end. That needs no splitter, either.
+    end = skip_plain_text(sql)
+    if end == len(sql) or (sql[end] == ";" and not next(tokens(sql, end), "")):
+        return sql[:end]
+    begin = _first_token(sql)
+    found = Splitter().feed(sql[begin:])
+    if not found:
+        return sql
+    end = begin + len(found[0].text)
     if next(tokens(sql, end), ""):
         raise ProgrammingError("more than one statement where one was expected; nothing was run", statement=sql)
     return sql[:end]
 
 
 def statements(script: str) -> Iterator[Statement]:
-    """The statements of a script. The last one needs no semicolon."""
-    begin = 0
-    for end in _ends(script):
-        yield Statement(script[begin:end])
-        begin = end + 1
-    if next(tokens(script, begin), ""):
-        yield Statement(script[begin:])
+    """The statements of a script. The last one needs no semicolon; if it lacks more, the server will say so."""
+    from .splitter import Splitter
+
+    splitter = Splitter()
+    # The newline makes the splitter decide on the last characters, which it would otherwise hold back.
+    for found in splitter.feed(script[_first_token(script) :] + "\n"):
+        yield Statement(found.text)
+    if splitter.unfinished is not None:
+        yield Statement(splitter.unfinished.text.removesuffix("\n"))
 
 
-def _ends(sql: str) -> Iterator[int]:
-    """The places of the semicolons that end a statement."""
-    begin = 0
-    is_trigger = False
-    for token in re.finditer(_SEMICOLON, sql):
-        end = token.start()
-        if sql[end] != ";":
-            continue
-        words = tokens(sql[begin:end])
-        first = next(words, "")
-        if first:
-            if not is_trigger:
-                is_trigger = _creates_trigger(first, words)
-            elif first == "END" and not next(words, ""):
-                is_trigger = False
-            if not is_trigger:
-                yield end
-        begin = end + 1
-
-
-def _is_temporary(words: Iterator[str]) -> bool:
-    """Whether CREATE makes a temporary object. `words` are those after CREATE."""
-    if next(words, "") in ("TEMP", "TEMPORARY"):
-        return True
-    schema = next((word for word in words if word not in _BEFORE_A_NAME), "")
-    return folded_name(schema) == "temp" and next(words, "") == "."
+def _first_token(sql: str) -> int:
+    """Where the first statement begins. Unlike the splitter, SQLite's parser also skips a byte order mark."""
+    return next((begin for begin, text, is_comment in spans(sql) if not is_comment and text != ";"), len(sql))
 
 
 def _explained(words: Iterator[str]) -> str:
@@ -196,32 +198,28 @@ def _explained(words: Iterator[str]) -> str:
     return word
 
 
-def _creates_trigger(first: str, words: Iterator[str]) -> bool:
-    if first == "EXPLAIN":
-        first = _explained(words)
-    what = next(words, "")
-    if what in ("TEMP", "TEMPORARY"):
-        what = next(words, "")
-    return first == "CREATE" and what == "TRIGGER"
-
-
 def is_setting(sql: str) -> bool:
     """Whether the statement only changes a setting of the connection."""
-    return "pragma" in sql[:1000].lower() and Statement(sql).is_local
+    return next(tokens(sql), "") in ("PRAGMA", "EXPLAIN") and Statement(sql).is_local
+
+
+def _verb_and_rest(sql: str) -> tuple[str, Iterator[str]]:
+    """The verb of the main statement, and the tokens after it, which are read only when they are asked for."""
+    if first := _FIRST_WORD(sql):
+        words = tokens(sql, first.end())
+        verb = first[1].upper()
+    else:
+        words = tokens(sql)
+        verb = next(words, "")
+    if verb == "WITH":
+        verb = _verb_after_with(words)
+    return verb, words
 
 
 def _verb_after_with(words: Iterator[str]) -> str:
     """The first keyword after the common table expressions."""
     pairs = pairwise(outside_parentheses(words))
     return next((word for before, word in pairs if before == ")" and word not in ("AS", ",")), "WITH")
-
-
-def _optimizes(sql: str) -> bool:
-    """Whether the query may use optimize() of FTS4 or the table pragma_optimize, which write."""
-    if "optimize" not in sql.lower():
-        return False
-    words = ["", *map(folded_name, tokens(sql))]
-    return "pragma_optimize" in words or ("optimize", "(") in pairwise(words)
 
 
 def _has_returning(sql: str) -> bool:

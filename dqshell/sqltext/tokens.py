@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
-from itertools import pairwise
 
 from .patterns import COMMENT, QUOTED_NAME, STRING
 from .quoting import folded_name
@@ -18,6 +17,9 @@ _TOKEN = rf"""(?xsa)
       | {STRING} | {QUOTED_NAME}
       | \.?\d[\w.]* | [?:@\#$][^\x00-\#%-/:-@\[-^`{{-\x7f]*
       | ."""
+
+# A name after one of these is that of a table, a module or a type, even if a parenthesis follows.
+_NOT_BEFORE_A_CALL = frozenset(". AS EXISTS INTO JOIN REFERENCES TABLE USING VIEW".split())
 
 
 def tokens(sql: str, at: int = 0) -> Iterator[str]:
@@ -57,30 +59,59 @@ def read_tokens(sql: str) -> list[Token]:
     for begin, text, is_comment in spans(sql):
         if not is_comment:
             token = Token(text)
-            depth -= text == ")"
-            token.begin, token.depth, token.is_apart = begin, depth, begin > end
+            if text == ")":
+                depth -= 1
+            token.depth = depth
+            token.is_apart = begin > end
+            token.begin = begin
             token.end = end = begin + len(text)
-            depth += text == "("
+            if text == "(":
+                depth += 1
             found.append(token)
     return found
 
 
 def outside_parentheses(words: Iterator[str]) -> Iterator[str]:
-    """These words without those in parentheses, which stay."""
+    """The words that no parentheses enclose. The outermost parentheses themselves are among them."""
     depth = 0
     for word in words:
-        depth -= word == ")"
+        if word == ")":
+            depth -= 1
         if depth == 0:
             yield word
-        depth += word == "("
+        if word == "(":
+            depth += 1
 
 
 def called_functions(words: Iterable[str]) -> frozenset[str]:
-    """The folded names that stand before a parenthesis.
+    """The folded names of the functions that these tokens call. Keywords before a parenthesis are among them.
 
-    These are all functions that the tokens call, and also some keywords, and tables with a list of columns.
+    A table before the list of its columns is not, so `INSERT INTO changes(a)` does not call changes().
     """
-    return frozenset(folded_name(word) for word, after in pairwise(words) if after == "(")
+    upper = ["", "", *(word.upper() for word in words)]  # so that two words stand before each
+    if upper[2:4] == ["CREATE", "INDEX"] or upper[2:4] == ["CREATE", "UNIQUE"]:
+        upper = ["TABLE" if word == "ON" else word for word in upper]  # an index has no join
+    found = set()
+    opened = []  # the positions of the parentheses that are open
+    for place, word in enumerate(upper):
+        if word == "(":
+            opened.append(place)
+        elif word == ")" and opened:
+            begin = opened.pop()
+            if _is_call(upper[max(begin - 3, 0) : begin], upper[place + 1 : place + 4]):
+                found.add(folded_name(upper[begin - 1]))
+    return frozenset(found)
+
+
+def _is_call(before: list[str], after: list[str]) -> bool:
+    """Whether parentheses hold the arguments of a function, given up to three words on each side of them."""
+    *earlier, keyword, name = before
+    if not name or name.startswith("'") or keyword in _NOT_BEFORE_A_CALL:
+        return False
+    if keyword == "FROM" and earlier != ["DISTINCT"]:
+        return False
+    is_common_table = after[:2] in (["AS", "("], ["AS", "NOT"]) or after == ["AS", "MATERIALIZED", "("]
+    return not is_common_table
 
 
 def has_open_comment(sql: str) -> bool:

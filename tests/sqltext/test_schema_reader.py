@@ -32,7 +32,7 @@ def query(request):
     if request.param == "sqlite3":
         opened = closing(sqlite3.connect(":memory:"))
     else:
-        opened = Session(request.getfixturevalue("cluster").addresses, "schema-reader", create=True)
+        opened = Session(request.getfixturevalue("cluster").addresses, "seen-by-the-schema-reader", create=True)
     with opened as connection:
         run = connection.execute if request.param == "sqlite3" else connection.run
         for sql in SCHEMA:
@@ -67,14 +67,15 @@ def test_columns_and_keys(query):
     assert schema.table("missing") is None
     assert [column.name for column in schema.table("words").columns] == ["text"]
     assert schema.stored_tables()[:4] == [schema.table(name) for name in ("Users", "pairs", "down", "grants")]
-    assert schema.column_names("table")["Users"] == ["id", "name", "up"]
+    assert schema.columns("users") == users.columns
+    assert [column for _, name, column in schema.names("table") if name == "Users"] == [None, "id", "name", "up"]
 
 
 def test_indexes(query):
     schema = SchemaReader(query)
     [unique], [some] = schema.indexes("users"), schema.indexes("grants")
-    assert (unique.origin, unique.is_unique, unique.columns, unique.sql) == ("u", True, [("name", "NOCASE")], "")
-    assert (some.is_partial, some.columns, some.sql) == (True, [("a", "BINARY"), (None, "BINARY")], SCHEMA[5])
+    assert (unique.origin, unique.is_unique, unique.columns) == ("u", True, [("name", "NOCASE")])
+    assert (some.is_partial, some.columns) == (True, [("a", "BINARY"), (None, "BINARY")])
     assert unique in schema.indexes()
 
 
