@@ -10,11 +10,14 @@ from dqshell.driver import Listener, Session
 from dqshell.driver.quirks.refusals import SEVERAL_DATABASES
 from dqshell.driver.quirks.releases import KINDS, MIXES_DATABASES, Releases
 from dqshell.driver.routing import link
+from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.driver.sessions.creation import is_new
 from dqshell.errors import Outcome, ProgrammingError, Refused
 from tests.driver.nodes import Notices, leader_of, transfer
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from dqshell.sandbox.local import Sandbox
     from tests.driver.conftest import Connector
 
@@ -123,6 +126,14 @@ def test_where_it_is_not_allowed_nothing_runs_at_all(cluster: Sandbox, database:
         session.run("ROLLBACK")  # what stands behind a BEGIN does not run without it
         with Session(cluster.addresses, database, create=True) as another:
             another.run("CREATE TABLE t (a)")
+        assert count(session) == 1
+
+
+def test_a_word_in_a_name_creates_no_database(cluster: Sandbox, database: str, tmp_path: Path) -> None:
+    with Session(cluster.addresses, database, databases=Databases(str(tmp_path / "databases"))) as session:
+        with pytest.raises(ProgrammingError, match="there is no database"):
+            session.run("CREATE INDEX i ON role_bindings (a)")
+        session.run("CREATE TABLE t AS SELECT ? AS a", [1])
         assert count(session) == 1
 
 

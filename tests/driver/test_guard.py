@@ -113,6 +113,9 @@ KILLERS = [
 # Killers that the session makes harmless beforehand.
 MADE_SAFE = [
     Killer("CREATE TEMP TABLE u (a)", after=(FILL.format("u"), "DROP TABLE u"), dies=(OLD, MIDDLE)),
+    Killer(
+        f"-- {'a remark ' * 20}\nCREATE TEMP TABLE u (a)", after=(FILL.format("u"), "DROP TABLE u"), dies=(OLD, MIDDLE)
+    ),
     Killer("CREATE TABLE temp.u (a)", after=(FILL.format("u"), "DROP TABLE u"), dies=(OLD, MIDDLE)),
 ]
 
@@ -125,6 +128,7 @@ HARMLESS = [
     *("PRAGMA foreign_keys=OFF", "PRAGMA analysis_limit=9", "PRAGMA integrity_check", "PRAGMA recursive_triggers=ON"),
     *("PRAGMA no_such_pragma", "PRAGMA no_such_pragma=1", "EXPLAIN VACUUM", "SELECT * FROM sqlite_schema"),
     *("INSERT INTO t SELECT 1 FROM sqlite_master", "INSERT INTO t VALUES ('UPDATE sqlite_master SET sql=1')"),
+    *("SELECT 'pragma_optimize', 1 AS optimize", "WITH optimize(a) AS (SELECT 1) SELECT * FROM optimize"),
     *("SELECT 'RETURNING'", "EXPLAIN INSERT INTO t VALUES (1) RETURNING n", "ATTACH ':memory:' AS m", "REINDEX"),
     *("SELECT abs(-9223372036854775808)", "SELECT zeroblob(10000000)", "SELECT 'aaaaaaaaaa' LIKE '%a%a%a%a%b'"),
     *(f"SELECT {'(' * 2000}1{')' * 2000}", f"SELECT {'+'.join('1' * 20000)}", f"SELECT {','.join('1' * 2001)}"),

@@ -9,6 +9,7 @@ import pytest
 
 from dqshell.driver import Connection, Session
 from dqshell.errors import ConnectionLost, ExitCode, IntegrityError, Outcome
+from dqshell.wording import counted
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -66,8 +67,7 @@ def test_what_stays_is_told(sql: str, table: str, left: list[int], in_transactio
     assert error.outcome is (Outcome.APPLIED if left and not in_transaction else Outcome.NOT_APPLIED)
     assert error.stays is bool(left)
     assert error.exit_code is ExitCode.FAILED
-    said = f"{'1 row was' if len(left) == 1 else f'{len(left)} rows were'} changed, and this stays"
-    assert (said in error.message) is bool(left)
+    assert (f"done before: {counted(len(left), 'row')} changed" in error.message) is bool(left)
     if in_transaction:
         assert session.transaction.is_open
         assert error.message.endswith(" in the transaction") is bool(left)
@@ -110,11 +110,20 @@ def test_a_trigger_with_fail_makes_no_doubt_of_what_has_nothing_to_do_with_it(se
     assert values(session, "t") == values(session, "child") == []
 
 
+def test_a_value_or_a_column_makes_no_doubt(session: Session) -> None:
+    assert violation(session, "INSERT INTO t VALUES ('guarded'), ('guarded')").outcome is Outcome.NOT_APPLIED
+    session.run("DROP TRIGGER guard")
+    session.run("DROP TABLE failing")
+    session.run('INSERT INTO "failures are OR" VALUES (1), (2)')
+    error = violation(session, 'UPDATE "failures are OR" SET fail = 1 WHERE 0 OR fail = 2')
+    assert error.outcome is Outcome.NOT_APPLIED
+
+
 def test_an_error_that_ends_the_transaction_leaves_nothing_and_no_doubt(session: Session) -> None:
     session.run("INSERT INTO t VALUES (1)")
     session.run("BEGIN")
     error = violation(session, "INSERT OR ROLLBACK INTO t VALUES (1)")
-    assert "stays" not in error.message
+    assert (error.stays, error.partial) == (False, None)
     assert not session.transaction.is_open
 
 

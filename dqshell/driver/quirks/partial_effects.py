@@ -8,48 +8,47 @@ does not count what triggers did before the first row.
 
 from __future__ import annotations
 
-from ...errors import DatabaseError, ExitCode, Outcome, ProgrammingError
-from ...sqltext.quoting import fold, unquoted
+from ...errors import DatabaseError, Effect, Partial, ProgrammingError
+from ...sqltext.quoting import fold
 from ...sqltext.statement import BEGIN, ROLLBACK, Statement
 from ...sqltext.tokens import tokens
+from ...wording import counted
 from ..node.connection import Connection
 from .releases import OURS
 
 _SCHEMA = f"""(SELECT * FROM sqlite_schema
     UNION ALL SELECT * FROM sqlite_temp_schema WHERE name NOT GLOB '{OURS}*')"""
+# One query settles nearly all cases: the schema is read only if it has a trigger, and FAIL is mentioned somewhere.
 _LOOK = f"""SELECT changes(), EXISTS (SELECT 1 FROM {_SCHEMA} WHERE type = 'trigger'),
-    EXISTS (SELECT 1 FROM {_SCHEMA} WHERE sql LIKE '%FAIL%')"""
-_SUSPECTS = f"""SELECT type, tbl_name, sql FROM {_SCHEMA}
-    WHERE type = 'trigger' OR sql LIKE '%FAIL%' OR sql LIKE '%REFERENCES%' OR sql LIKE '%REPLACE%'"""
+    EXISTS (SELECT 1 FROM {_SCHEMA} WHERE instr(upper(sql), 'FAIL'))"""
 _FOREIGN_KEY = 787  # checked at the end of a statement, and undoes all of it, also under FAIL
-# These can trigger foreign key actions, also as a conflict clause.
-_CASCADING = frozenset(("update", "delete", "replace"))
 
 
-def tell(error: DatabaseError, statement: Statement, connection: Connection, in_transaction: bool) -> None:
-    """Add what remains to the error. `statement` must be the last one that was run on the connection."""
+def with_remains(
+    error: DatabaseError, statement: Statement, connection: Connection, in_transaction: bool
+) -> DatabaseError:
+    """The error with what remains of `statement`, which must be the last one that was run on the connection."""
     if error.code == _FOREIGN_KEY:
-        return
-    where = " in the transaction" if in_transaction else ""
+        return error
     try:
-        changed, has_triggers, has_fail = connection.query(_LOOK).fetchall()[0]
-        in_doubt = bool(has_triggers and (has_fail or "fail" in statement.sql.lower())) and _may_fail(
-            statement.sql, connection
-        )
-    except DatabaseError as reason:
-        error.message += f"; then {reason.message}"
-        changed, in_doubt = 0, not in_transaction  # a lost transaction leaves nothing
+        changed, has_triggers, mentions_fail = connection.query(_LOOK).fetchall()[0]
+        needs_schema = has_triggers and (mentions_fail or statement.mentions("fail"))
+        is_in_doubt = needs_schema and _may_have_run_triggers_under_fail(statement, connection)
+    except DatabaseError as failure:
+        error = error.amended(detail=f"then {failure.message}")
+        # A lost transaction leaves nothing.
+        return error if in_transaction else error.amended(Effect.PART_IN_DOUBT)
+    # Inside a transaction, nothing is applied before its end, so the outcome stays "not applied".
     if changed:
-        rows = "1 row was" if changed == 1 else f"{changed!r} rows were"
-        error.message += f"; before that {rows} changed, and this stays{where}"
-        error.stays = True
-        if not in_transaction:  # inside one, nothing is applied before its end
-            error.outcome = Outcome.APPLIED
-    elif in_doubt:
-        error.message += f"; whether anything that it did before stays{where}, under FAIL, nothing tells"
-        if not in_transaction:
-            error.outcome = Outcome.UNKNOWN
-            error.exit_code = ExitCode.UNKNOWN
+        rows = counted(int(changed), "row")
+        if in_transaction:
+            return error.amended(partial=Partial(f"{rows} changed in the transaction"))
+        return error.amended(Effect.APPLIED, partial=Partial(f"{rows} changed"))
+    if not is_in_doubt:
+        return error
+    if in_transaction:
+        return error.amended(detail="it is unknown whether what its triggers did stays in the transaction, under FAIL")
+    return error.amended(Effect.PART_IN_DOUBT)
 
 
 def is_open(connection: Connection) -> bool:
@@ -66,20 +65,24 @@ def is_open(connection: Connection) -> bool:
     return False
 
 
-def _may_fail(sql: str, connection: Connection) -> bool:
+def _may_have_run_triggers_under_fail(statement: Statement, connection: Connection) -> bool:
     """Whether triggers that contain FAIL, or run under it, may have been involved."""
-    schema = [(kind, fold(str(table)), str(text)) for kind, table, text in connection.query(_SUSPECTS).fetchall()]
-    named = {fold(unquoted(token)) for token in tokens(sql)}
-    tables = [text for kind, _, text in schema if kind == "table"]
-    cascades = any("REFERENCES" in tokens(text) for text in tables) and (
-        not named.isdisjoint(_CASCADING) or any(_has_conflict_clause(text, "REPLACE") for text in tables)
-    )
-    runs = any(cascades or table in named for kind, table, _ in schema if kind == "trigger")
-    return runs and any(_has_conflict_clause(text, "FAIL") for text in (sql, *[text for _, _, text in schema]))
+    from ...sqltext.definition import conflict_actions
+    from ...sqltext.schema import MAIN_AND_TEMP, SchemaReader
 
-
-def _has_conflict_clause(sql: str, how: str) -> bool:
-    """Whether the SQL contains OR FAIL, ON CONFLICT FAIL, RAISE(FAIL, or the same with another action."""
-    words = ["", "", *tokens(sql)]
-    behind = zip(words, words[1:], words[2:], strict=False)
-    return any(word == how and (one in ("OR", "CONFLICT") or (two, one) == ("RAISE", "(")) for two, one, word in behind)
+    schema = SchemaReader(lambda sql, params: connection.query(sql, params).fetchall(), MAIN_AND_TEMP)
+    found = schema.objects("table", "trigger", mentioning=("TRIGGER", "FAIL", "REFERENCES", "REPLACE"))
+    triggers = [one for one in found if one.kind == "trigger" and not one.name.startswith(OURS)]
+    tables = [one.definition for one in found if one.kind == "table"]
+    own_actions = conflict_actions(statement.sql)
+    table_actions = {action for table in tables for action in table.conflict_actions}
+    trigger_actions = {action for trigger in triggers for action in trigger.definition.conflict_actions}
+    if "FAIL" not in own_actions | table_actions | trigger_actions:
+        return False
+    target = statement.target
+    if target is None or any(fold(trigger.table) == fold(target.name) for trigger in triggers):
+        return True
+    # A foreign key action may run the triggers of any table. It needs a row that is deleted or updated, also by an
+    # upsert or by REPLACE.
+    overwrites = "REPLACE" in own_actions | table_actions or not {"UPDATE", "DELETE"}.isdisjoint(tokens(statement.sql))
+    return overwrites and any(table.has_foreign_keys for table in tables)

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-import re
+from itertools import islice
 
 from ...errors import EndangersServer
+from ...sqltext.quoting import fold, unquoted
 from ...sqltext.statement import Statement
+from ...sqltext.target import tables_read
+from ...sqltext.tokens import tokens
 from .releases import CANNOT_SHRINK, CRASHES_ON_FILES, CRASHES_ON_SETTINGS, LOSES_RETURNING, LOSES_SYNCHRONOUS, Releases
 
 # Opening a second name is enough (see MIXES_DATABASES).
@@ -61,12 +64,8 @@ _HOLDING = {
     "synchronous": ("normal", *_OFF, *_ON),
 }
 
-# Changes of SQLite's schema tables. If one leaves SQL that SQLite cannot parse, every node crashes, and crashes again
-# each time it starts (dqlite src/fsm.c).
-_CHANGES_SCHEMA = (  # compiled on first use, which takes 3 ms
-    r"(?i)\s*(?:(?:insert|replace|update)(?:\s+or\s+\w+)?(?:\s+into)?|delete\s+from)\s+"
-    r"(?:[\"'`\[]?main[\"'`\]]?\s*\.\s*)?[\"'`\[]?sqlite_(?:master|schema|dbpage)\b"
-)
+_SCHEMA_TABLES = ("sqlite_master", "sqlite_schema")
+_TEMPORARY_SCHEMA_TABLES = ("sqlite_temp_master", "sqlite_temp_schema")
 
 
 def check_database(name: str) -> None:
@@ -84,34 +83,79 @@ def check_database(name: str) -> None:
 
 def check_statement(statement: Statement, kind: Releases) -> None:
     """Refuse a statement that would crash this kind of server. Raises EndangersServer."""
-    reason, advice = "", "Leave it out."
-    if statement.returning and kind.may(LOSES_RETURNING):
-        reason = "RETURNING is refused: this server returns the rows without applying the change, and crashes at the "
-        reason += "next write"
-        advice = "Run the statement without RETURNING, then SELECT the rows; or do both inside BEGIN IMMEDIATE and "
-        advice += "COMMIT."
-    elif statement.changes_rows:
-        if _breaks_schema(statement):
-            reason = "a change of SQLite's schema tables is refused: a mistake there crashes all nodes, forever"
-            advice = "Use CREATE, ALTER and DROP."
+    if statement.changes_rows:
+        _check_change(statement, kind)
     elif statement.pragma is not None:
-        name, argument = statement.pragma
-        harmless, difference, why = _DANGEROUS.get(name, ((argument,), None, ""))
-        if argument not in harmless and (difference is None or kind.may(difference)):
-            reason = f"PRAGMA {name} is refused: {why}"
+        _check_pragma(*statement.pragma, kind)
     elif statement.verb in ("SELECT", "VALUES") and not statement.reads:
-        reason = (
-            "optimize() in a SELECT is refused: it writes while it is read from, which crashes or wedges the server"
+        raise _refusal(
+            "optimize() in a SELECT is refused: it writes while it is read from, which crashes or wedges the server",
+            "Run INSERT INTO table(table) VALUES ('optimize') instead.",
         )
-        advice = "Run INSERT INTO table(table) VALUES ('optimize') instead."
-    elif statement.verb == "ATTACH" and ":memory:" not in statement.sql and kind.may(CRASHES_ON_FILES):
-        reason = "ATTACH is refused: a write to an attached database fails on this server, or crashes it"
-        advice = "Open the other database by itself."
+    elif statement.verb == "ATTACH" and not _attaches_memory(statement) and kind.may(CRASHES_ON_FILES):
+        raise _refusal(
+            "ATTACH is refused: a write to an attached database fails on this server, or crashes it",
+            "Open the other database by itself.",
+        )
     elif statement.verb == "VACUUM" and kind.may(CANNOT_SHRINK):
-        reason = "VACUUM is refused: this server may never make a backup or a snapshot again, and then lose the cluster"
-        advice = "Leave it out: new rows use the free pages. dqlite 1.18.2 and later can do it."
-    if reason:
-        raise EndangersServer(reason, advice=f"{advice} {EndangersServer.advice}")
+        raise _refusal(
+            "VACUUM is refused: this server may never make a backup or a snapshot again, and then lose the cluster",
+            "Leave it out: new rows use the free pages. dqlite 1.18.2 and later can do it.",
+        )
+
+
+def _check_change(statement: Statement, kind: Releases) -> None:
+    if statement.returning and kind.may(LOSES_RETURNING):
+        raise _refusal(
+            "RETURNING is refused: this server returns the rows without applying the change, and crashes at the next "
+            "write",
+            "Run the statement without RETURNING, then SELECT the rows; or do both inside BEGIN IMMEDIATE and COMMIT.",
+        )
+    # If such a change leaves SQL that SQLite cannot parse, every node crashes, and crashes again each time it starts
+    # (dqlite src/fsm.c).
+    if statement.mentions("sqlite_") and _changes_schema_table(statement) and not _restores_virtual_table(statement):
+        raise _refusal(
+            "a change of SQLite's schema tables is refused: a mistake there crashes all nodes, forever",
+            "Use CREATE, ALTER and DROP.",
+        )
+
+
+def _check_pragma(name: str, argument: str | None, kind: Releases) -> None:
+    if name not in _DANGEROUS:
+        return
+    safe_arguments, concerned, why = _DANGEROUS[name]
+    if argument not in safe_arguments and (concerned is None or kind.may(concerned)):
+        raise _refusal(f"PRAGMA {name} is refused: {why}", "Leave it out.")
+
+
+def _refusal(reason: str, advice: str) -> EndangersServer:
+    return EndangersServer(reason, advice=f"{advice} {EndangersServer.advice}")
+
+
+def _changes_schema_table(statement: Statement) -> bool:
+    target = statement.target
+    return target is not None and target.may_be_in_main and target.is_named(*_SCHEMA_TABLES, "sqlite_dbpage")
+
+
+def _restores_virtual_table(statement: Statement) -> bool:
+    """Whether it inserts the definition of a virtual table, which is how SQLite's dumps restore one."""
+    if statement.verb != "INSERT":
+        return False
+    texts = (unquoted(token) for token in tokens(statement.sql) if token.startswith("'"))
+    for text in texts:
+        words = list(tokens(text))
+        if words[:3] == ["CREATE", "VIRTUAL", "TABLE"] and "USING" in words:
+            return True
+    return False
+
+
+def _attaches_memory(statement: Statement) -> bool:
+    """Whether it is ATTACH [DATABASE] ':memory:' AS name, or the same with a URI."""
+    words = [word for word in islice(tokens(statement.sql), 1, 4) if word != "DATABASE"]
+    if words[1:2] != ["AS"]:  # an expression may give any name
+        return False
+    file = unquoted(words[0])
+    return file == ":memory:" or file.startswith("file::memory:")
 
 
 def holds_anyway(statement: Statement) -> bool:
@@ -120,19 +164,23 @@ def holds_anyway(statement: Statement) -> bool:
     return statement.verb == "PRAGMA" and argument in _HOLDING.get(name, ())
 
 
-def _breaks_schema(statement: Statement) -> bool:
-    """Whether it changes the schema tables, unless SQLite's dumps restore a virtual table like this."""
-    restores = statement.verb == "INSERT" and "create virtual table" in statement.sql.lower()
-    return not restores and re.match(_CHANGES_SCHEMA, statement.sql) is not None
-
-
 def spills(statement: Statement, kind: Releases) -> bool:
     """Whether the statement may make the server write temporary data to a file, which crashes it. PRAGMA
     temp_store=MEMORY prevents that.
 
     Once something has opened the temporary database, a transaction can no longer run this PRAGMA.
     """
-    begin = statement.sql[:100].lower()
-    makes_temporary = statement.verb == "CREATE" and "temp" in begin
-    opens = (statement.verb == "PRAGMA" and "temp." in begin) or "sqlite_temp_" in statement.sql.lower()
-    return (makes_temporary or opens) and kind.may(CRASHES_ON_FILES)
+    creates = statement.makes_temporary and statement.verb == "CREATE"
+    if creates or statement.pragma_schema == "temp":
+        return kind.may(CRASHES_ON_FILES)
+    return statement.mentions("sqlite_") and kind.may(CRASHES_ON_FILES) and _uses_temporary_schema(statement)
+
+
+def _uses_temporary_schema(statement: Statement) -> bool:
+    """Whether it reads or changes the schema table of the temporary database, which opens that database."""
+    tables = list(tables_read(tokens(statement.sql)))
+    if statement.target is not None:
+        tables.append((fold(statement.target.schema), fold(statement.target.name)))
+    return any(
+        name in _TEMPORARY_SCHEMA_TABLES or (schema == "temp" and name in _SCHEMA_TABLES) for schema, name in tables
+    )

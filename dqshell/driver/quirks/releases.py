@@ -49,7 +49,10 @@ class Releases:
 
 
 def _is_before(one: str, other: str) -> bool:
-    return bool(one and other) and [*map(int, one.split("."))] < [*map(int, other.split("."))]
+    """Compare two versions. An open end of a range is neither before nor after any."""
+    if not one or not other:
+        return False
+    return [*map(int, one.split("."))] < [*map(int, other.split("."))]
 
 
 COUNTS_IN_A_BYTE = Releases("", "1.11.1")

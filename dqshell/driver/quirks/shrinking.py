@@ -5,7 +5,7 @@ checkpoint, which it makes when its WAL has 1,000 pages. No request shows either
 danger out in two cases, unless auto_vacuum is on, with which any transaction can shrink the database:
 
     never vacuumed  Each CREATE and each VACUUM counts in the schema's version, and that equals the number of objects.
-                    After our own ALTER or DROP, it is higher by a multiple of _LEAP (see driver.schema_changes).
+                    After our own ALTER or DROP, it is higher by a multiple of _LEAP (see sessions/schema_changes.py).
     1,000 pages     VACUUM writes every page that remains, and a database grows by writing pages. So there was a
                     checkpoint, unless a reader held it up. Only a leader has readers. But a follower may not have
                     come that far yet (see copies/followers.py).
@@ -92,13 +92,16 @@ class Shape(NamedTuple):
         """Why DUMP may crash a node; "" if it is safe."""
         if self.auto_vacuum:
             return "it has auto_vacuum, so any transaction may have made it smaller"
-        return "" if self.is_large or self.was_never_vacuumed else "a VACUUM may have made it smaller"
+        if self.is_large or self.was_never_vacuumed:
+            return ""
+        return "a VACUUM may have made it smaller"
 
     def cure(self, database: str) -> str:
         """The advice that makes DUMP safe."""
-        ends = "ends auto_vacuum, and " if self.auto_vacuum else ""
-        command = shell_command("dqshell", "sql", "--yes", "--", database, f"{_FIXED_SIZE}; {GROW}" if ends else GROW)
-        return (
-            f"This {ends}makes copies safe until the next VACUUM. It leaves 4 MB of free pages. Add your -C or -s:\n"
-            f"  {command}"
-        )
+        effect = "makes copies safe until the next VACUUM"
+        script = GROW
+        if self.auto_vacuum:
+            effect = f"ends auto_vacuum, and {effect}"
+            script = f"{_FIXED_SIZE}; {script}"
+        command = shell_command("dqshell", "sql", "--yes", "--", database, script)
+        return f"This {effect}. It leaves 4 MB of free pages. Add your -C or -s:\n  {command}"

@@ -20,9 +20,10 @@ from difflib import get_close_matches
 from typing import TYPE_CHECKING, Protocol
 
 from ...errors import ProgrammingError, Refused
+from ...sqltext.parameters import parameter_names
 from ...sqltext.statement import BEGIN, SAVEPOINT, Statement
-from ...sqltext.tokens import tokens
 from ...wire.messages import ServerInfo
+from ...wording import listed
 from ..node.connection import Connection, Unsent
 from ..quirks.refusals import SEVERAL_DATABASES
 from ..quirks.releases import MIXES_DATABASES
@@ -123,7 +124,7 @@ class Creation:
             transaction.succeeded(statement)
         elif statement.is_local and statement.pragma is not None:
             link.keep(statement, statement.pragma[0], transaction.is_open)
-        elif statement.verb != "DROP" or "IF" not in tokens(statement.sql):
+        elif not _drops_if_exists(statement):
             self._create(connection, statement)
             return None
         return Result(connection.address)
@@ -172,14 +173,18 @@ class Creation:
 
     def _names(self) -> str:
         """The names of known databases, in words; "" if there is none."""
-        names = (
-            [name for name in self._known.names(self._link.members) if name != self._database] if self._known else []
-        )
+        if not self._known:
+            return ""
+        names = [name for name in self._known.names(self._link.members) if name != self._database]
         if not names:
             return ""
+        known = f"Databases known here: {listed(names, _SHOWN)}."
         close = get_close_matches(self._database, names, 1)
-        shown = ", ".join(names[:_SHOWN]) + (f" and {len(names) - _SHOWN:,} more" if names[_SHOWN:] else "")
-        return (f"Did you mean {close[0]!r}? " if close else "") + f"Databases known here: {shown}."
+        return f"Did you mean {close[0]!r}? {known}" if close else known
+
+
+def _drops_if_exists(statement: Statement) -> bool:
+    return statement.verb == "DROP" and statement.target is not None and statement.target.is_conditional
 
 
 def is_new(connection: Connection) -> bool:
@@ -214,18 +219,28 @@ def _obstacle(statement: Statement, behind: Iterable[str]) -> str | None:
         except StopIteration:
             return ""
         except (ProgrammingError, sqlite3.Error, ValueError) as error:
-            return "" if str(error).startswith("no such table") else f", and this does not create it: {error}"
+            if str(error).startswith("no such table"):  # the missing database explains that
+                return ""
+            return f", and this does not create it: {error}"
     return None
 
 
 def _try(statement: Statement, trial: sqlite3.Connection) -> None:
     """Check a statement by compiling it. CREATE is run, because the next statements may need the result. Raises the
     error."""
+    import sqlite3
+
     if statement.control or statement.pragma or not statement.verb:
         return
-    explained = "" if statement.verb in ("CREATE", "EXPLAIN") else "EXPLAIN "
+    sql = statement.sql.encode("utf-8", "replace").decode()
+    if statement.verb not in ("CREATE", "EXPLAIN"):
+        sql = f"EXPLAIN {sql}"
     try:
-        trial.execute(explained + statement.sql.encode("utf-8", "replace").decode())
-    except Exception as error:
-        if "bind" not in str(error) and str(error) != "interrupted":  # values for parameters, or a long CREATE ... AS
+        trial.execute(sql)
+    except sqlite3.ProgrammingError:
+        # Python misses the values of parameters only after SQLite has compiled the statement.
+        if not parameter_names(sql):
+            raise
+    except sqlite3.OperationalError as error:
+        if str(error) != "interrupted":  # by our limit on steps, in a long CREATE ... AS
             raise

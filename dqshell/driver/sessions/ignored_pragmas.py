@@ -19,11 +19,22 @@ def without_effect(session: Session, statement: Statement) -> str:
     unconfirmed = session.reads.unconfirmed
     try:
         if name == "auto_vacuum":
-            is_set = session.run("PRAGMA auto_vacuum").fetchall() == [(_AUTO_VACUUM.get(argument or ""),)]
-            return "" if is_set else "PRAGMA auto_vacuum has no effect before the next VACUUM"
-        names = [known for (known,) in session.run("PRAGMA pragma_list").fetchall()]
-        return "" if name in names or not names else f"PRAGMA {name} has no effect: the server knows none of that name"
+            return _check_auto_vacuum(session, argument)
+        return _check_name(session, name)
     except DatabaseError:  # not the fault of the PRAGMA, which was run
         return ""
     finally:
         session.reads.unconfirmed = unconfirmed  # the user sees nothing of these answers
+
+
+def _check_auto_vacuum(session: Session, argument: str | None) -> str:
+    if session.run("PRAGMA auto_vacuum").fetchall() == [(_AUTO_VACUUM.get(argument or ""),)]:
+        return ""
+    return "PRAGMA auto_vacuum has no effect before the next VACUUM"
+
+
+def _check_name(session: Session, name: str) -> str:
+    names = [known for (known,) in session.run("PRAGMA pragma_list").fetchall()]
+    if name in names or not names:  # SQLite can be built without that list
+        return ""
+    return f"PRAGMA {name} has no effect: the server knows none of that name"

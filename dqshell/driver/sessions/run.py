@@ -459,7 +459,7 @@ class Run:
             state.transaction.ended(connected=False)
         may_stay = state.transaction.is_open if was_open else self._once is None
         if may_stay and isinstance(verdict, IntegrityError) and statement.changes_rows and not is_taken_back:
-            partial_effects.tell(verdict, statement, state.ready(), was_open)
+            verdict = partial_effects.with_remains(verdict, statement, state.ready(), was_open)
             state.drop_if_closed(error)
         return verdict
 

@@ -1,0 +1,70 @@
+"""Ask the server which other tables a DROP TABLE or a DELETE would change through their foreign keys."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from ...errors import ProgrammingError
+from ...sqltext.quoting import fold, quoted
+from ...sqltext.schema import MAIN_AND_TEMP, ForeignKey, SchemaReader
+from ...sqltext.statement import Statement
+from ...sqltext.tokens import read_tokens
+from ...wire.values import Params
+
+_ACTING = ("CASCADE", "SET NULL", "SET DEFAULT")  # the other actions make the statement fail
+
+
+class Cascades:
+    """`query` runs SQL with parameters, and returns its rows. Names are folded. All methods raise DatabaseError."""
+
+    def __init__(self, query: Callable[[str, Params], Sequence[Sequence[Any]]]) -> None:
+        self._query = query
+        self._schema = SchemaReader(query)
+
+    def of_drop(self, table: str) -> list[str]:
+        """The other tables in which something happens if this one is dropped."""
+        return self._reached(table, f"main.{quoted(table)}")
+
+    def of_delete(self, delete: Statement, params: Params) -> list[str]:
+        """The other tables in which something happens if this DELETE, which has no RETURNING, is run."""
+        assert delete.target is not None
+        words = read_tokens(delete.sql)
+        verb = next(word for word in words if word.upper() == "DELETE")
+        with_clause = delete.sql[words[0].begin : verb.begin]
+        rows = delete.sql[delete.target.begin : words[-1].end]  # a final comment would swallow what we add
+        return self._reached(fold(delete.target.name), rows, params, with_clause)
+
+    def is_like(self, copy: str, table: str) -> bool:
+        """Whether `copy` has at least half of the columns of `table`, and is not one of its children."""
+        keys = self._schema.foreign_keys_to(table)
+        # If the table refers to itself, its copy refers to it with the same columns.
+        if _referring_columns(keys, copy) - _referring_columns(keys, table):
+            return False
+        columns = self._columns(table)
+        return 2 * len(columns & self._columns(copy)) >= len(columns)
+
+    def _columns(self, table: str) -> set[str]:
+        found = SchemaReader(self._query, MAIN_AND_TEMP).columns(table)  # a copy may be temporary
+        return {fold(column.name) for column in found if not column.is_generated}
+
+    def _reached(self, table: str, rows: str, params: Params = (), with_clause: str = "") -> list[str]:
+        """The other tables that refer to some rows of `table`, with an action. `rows`: SQL to follow FROM."""
+        found = set()
+        for key in self._schema.foreign_keys_to(table):
+            if fold(key.table) == table or key.on_delete not in _ACTING or not key.fits_parent:
+                continue
+            referred = ", ".join(map(quoted, key.parent_columns))
+            children = f"SELECT {', '.join(map(quoted, key.columns))} FROM main.{quoted(key.table)}"
+            # The parent's columns stand on the left, so that their collation counts.
+            sql = f"SELECT 1 FROM (SELECT {referred} FROM {rows}) WHERE ({referred}) IN ({children}) LIMIT 1"
+            try:
+                if self._query(with_clause + sql, params):
+                    found.add(key.table)
+            except ProgrammingError:  # the table is missing, or the statement is wrong; the server will say so
+                continue
+        return sorted(found)
+
+
+def _referring_columns(keys: Sequence[ForeignKey], table: str) -> set[str]:
+    return {fold(column) for key in keys if fold(key.table) == table for column in key.columns}
