@@ -7,9 +7,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from ..errors import Refused
-from ..sqltext.quoting import fold, unquoted
 from ..sqltext.statement import Statement
-from ..sqltext.tokens import read_tokens
+from ..sqltext.tokens import tokens
 from .kine import is_kine
 
 if TYPE_CHECKING:
@@ -46,25 +45,20 @@ LOCKS = Danger(
     "dqshell kube delete, dqshell kube undelete and dqshell kube restore hold the lock only for a moment.",
 )
 
-_BEFORE_NAME = frozenset("FROM INTO TABLE OR ROLLBACK ABORT REPLACE FAIL IGNORE IF EXISTS".split())
-
 
 def unnoticed(statement: Statement) -> Danger | None:
     """The danger of a statement that removes or rewrites rows of a table called kine, or None."""
-    words = [token for token in read_tokens(statement.sql) if not token.depth]
-    upper = [word.upper() for word in words]
-    if statement.verb not in ("DELETE", "UPDATE", "DROP", "ALTER", "REPLACE", "INSERT") or statement.verb not in upper:
+    if not statement.mentions("kine"):
         return None
-    place = upper.index(statement.verb) + 1
-    if statement.verb == "INSERT" and upper[place : place + 2] != ["OR", "REPLACE"] and "UPDATE" not in upper:
+    target = statement.target
+    if target is None or target.kind != "table" or not target.is_named("kine"):
         return None
-    while place < len(words) and upper[place] in _BEFORE_NAME:
-        place += 1
-    if upper[place + 1 : place + 2] == ["."]:
-        place += 2
-    if place >= len(words) or fold(unquoted(words[place])) != "kine":
-        return None
-    return DELETES if statement.verb in ("DELETE", "DROP") else REWRITES
+    if statement.verb in ("DELETE", "DROP"):
+        return DELETES
+    if statement.verb in ("UPDATE", "ALTER") or target.on_conflict == "REPLACE":
+        return REWRITES
+    is_upsert = statement.verb == "INSERT" and "UPDATE" in tokens(statement.sql)  # the word is reserved
+    return REWRITES if is_upsert else None
 
 
 def check_undo(changes: Iterable[Change]) -> None:

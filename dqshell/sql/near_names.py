@@ -6,10 +6,9 @@ import re
 from difflib import get_close_matches
 
 from ..driver import Session
-from ..render.literals import identifier
-from ..sqltext.quoting import fold, unquoted
+from ..sqltext.quoting import fold, folded_name
 from ..sqltext.tokens import tokens
-from .schema import ask
+from .schema import schema_if_readable
 
 _MISSING = re.compile(
     r"(?:no such (table)|no such column|table .* has no column named):? \"?(?:.*\.)?([^\"]+?)(?:\" - .*)?"
@@ -24,14 +23,20 @@ def meant(message: str, sql: str, session: Session) -> str:
     # A read would fix the snapshot of a transaction that has only begun, and its first write could then fail.
     if missing is None or transaction.is_lost or (transaction.is_open and not transaction.may_have_written):
         return ""
-    names = _first(session, "SELECT name FROM sqlite_master WHERE type IN ('table', 'view')")
-    if not missing[1]:
-        words = {fold(unquoted(word)) for word in tokens(sql)}
-        tables = [name for name in names if fold(name) in words][:_MOST_TABLES]
-        names = [str(row[1]) for name in tables for row in ask(session, f"PRAGMA table_info({identifier(name)})") or ()]
-    by_folded = {fold(name): name for name in names if fold(name) != fold(missing[2])}
-    return next((by_folded[name] for name in get_close_matches(fold(missing[2]), by_folded, 1, 0.7)), "")
+    is_table, wanted = missing[1], fold(missing[2])
+    names = _table_names(session) if is_table else _column_names(session, sql)
+    by_folded = {fold(name): name for name in names if fold(name) != wanted}
+    near = get_close_matches(wanted, by_folded, 1, 0.7)
+    return by_folded[near[0]] if near else ""
 
 
-def _first(session: Session, sql: str) -> list[str]:
-    return [str(row[0]) for row in ask(session, sql) or ()]
+def _table_names(session: Session) -> list[str]:
+    return [name for kind, name, _ in schema_if_readable(session).names() if kind in ("table", "view")]
+
+
+def _column_names(session: Session, sql: str) -> list[str]:
+    """The columns of the tables that the statement may name."""
+    words = set(map(folded_name, tokens(sql)))
+    tables = [name for name in _table_names(session) if fold(name) in words][:_MOST_TABLES]
+    schema = schema_if_readable(session)
+    return [column.name for table in tables for column in schema.columns(table)]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
+from ..sqltext.patterns import NO_CODE
 from ..sqltext.splitter import SplitStatement, UnreadableScript
 
 _IMPORT = "Create the tables manually, export their rows ({}), and run dqshell import {}."
@@ -63,29 +64,48 @@ class Origin:
 
         Raises UnreadableScript if they are for another database, and SQLite would store other values.
         """
-        may_differ = b"`" in piece and (b"\\" in piece or b"0x" in piece)
-        if self._is_ours or not (may_differ or self._product or not self._has_begun):
-            return
-        if not self._has_begun and not self._product and not any(mark in piece for mark in _MARKS):
-            self._has_begun = not piece.isspace()
+        if not self._needs_a_look(piece):
             return
         text = piece.decode("utf-8", "replace")
         statements = [item for item in items if isinstance(item, SplitStatement)]
         is_first = not self._has_begun
         if is_first:
-            begin = re.match(_LEADING, text).end()  # type: ignore[union-attr]  # always matches
-            self._product = self._product or _found(_HEADERS, text[:begin])
-            text = text[begin:]
-            self._size += begin
-            self._has_begun = text != "" or self._size > _LONGEST
+            text = self._read_header(text)
             self._is_ours = any(re.match(_SQLITE, statement.text) for statement in statements)
         if self._is_ours:
             return
         if self._product and re.search(_CODE[self._product], text, re.MULTILINE | re.IGNORECASE):
-            raise _foreign(self._product, statements[0].line if statements else 1, is_first)
+            line = statements[0].line if statements else 1
+            raise _foreign(self._product, line, is_first)
         for statement in statements:
-            if (is_first and re.match(_MYSQL, statement.text)) or _has_escapes(statement.text):
+            if (is_first and _is_of_mysql(statement.text)) or _has_escapes(statement.text):
                 raise _foreign("MySQL", statement.line, is_first)
+
+    def _needs_a_look(self, piece: bytes) -> bool:
+        """A quick test, which nearly all pieces of a script for SQLite fail. It notes if the script has begun."""
+        if self._is_ours:
+            return False
+        if self._product:
+            return True
+        if self._has_begun:
+            return b"`" in piece and (b"\\" in piece or b"0x" in piece)  # see _has_escapes
+        if any(mark in piece for mark in _MARKS):
+            return True
+        self._has_begun = not piece.isspace()
+        return False
+
+    def _read_header(self, text: str) -> str:
+        """Look for a product in the comments at the beginning. Returns the text after them."""
+        end = re.match(_LEADING, text).end()  # type: ignore[union-attr]  # always matches
+        self._product = self._product or _found(_HEADERS, text[:end])
+        self._size += end
+        self._has_begun = end < len(text) or self._size > _LONGEST
+        return text[end:]
+
+
+def _is_of_mysql(sql: str) -> bool:
+    # The first match only saves time. What stands in a comment or a value, like ") ENGINE=", tells nothing.
+    return bool(re.match(_MYSQL, sql) and re.match(_MYSQL, re.sub(NO_CODE, " ", sql)))
 
 
 def _has_escapes(sql: str) -> bool:
@@ -93,7 +113,10 @@ def _has_escapes(sql: str) -> bool:
     if not re.match(_INSERT, sql):
         return False
     escapes = set(re.findall(r"\\(.)", sql, re.DOTALL))
-    return escapes <= _ESCAPES if escapes else bool(re.search(r"[(,]\s*0x\w\w", "".join(sql.split("'")[::2])))
+    if escapes:
+        return escapes <= _ESCAPES
+    without_texts = "".join(sql.split("'")[::2])
+    return re.search(r"[(,]\s*0x\w\w", without_texts) is not None  # a blob for MySQL, an integer for SQLite
 
 
 def _foreign(product: str, line: int, is_first: bool) -> UnreadableScript:
@@ -109,4 +132,6 @@ def _found(signs: dict[str, str], text: str) -> str:
 def advice_for(script: str) -> str | None:
     """Advice for a failed script that begins like this; None if it may be for SQLite."""
     product = _found(_HEADERS, re.match(_LEADING, script)[0]) or _found(_SIGNS, script)  # type: ignore[index]
-    return f"This is a script for {product}, which has a different SQL. {_ADVICE[product]}" if product else None
+    if product:
+        return f"This is a script for {product}, which has a different SQL. {_ADVICE[product]}"
+    return None

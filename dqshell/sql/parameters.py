@@ -16,13 +16,14 @@ from ..sqltext.parameters import parameter_names
 from ..sqltext.patterns import CLOSED_STRING
 from ..sqltext.quoting import text_literal
 from ..sqltext.splitter import IncompleteStatement
+from ..sqltext.statement import Statement
+from ..sqltext.tokens import tokens
+from ..wording import listed, plural
 from .script import DotCommand, Script
 
 _NUMBER = re.compile(r"[+-]?(?:(?:0|[1-9][0-9]*)(\.[0-9]*)?|(\.[0-9]+))([eE][+-]?[0-9]+)?")
 _BLOB = re.compile(r"[xX]'((?:[0-9a-fA-F]{2})*)'")
 _TEXT = re.compile(CLOSED_STRING)
-# EXPLAIN works without values, and a server has a better message for anything else, such as MySQL's SET @a = 1.
-_ABOUT_ROWS = re.compile(r"(?i)(?:SELECT|VALUES|INSERT|REPLACE|UPDATE|DELETE|WITH|CREATE\b[^(]*\bTABLE\b[^(]*\bAS)\b")
 _SIGNS = ":@$?"
 _SHOWN = 3  # names in a message
 
@@ -73,12 +74,15 @@ class Parameters:
     def of(self, sql: str) -> Sequence[Value]:
         """The values for a statement. Raises NoValue if one is missing. Only statements about rows need any."""
         numbered = _numbered(sql)
-        # For each parameter, the name under which its value is stored, or "". A number may have no parameter.
-        found = {name: next((key for key in (name, name[1:]) if key in self._values), "") for name in numbered if name}
+        found = {name: self._key_of(name) for name in numbered if name}  # a number may have no parameter
         self._used.update(found.values())
-        if not all(found.values()) and _ABOUT_ROWS.match(sql):
+        if not all(found.values()) and _is_about_rows(sql):
             raise self._no_value([name for name, key in found.items() if not key], sql)
         return [self._values.get(found.get(name, "")) for name in numbered]
+
+    def _key_of(self, name: str) -> str:
+        """The name under which the value of a parameter is stored, with or without its sign; "" if it has none."""
+        return next((key for key in (name, name[1:]) if key in self._values), "")
 
     def check(self, texts: Iterable[str]) -> None:
         """Check the statements of a command line before the first one is run. Raises NoValue.
@@ -91,14 +95,26 @@ class Parameters:
             self.of(sql)
 
     def _no_value(self, missing: Sequence[str], sql: str) -> NoValue:
-        message = f"{_listed(missing)} {'has' if len(missing) == 1 else 'have'} no value"
+        message = f"{listed(missing, _SHOWN)} {plural(len(missing), 'has', 'have')} no value"
         if unused := sorted(self._values.keys() - self._used, key=_with_sign):
-            message += f", and {_listed(unused)} {'is' if len(unused) == 1 else 'are'} not used"
-        # Without its sign, a name fits all signs; a shell would replace "$name".
-        first = missing[0] if missing[0][1:].isdecimal() and missing[0][0] != "?" else missing[0].lstrip(_SIGNS)
-        error = NoValue(message, advice=f"Use --param {first}=VALUE, or .parameter set.")
-        error.statement = sql
-        return error
+            message += f", and {listed(unused, _SHOWN)} {plural(len(unused), 'is', 'are')} not used"
+        # Without its sign, a name fits all signs; a shell would replace "$name". But a bare number stands for "?1".
+        first = missing[0]
+        if first[0] == "?" or not first[1:].isdecimal():
+            first = first.lstrip(_SIGNS)
+        return NoValue(message, statement=sql, advice=f"Use --param {first}=VALUE, or .parameter set.")
+
+
+def _is_about_rows(sql: str) -> bool:
+    """Whether a statement needs the values of its parameters.
+
+    EXPLAIN works without them, and a server has a better message for anything else, such as MySQL's SET @a = 1.
+    """
+    statement = Statement(sql)
+    target = statement.target
+    if statement.verb == "CREATE" and target is not None and target.kind == "table":
+        return next(tokens(sql, target.end), "") == "AS"
+    return statement.changes_rows or statement.verb in ("SELECT", "VALUES", "WITH")
 
 
 def _statements(texts: Iterable[str]) -> Iterator[str]:
@@ -121,20 +137,20 @@ def _numbered(sql: str) -> list[str]:
 
 
 def _with_sign(name: str) -> str:
-    return name if name[0] in _SIGNS else f"{'?' if name.isdecimal() else ':'}{name}"
-
-
-def _listed(found: Sequence[str]) -> str:
-    """Names for a message, which stays short."""
-    more = len(found) - _SHOWN
-    return f"{', '.join(found[:_SHOWN])} and {more:,} more" if more > 0 else " and ".join(found)
+    if name[0] in _SIGNS:
+        return name
+    return f"?{name}" if name.isdecimal() else f":{name}"
 
 
 def argument(text: str) -> Value:
     """The value of an argument: a number if SQLite writes it exactly so, 'text' and x'blob' as in SQL, or this text."""
     _, value = literal(text)
-    is_other = isinstance(value, (int, float)) and _as_literal(value + 0) != text  # SQLite writes -0.0 as 0.0
-    return text if value is None or is_other or text != text.strip() else value
+    if value is None or text != text.strip():
+        return text
+    # Adding 0 turns -0.0 into 0.0, which is how SQLite writes it.
+    if isinstance(value, (int, float)) and _as_literal(value + 0) != text:
+        return text
+    return value
 
 
 def literal(text: str) -> tuple[bool, Value]:
@@ -142,14 +158,23 @@ def literal(text: str) -> tuple[bool, Value]:
     code. A number that SQLite cannot store remains a text."""
     word = text.strip()
     if number := _NUMBER.fullmatch(word):
-        if any(number.groups()):
-            return True, text if isinf(float(word)) else float(word)
-        return True, int(word) if len(word) < 21 and -(2**63) <= int(word) < 2**63 else text
+        value = _number(word, is_real=any(number.groups()))
+        return True, text if value is None else value
     if _TEXT.fullmatch(word):
         return True, word[1:-1].replace("''", "'")
     if blob := _BLOB.fullmatch(word):
         return True, bytes.fromhex(blob[1])
     return word.upper() == "NULL", None
+
+
+def _number(word: str, is_real: bool) -> int | float | None:
+    """The value of a numeric literal; None if it is too large for SQLite."""
+    if is_real:
+        return None if isinf(float(word)) else float(word)
+    # The length comes first, because Python refuses to convert thousands of digits.
+    if len(word) < 21 and -(2**63) <= int(word) < 2**63:
+        return int(word)
+    return None
 
 
 def _as_literal(value: Value) -> str:
@@ -158,4 +183,6 @@ def _as_literal(value: Value) -> str:
         return text_literal(value)
     if isinstance(value, bytes):
         return f"X'{value.hex().upper()}'"
-    return "NULL" if value is None else real_text(value) if isinstance(value, float) else str(value)
+    if isinstance(value, float):
+        return real_text(value)
+    return "NULL" if value is None else str(value)

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from ..driver import Session, Value
 from ..sqltext.quoting import quoted
-from .schema import ask
+from .reading import ask
 
 _LARGE = 100_000  # rows; while an old server scans them, it answers nobody, and may lose the leadership
 
@@ -22,17 +22,31 @@ def _below(parent: Value, before: str, rows: Sequence[Sequence[Value]]) -> Itera
     children = [row for row in rows if row[1] == parent]
     for place, (id, _, _, detail) in enumerate(children):
         is_last = place == len(children) - 1
-        yield f"{before}{'`' if is_last else '|'}--{detail!s}"
+        branch, below_branch = ("`--", "   ") if is_last else ("|--", "|  ")
+        yield f"{before}{branch}{detail!s}"
         if id != parent:
-            yield from _below(id, before + ("   " if is_last else "|  "), rows)
+            yield from _below(id, before + below_branch, rows)
 
 
 def explained(session: Session, sql: str, params: Sequence[Value]) -> Iterator[str]:
     """The plan of a statement; nothing if it has none. Newer servers explain only statements that read."""
     rows = ask(session, f"EXPLAIN QUERY PLAN {sql}", params)
-    for line in tree(rows) if rows else ():
-        scan = re.match(r"\W*SCAN (?:TABLE )?(\S+)$", line)  # the line is longer if the scan uses an index
-        # A fast guess at the number of rows. An alias or a view has none, nor has a table without a rowid.
-        found = ask(session, f"SELECT max(rowid) FROM {quoted(scan[1])}") if scan else None
-        size = found[0][0] if found else 0
-        yield f"{line}  <-- all of {size:,} rows" if isinstance(size, int) and size >= _LARGE else line
+    if not rows:
+        return
+    for line in tree(rows):
+        size = _rows_scanned(session, line)
+        if size >= _LARGE:
+            yield f"{line}  <-- all of {size:,} rows"
+        else:
+            yield line
+
+
+def _rows_scanned(session: Session, line: str) -> int:
+    """A fast guess at the size of the table that a line of a plan scans; 0 if it scans none, or there is no guess."""
+    scan = re.match(r"\W*SCAN (?:TABLE )?(\S+)$", line)  # the line is longer if the scan uses an index
+    if scan is None:
+        return 0
+    found = ask(session, f"SELECT max(rowid) FROM {quoted(scan[1])}")  # fails for an alias, a view or WITHOUT ROWID
+    if found and isinstance(found[0][0], int):
+        return found[0][0]
+    return 0

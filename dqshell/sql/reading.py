@@ -7,7 +7,7 @@ from contextlib import contextmanager, suppress
 from typing import Any
 
 from ..driver import Session, Value
-from ..errors import Error, Interrupted
+from ..errors import DatabaseError, Error, Interrupted
 from ..system.interrupts import note
 
 _SAVEPOINT = "dqshell_reading"
@@ -26,6 +26,16 @@ def one_moment(session: Session) -> Iterator[None]:
                 session.run(f"RELEASE {_SAVEPOINT}")
             elif session.transaction.is_lost and is_ours:
                 session.run("ROLLBACK")
+
+
+def ask(session: Session, sql: str, params: Sequence[Value] = ()) -> Sequence[Sequence[Value]] | None:
+    """The rows of a query of our own; None if the server refuses it. Raises Error if the connection is lost."""
+    try:
+        return session.run(sql, params).fetchall()
+    except DatabaseError as error:
+        if not error.survives:
+            raise
+        return None
 
 
 def ask_aside(session: Session, sql: str, params: Sequence[Value] = ()) -> list[Any]:

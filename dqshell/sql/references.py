@@ -4,50 +4,24 @@ from __future__ import annotations
 
 import re
 from collections import Counter, defaultdict, deque
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from ..driver import Session
 from ..errors import InterfaceError, ProgrammingError
 from ..sqltext.quoting import fold, quoted, text_literal
+from ..sqltext.schema import ForeignKey, Table
 from .reading import one_moment
+from .schema import schema_of
 
 _AT_ONCE = 400  # rows whose references are looked for in one query
+_MOST_SCANS = 16  # of a table; they take about as long as to fetch all its references
 _SURVIVES = ("SET NULL", "SET DEFAULT")
+_SCAN = r"SCAN (?:TABLE .* AS )?(?:child|parent)\b"  # in a query plan
 
-_TABLES = "(SELECT name FROM main.sqlite_master WHERE type = 'table' AND rootpage) AS t"
-_COLUMNS = f"""SELECT t.name, c.name, c.pk, EXISTS (SELECT 1 FROM pragma_index_info(t.name, 'main'))
-    FROM {_TABLES}, pragma_table_xinfo(t.name, 'main') AS c"""
-_KEYS = f"""SELECT t.name, k.id, k."table", k."from", k."to", k.on_delete
-    FROM {_TABLES}, pragma_foreign_key_list(t.name, 'main') AS k"""
-_COLLATIONS = f"""SELECT t.name, c.name, c.coll FROM {_TABLES}, pragma_index_list(t.name, 'main') AS i,
-    pragma_index_xinfo(i.name, 'main') AS c WHERE i."unique" AND c."key" AND c.name NOT NULL AND c.coll <> 'BINARY'"""
-
-
-@dataclass(frozen=True)
-class _Table:
-    """`key`: the columns of the primary key. `identity`: those that tell its rows apart, as SQL."""
-
-    name: str
-    columns: tuple[str, ...]
-    key: tuple[str, ...]
-    identity: tuple[str, ...]
-
-    @property
-    def sql(self) -> str:
-        return f"main.{quoted(self.name)}"
-
-
-@dataclass(frozen=True)
-class ForeignKey:
-    """The `columns` of `table` refer to the `keys` of `parent`."""
-
-    table: str
-    columns: tuple[str, ...]
-    parent: str
-    keys: tuple[str, ...]
-    on_delete: str
+Identity = str
+"""The values that tell a row from the others of its table, as SQL."""
 
 
 @dataclass(frozen=True)
@@ -69,103 +43,164 @@ def references(session: Session, table: str, key: Sequence[str]) -> list[Referri
 
 
 class _Search:
+    """A breadth-first search from one row, along the foreign keys that refer to its table."""
+
     def __init__(self, session: Session) -> None:
         self._session = session
-        self._tables = self._read_tables()
-        self._to = self._read_keys()
-        self._collations = {(table, fold(column)): name for table, column, name in self._ask(_COLLATIONS)}
-
-    def _read_tables(self) -> dict[str, _Table]:
-        found = defaultdict(list)
-        for table, *column in self._ask(_COLUMNS):
-            found[table].append(column)
-        tables = {}
-        for table, columns in found.items():
-            names = tuple(name for name, _, _ in columns)
-            key = tuple(name for name, place, _ in sorted(columns, key=lambda column: column[1]) if place)
-            rowids = [word for word in ("rowid", "_rowid_", "oid") if word not in map(fold, names)]
-            identity = tuple(map(quoted, key or names)) if columns[0][2] or not rowids else (rowids[0],)
-            tables[fold(table)] = _Table(table, names, key, identity)
-        return tables
-
-    def _read_keys(self) -> dict[str, list[ForeignKey]]:
-        """The foreign keys, by the table that they refer to."""
-        found = defaultdict(list)
-        for table, number, name, column, key, action in self._ask(_KEYS):
-            found[table, number, name, action].append((column, key))
-        keys = defaultdict(list)
-        for (table, _, name, action), pairs in found.items():
-            parent = self._tables.get(fold(name))
-            columns, named = zip(*pairs, strict=True)
-            if parent is not None and len(to := parent.key if None in named else named) == len(columns):
-                keys[parent.name].append(ForeignKey(table, columns, parent.name, to, action))
-        return keys
+        schema = schema_of(session)
+        self._tables = {fold(table.name): table for table in schema.stored_tables()}
+        self._keys_to: dict[str, list[ForeignKey]] = defaultdict(list)
+        for key in schema.foreign_keys():
+            parent = self._tables.get(fold(key.parent))
+            if parent is not None and key.fits_parent:
+                self._keys_to[parent.name].append(key._replace(parent=parent.name))
+        # A foreign key compares as the unique index of its parent does.
+        self._collations = {
+            (index.table, fold(column)): collation
+            for index in schema.indexes()
+            for column, collation in index.columns
+            if index.is_unique and column is not None and collation != "BINARY"
+        }
+        self._finders: dict[ForeignKey, _ChildFinder] = {}
 
     def run(self, name: str, key: Sequence[str]) -> list[ReferringRows]:
         table = self._tables.get(fold(name.removeprefix("main.")))
         if table is None:
             raise ProgrammingError(f"there is no table {name}")
-        first = self._identities(table, _condition(table, key))
+        sql = f"SELECT {_identity(table, 'start')} FROM {_named(table, 'start')} WHERE {_condition(table, key)}"
+        first = [str(row) for (row,) in self._session.run(sql).fetchall()]
         if not first:
             raise ProgrammingError(f"{table.name} has no row with {' '.join(key)}")
         counts: Counter[tuple[ForeignKey, bool]] = Counter()
-        seen = defaultdict(set, {table.name: set(first)})
-        waiting = deque([(table, first, True)])
+        seen = defaultdict(set, {table.name: set(first)})  # references may form a circle
+        waiting = deque([(table.name, first, True)])
         while waiting:
             parent, rows, is_direct = waiting.popleft()
-            for foreign in self._to[parent.name]:
-                child = self._tables[fold(foreign.table)]
-                count, found = self._referring(foreign, parent, child, rows)
+            for foreign in self._keys_to[parent]:
+                count, children = self._finder(foreign).find(rows)
                 counts[foreign, is_direct] += count
-                if new := [row for row in found if row not in seen[child.name]]:
-                    seen[child.name].update(new)
-                    waiting.append((child, new, False))
+                if new := [row for row in children if row not in seen[foreign.table]]:
+                    seen[foreign.table].update(new)
+                    waiting.append((foreign.table, new, False))
         return [ReferringRows(foreign, is_direct, rows) for (foreign, is_direct), rows in counts.items() if rows]
 
-    def _referring(self, key: ForeignKey, parent: _Table, child: _Table, rows: list[str]) -> tuple[int, list[str]]:
+    def _finder(self, key: ForeignKey) -> _ChildFinder:
+        if key not in self._finders:
+            collations = [self._collations.get((key.parent, fold(to)), "BINARY") for to in key.parent_columns]
+            is_followed = bool(self._keys_to[key.table]) and key.on_delete not in _SURVIVES
+            parent, child = self._tables[fold(key.parent)], self._tables[fold(key.table)]
+            self._finders[key] = _ChildFinder(self._session, key, parent, child, collations, is_followed)
+        return self._finders[key]
+
+
+class _ChildFinder:
+    """Finds the rows that refer to others by one foreign key. Unless they are followed, it only counts them.
+
+    It asks for the children of a few parents at a time. Without an index, each such query scans a whole table, and the
+    time would grow with the square of its size. So if the queries become many and are scans, it fetches all references
+    of this key once, and answers from memory.
+    """
+
+    def __init__(
+        self, session: Session, key: ForeignKey, parent: Table, child: Table, collations: list[str], is_followed: bool
+    ) -> None:
+        self._session = session
+        self._parent = parent
+        self._child = child
+        self._is_followed = is_followed
+        self._parent_columns = [f"parent.{quoted(column)}" for column in key.parent_columns]
+        self._child_columns = [
+            f"child.{quoted(column)} COLLATE {quoted(collation)}"
+            for column, collation in zip(key.columns, collations, strict=True)
+        ]
+        self._queries = 0
+        self._fetched: dict[Identity, list[Identity]] | None = None  # the children of each parent
+
+    def find(self, parents: Sequence[Identity]) -> tuple[int, list[Identity]]:
         """How many rows refer to these, and which, if they are to be followed."""
-        columns = ", ".join(
-            f"{quoted(column)} COLLATE {quoted(self._collations.get((parent.name, fold(to)), 'BINARY'))}"
-            for column, to in zip(key.columns, key.keys, strict=True)
-        )
-        keys = f"SELECT {', '.join(f'p.{quoted(to)}' for to in key.keys)} FROM {parent.sql} AS p"
-        is_followed = bool(self._to[child.name]) and key.on_delete not in _SURVIVES
-        count, found = 0, []
-        for begin in range(0, len(rows), _AT_ONCE):
-            some = ",".join(f"({row})" for row in rows[begin : begin + _AT_ONCE])
-            where = f"({columns}) IN ({keys} WHERE ({', '.join(parent.identity)}) IN (VALUES {some}))"
-            if is_followed:
-                found += self._identities(child, where)
+        count = 0
+        children: list[Identity] = []
+        for begin in range(0, len(parents), _AT_ONCE):
+            some = parents[begin : begin + _AT_ONCE]
+            self._queries += 1
+            if self._queries == _MOST_SCANS and self._would_scan(some):
+                self._fetched = self._fetch_all()
+            if self._fetched is not None:
+                children += [child for parent in some for child in self._fetched.get(parent, ())]
+            elif self._is_followed:
+                children += [child for (child,) in self._rows(self._query(_identity(self._child, "child"), some))]
             else:
-                count += self._ask(f"SELECT count(*) FROM {child.sql} WHERE {where}")[0][0]
-        return count + len(found), found
+                count += sum(number for (number,) in self._rows(self._query("count(*)", some)))
+        count += len(children)
+        if not self._is_followed:  # `_fetched` has only placeholders for them
+            return count, []
+        return count, children
 
-    def _identities(self, table: _Table, where: str) -> list[str]:
-        """The identity of each row that matches, as SQL."""
-        literals = " || ',' || ".join(f"quote({column})" for column in table.identity)
-        return [row for (row,) in self._ask(f"SELECT {literals} AS _ FROM {table.sql} WHERE {where}")]
+    def _query(self, selected: str, parents: Sequence[Identity]) -> str:
+        values = ",".join(f"({parent})" for parent in parents)
+        identity = ", ".join(f"parent.{quoted(name)}" for name in _identifying_columns(self._parent))
+        is_one_of_them = f"({identity}) IN (VALUES {values})"
+        keys = f"SELECT {', '.join(self._parent_columns)} FROM {_named(self._parent, 'parent')} WHERE {is_one_of_them}"
+        refers = f"({', '.join(self._child_columns)}) IN ({keys})"
+        return f"SELECT {selected} FROM {_named(self._child, 'child')} WHERE {refers}"
 
-    def _ask(self, sql: str) -> list[Any]:
-        return self._session.run(sql).fetchall()
+    def _would_scan(self, parents: Sequence[Identity]) -> bool:
+        """Only the server can tell, because types and collations also decide whether an index is used."""
+        plan = list(self._rows(f"EXPLAIN QUERY PLAN {self._query('1', parents)}"))
+        return any(re.match(_SCAN, step) for *_, step in plan)
+
+    def _fetch_all(self) -> dict[Identity, list[Identity]]:
+        # The first comparison is that of `_query`. With the plus, the second takes the type of the parent's column, as
+        # the foreign key itself does, so it can always use the parent's index. CROSS JOIN fixes the order of the loops.
+        pairs = zip(self._child_columns, self._parent_columns, strict=True)
+        refers = " AND ".join(f"{child} = {parent} AND {parent} = +{child}" for child, parent in pairs)
+        parent_identity = _identity(self._parent, "parent")
+        child_identity = _identity(self._child, "child") if self._is_followed else "'' AS _"
+        tables = f"{_named(self._child, 'child')} CROSS JOIN {_named(self._parent, 'parent')}"
+        found = defaultdict(list)
+        sql = f"SELECT {parent_identity}, {child_identity} FROM {tables} ON {refers}"
+        for parent, child in self._rows(sql):
+            found[parent].append(child)
+        return found
+
+    def _rows(self, sql: str) -> Iterator[Any]:
+        for page in self._session.run(sql).pages:
+            yield from page
 
 
-def _condition(table: _Table, words: Sequence[str]) -> str:
+def _named(table: Table, alias: str) -> str:
+    return f"main.{quoted(table.name)} AS {alias}"
+
+
+def _identifying_columns(table: Table) -> Sequence[str]:
+    """The columns that tell the rows of a table apart."""
+    return table.rowid_names[:1] or table.primary_key or [column.name for column in table.columns]
+
+
+def _identity(table: Table, alias: str) -> str:
+    """A result column with the Identity."""
+    return " || ',' || ".join(f"quote({alias}.{quoted(name)})" for name in _identifying_columns(table)) + " AS _"
+
+
+def _condition(table: Table, words: Sequence[str]) -> str:
     """The SQL that finds the row. Raises InterfaceError."""
-    known = {fold(column) for column in table.columns}
+    known = {fold(column.name) for column in table.columns}
     pairs = [word.split("=", 1) for word in words]
     if pairs and all(len(pair) == 2 and fold(pair[0]) in known for pair in pairs):
         return " AND ".join(_equals(quoted(column), value) for column, value in pairs)
-    key = tuple(map(quoted, table.key)) or table.identity
+    key = table.primary_key or _identifying_columns(table)
     if len(words) != len(key):
         raise InterfaceError(
-            f"the key of {table.name} is ({', '.join(table.key or key)})",
+            f"the key of {table.name} is ({', '.join(key)})",
             advice="Give a value for each of these columns, or find the row by others: COLUMN=VALUE.",
         )
-    return " AND ".join(map(_equals, key, words))
+    return " AND ".join(map(_equals, map(quoted, key), words))
 
 
 def _equals(column: str, word: str) -> str:
     """A word has no type. It is a text; or else a number or a blob, if it is spelled like one."""
     is_literal = re.fullmatch(r"-?[0-9]+(\.[0-9]+)?|[xX]'([0-9a-fA-F]{2})*'", word)
-    other = f" OR (typeof({column}) <> 'text' AND {column} = {word})" if is_literal else ""
-    return f"({column} = {text_literal(word)}{other})"
+    as_text = f"{column} = {text_literal(word)}"
+    if is_literal:
+        return f"({as_text} OR (typeof({column}) <> 'text' AND {column} = {word}))"
+    return as_text

@@ -11,6 +11,7 @@ from ..sqltext.patterns import CLOSED_STRING, NO_CODE
 from ..sqltext.quoting import text_literal
 from ..sqltext.splitter import IncompleteStatement, SplitStatement, Splitter, UnreadableScript
 from ..sqltext.statement import Statement
+from ..sqltext.tokens import tokens
 from ..system.interrupts import look
 from . import script_file
 
@@ -59,8 +60,9 @@ class Script:
             look()  # there may be no statement for a long time
             items: list[Item] = []
             unreadable = None
+            completed = self.feed(piece) if isinstance(piece, str) else self.feed_bytes(piece)
             try:
-                for item in self.feed(piece) if isinstance(piece, str) else self.feed_bytes(piece):
+                for item in completed:
                     items.append(item)  # noqa: PERF402  # also those in front of what is unreadable
             except UnreadableScript as error:
                 unreadable = error
@@ -74,8 +76,9 @@ class Script:
             if unreadable is not None:
                 raise unreadable
         last = self.finish()
-        # A single line without a newline is normal.
-        if last and last[0].line > 1 and piece[-1:] not in ("\n", b"\n") and not Statement(last[0].text).reads:
+        ends_within_line = piece[-1:] not in ("\n", b"\n")
+        # A single line without a newline is normal, and a query that is cut off does no harm.
+        if last and ends_within_line and last[0].line > 1 and not Statement(last[0].text).reads:
             raise IncompleteStatement(
                 "the input ends in the middle of a line, so its last statement may be cut off",
                 last[0].line,
@@ -90,12 +93,13 @@ class Script:
 
         Raises UnreadableScript if something is too long.
         """
-        within, self._within = self._within, not text.endswith("\n")
+        first_line = text.find("\n") if self._within else 0  # the rest of a line is no command
+        self._within = not text.endswith("\n")
         begin = 0
-        for place, end in _commands(text, 0 if not within else text.find("\n")):
+        for place, end in _commands(text, first_line):
             yield from self._split(text[begin:place])
             begin = place
-            if self._splitter.begun or self._splitter.open:
+            if self.is_open:  # the line is part of a statement or comment
                 continue
             line = self._splitter.line
             command = text[place:end]
@@ -109,11 +113,17 @@ class Script:
         yield from self._split(text[begin:])
 
     def _split(self, text: str) -> Iterator[SplitStatement]:
-        is_within = bool(self._splitter.begun)
+        was_begun = self._splitter.begun
         found = self._splitter.feed(text)
-        for statement in found if _UNISTR in text else found[:is_within]:
-            statement.text = without_unistr(statement.text)
-        self._pending = 0 if found or not self._splitter.begun else self._pending + len(text)
+        if _UNISTR in text:
+            for statement in found:
+                statement.text = without_unistr(statement.text)
+        elif was_begun and found:  # an earlier piece of the first statement may have a call
+            found[0].text = without_unistr(found[0].text)
+        if self._splitter.begun and not found:
+            self._pending += len(text)
+        else:
+            self._pending = 0
         yield from found
         if self._pending > MAX_STATEMENT:
             raise UnreadableScript(
@@ -187,19 +197,31 @@ _ESCAPE = r"\\(?:(\\)|\+([0-9A-Fa-f]{6})|u?([0-9A-Fa-f]{4})|U([0-9A-Fa-f]{8})|)"
 
 def without_unistr(sql: str) -> str:
     """The statement with texts in place of calls. A query is not changed, because its columns are named after them."""
-    if _UNISTR not in sql or re.match(r"(?i)SELECT\b|VALUES\b|WITH\b|EXPLAIN\b", sql):
+    if _UNISTR not in sql or _is_query(sql):
         return sql
     return re.sub(_CALL, _text_of, sql)
+
+
+def _is_query(sql: str) -> bool:
+    verb = next(tokens(sql), "")
+    if verb == "WITH":
+        verb = Statement(sql).verb
+    return verb in ("SELECT", "VALUES", "EXPLAIN")
+
+
+def _character(escape: re.Match[str]) -> str:
+    """What a match of _ESCAPE stands for. Raises ValueError."""
+    if escape[1]:
+        return "\\"
+    return chr(int(escape[escape.lastindex or 0], 16))  # without digits, int() fails on the backslash
 
 
 def _text_of(call: re.Match[str]) -> str:
     if call[1] is None:
         return call[0]
     try:
-        text = re.sub(
-            _ESCAPE, lambda code: code[1] or chr(int(code[code.lastindex or 0], 16)), call[1][1:-1].replace("''", "'")
-        )
-        text.encode()
+        text = re.sub(_ESCAPE, _character, call[1][1:-1].replace("''", "'"))
+        text.encode()  # fails for half of a surrogate pair
     except ValueError:  # the escape is not valid, which the server reports
         return call[0]
     if "\0" not in text:

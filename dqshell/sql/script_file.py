@@ -98,11 +98,14 @@ def has_ended(file: BinaryIO | Iterable[bytes]) -> bool:
 def in_utf8(read: Callable[[], bytes]) -> Iterator[bytes]:
     """The data of a script, converted from UTF-16 or UTF-32 if necessary. `read` returns b"" at the end."""
     head = read()
+    # A byte order mark has up to four bytes. But do not wait for more after a line, which may have been typed.
     while 0 < len(head) < 4 and b"\n" not in head and (more := read()):
         head += more
-    data = chain((head,), iter(read, b"")) if head else iter(())
+    data: Iterator[bytes] = chain((head,), iter(read, b"")) if head else iter(())
     encoding = wide_encoding(head)
-    return _with_newlines(_decoded(data, encoding) if encoding else data)
+    if encoding:
+        data = _decoded(data, encoding)
+    return _with_newlines(data)
 
 
 def wide_encoding(head: bytes) -> str:
@@ -110,8 +113,10 @@ def wide_encoding(head: bytes) -> str:
     for mark, encoding in _MARKS:
         if head.startswith(mark):
             return encoding  # this variant removes the mark
-    for encoding, zeros, others in ("utf-16-le", head[1::2], head[::2]), ("utf-16-be", head[::2], head[1::2]):
-        if zeros.count(0) > max(len(head) // 3, 10 * others.count(0)):
+    # SQL is mostly ASCII, so in UTF-16 nearly each character has a zero byte, and always on the same side.
+    even, odd = head[::2].count(0), head[1::2].count(0)
+    for encoding, zeros, others in ("utf-16-le", odd, even), ("utf-16-be", even, odd):
+        if zeros > max(len(head) // 3, 10 * others):
             return encoding
     return ""
 
@@ -155,4 +160,6 @@ def _with_newlines(data: Iterator[bytes]) -> Iterator[bytes]:
 
 def _with_newline(token: re.Match[bytes]) -> bytes:
     text = token[0]
-    return text if text[:1] in b"'\"`[" else text.replace(b"\r\n", b"\n").replace(b"\r", b"\n")
+    if text[:1] in b"'\"`[":
+        return text
+    return text.replace(b"\r\n", b"\n").replace(b"\r", b"\n")

@@ -73,23 +73,30 @@ def plan(ask: Ask) -> list[SnapshotQuery]:
 def sizes_from(results: Sequence[list[Any]]) -> Sizes:
     """Read the results of these queries."""
     [(pages, free, page_size)], objects, *measured = results
-    parts, gain = [], free
+    parts = []
+    gain = free
     for (name, kind, table, is_index), figures in zip(objects, chain(*measured), strict=True):
         used, leaves, inner, cells, in_leaves, unused = map(int, figures)
         room = page_size - _PAGE_HEADER
         needed = _leaves_needed(in_leaves, room * leaves - unused, room)
         saved = max(leaves - needed, 0)
-        gain += saved + inner * saved // max(leaves, 1)
+        gain += saved + inner * saved // max(leaves, 1)  # the inner pages shrink in proportion
         # The inner pages of an index have entries, too. A table WITHOUT ROWID is stored as an index.
-        parts.append(TableSize(name, kind, table, cells if is_index else in_leaves, used))
+        rows = cells if is_index else in_leaves
+        parts.append(TableSize(name, kind, table, rows, used))
     return Sizes(pages, free, page_size, sorted(parts, key=lambda part: (-part.pages, part.name)), gain)
 
 
 def _names(name: str) -> str:
     """What dbstat calls the object, in SQL. Older versions have another name for the schema."""
-    return "'sqlite_schema', 'sqlite_master'" if name == "sqlite_schema" else text_literal(name)
+    if name == "sqlite_schema":
+        return "'sqlite_schema', 'sqlite_master'"
+    return text_literal(name)
 
 
 def _leaves_needed(cells: int, size: int, room: int) -> int:
     """How many pages with so much `room` hold cells of this total `size`, if all are alike."""
-    return ceil(cells / max(room * cells // size, 1)) if cells else 1
+    if not cells:
+        return 1
+    in_a_page = max(room * cells // size, 1)
+    return ceil(cells / in_a_page)

@@ -1,13 +1,16 @@
 """Time and memory for inputs of twice and ten times the size:  ./dev bench growth
 
 Each input is of a kind that tempts a program to start over again and again. Ten times the size must take no more than
-about ten times the CPU time; with the square, it would be a hundred.
+about ten times the CPU time; with the square, it would be a hundred. Where the server does the work, the time on the
+clock counts instead. It exits with 1 if one of these latter cases misses its goal.
 """
 
 import json
+import sys
 import tempfile
 from pathlib import Path
 
+from dqshell.driver import Session
 from tests.bench import big
 from tests.storage.build import Home
 
@@ -71,20 +74,74 @@ CASES = (
 )
 
 
-def main():
+def references_without_an_index(address, path, count):
+    """One row has `count` children. Each of these has one child, and so has that."""
+    with Session([address], path.name, create=True) as session:
+        session.run("CREATE TABLE t0(id INTEGER PRIMARY KEY)")
+        session.run("INSERT INTO t0 VALUES (1)")
+        for level in 1, 2, 3:
+            session.run(f"CREATE TABLE t{level}(id INTEGER PRIMARY KEY, up INTEGER REFERENCES t{level - 1})")
+            numbers = f"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT {count})"
+            session.run(f"{numbers} INSERT INTO t{level} SELECT i, {1 if level == 1 else 'i'} FROM n")
+    return [big.PROGRAM, "-s", address, path.name, ".references t0 1"]
+
+
+def dump_with_dates(address, path, count, declared="DATETIME"):
+    tables = (
+        f"CREATE TABLE t{number}(id INTEGER PRIMARY KEY, at {declared});\n"
+        f"INSERT INTO t{number} VALUES(1,'2024-01-31 10:00:00');\n"
+        for number in range(count)
+    )
+    file = written(path, ["PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n", *tables, "COMMIT;\n"])
+    return [big.PROGRAM, "-q", "--yes", "-s", address, path.name, "--read", file]
+
+
+# What prepares the command, and the smallest size.
+SERVER_CASES = ((references_without_an_index, 20_000), (dump_with_dates, 30))
+MOST_GROWTH = 15  # for ten times the size; the clock is noisier than CPU time
+MOST_FOR_DATES = 2  # times the time for TEXT, at 300 tables
+
+
+def show(size, make, figures):
+    print(f"{size:7,} {make.__name__.replace('_', ' '):28}{figures}", flush=True)
+
+
+def measure_client(address, directory):
     growths = []
+    for make, size, code in CASES:
+        runs = []
+        for count in size, 2 * size, 10 * size:
+            words = make(Path(directory, f"{make.__name__}{count}"), count)
+            check = f'env "$@" 2>&1; [ $? = {code} ]'
+            runs.append(big.Run(["sh", "-c", check, "sh", f"DQSHELL_SERVERS={address}", *words]))
+        show(size, make, "".join(f"{run.cpu:7.2f} s {run.memory:3.0f} MiB" for run in runs))
+        growths.append(runs[-1].cpu / runs[0].cpu)
+    return growths
+
+
+def measure_with_server(address, directory):
+    """The growth of each case, and the time of the largest dump with DATETIME over that with TEXT."""
+    growths = []
+    largest = {}
+    for make, size in SERVER_CASES:
+        counts = size, 2 * size, 10 * size
+        runs = [big.Run(make(address, Path(directory, f"{make.__name__}{count}"), count)) for count in counts]
+        show(size, make, "".join(f"{run.wall:7.2f} s {run.memory:3.0f} MiB" for run in runs))
+        growths.append(runs[-1].wall / runs[0].wall)
+        largest[make] = counts[-1], runs[-1].wall
+    tables, with_dates = largest[dump_with_dates]
+    with_texts = big.Run(dump_with_dates(address, Path(directory, "dump_with_texts"), tables, "TEXT")).wall
+    print(f"a dump of {tables} tables: {with_dates:.2f} s with DATETIME, {with_texts:.2f} s with TEXT")
+    return growths, with_dates / with_texts
+
+
+def main():
     with big.big_table(1) as address, tempfile.TemporaryDirectory() as directory:
-        for make, size, code in CASES:
-            runs = []
-            for count in size, 2 * size, 10 * size:
-                words = make(Path(directory, f"{make.__name__}{count}"), count)
-                check = f'env "$@" 2>&1; [ $? = {code} ]'
-                runs.append(big.Run(["sh", "-c", check, "sh", f"DQSHELL_SERVERS={address}", *words]))
-            figures = "".join(f"{run.cpu:7.2f} s {run.memory:3.0f} MiB" for run in runs)
-            print(f"{size:7,} {make.__name__.replace('_', ' '):24}{figures}", flush=True)
-            growths.append(runs[-1].cpu / runs[0].cpu)
-    print(f"ten times the size: at most {max(growths):.1f} times the time")
+        of_client = measure_client(address, directory)
+        with_server, for_dates = measure_with_server(address, directory)
+    print(f"ten times the size: at most {max(*of_client, *with_server):.1f} times the time")
+    return 1 if max(with_server) > MOST_GROWTH or for_dates > MOST_FOR_DATES else 0
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

@@ -12,6 +12,8 @@ import pytest
 
 from dqshell.commands.data import measuring
 from dqshell.copies import dump
+from dqshell.driver import Session
+from dqshell.sql.references import references
 from tests.cli.program import within
 from tests.conftest import server_version
 from tests.driver.nodes import leader_of
@@ -115,6 +117,30 @@ def test_references_are_the_rows_that_a_delete_would_touch(run, database) -> Non
     }
     assert run("-f", "json", database, ".references PROJECT name=Web").stdout == done.stdout
     assert run(database, '.references disk "it\'s 7" 7').stdout == "part|s, h|disk|yes|1|CASCADE\n"
+
+
+@pytest.mark.parametrize(
+    ("key", "up", "options"), [("INTEGER", "", ""), ("TEXT COLLATE NOCASE", "INTEGER", "WITHOUT ROWID")]
+)
+def test_a_table_is_scanned_only_a_few_times_for_references(key, up, options, cluster, database, monkeypatch) -> None:
+    length = 200
+    with Session(cluster.addresses, database, create=True) as session:
+        session.run(f"CREATE TABLE chain(id {key} PRIMARY KEY, up {up} REFERENCES chain) {options}")
+        session.run("CREATE TABLE leaf(of REFERENCES chain)")
+        links = ", ".join(f"({number + 1}, {number})" for number in range(1, length))
+        session.run(f"INSERT INTO chain VALUES (1, NULL), {links}")
+        session.run("INSERT INTO leaf SELECT id FROM chain UNION ALL SELECT id FROM chain")
+        sent = []
+        send = session.run
+        monkeypatch.setattr(session, "run", lambda sql, *params: sent.append(sql) or send(sql, *params))
+        found = references(session, "chain", ["11"])
+    assert {(one.key.table, one.is_direct): one.rows for one in found} == {
+        ("chain", True): 1,
+        ("leaf", True): 2,
+        ("chain", False): length - 12,
+        ("leaf", False): 2 * (length - 11),
+    }
+    assert len(sent) < 50
 
 
 def test_a_row_without_references_or_a_wrong_key_is_explained(run, database) -> None:

@@ -37,6 +37,7 @@ def _sql(live: Running, *words: str, stdin: str = "") -> Finished:
         ("INSERT INTO kine(name) VALUES ('UPDATE')", None),
         ("DELETE FROM saved WHERE id IN (SELECT id FROM kine)", None),
         ("CREATE TABLE saved AS SELECT * FROM kine", None),
+        ("CREATE TABLE kine(id)", None),
         ("DELETE", None),
     ],
 )

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.errors import ProgrammingError
-from dqshell.sql.schema import Description, relations
+from dqshell.sql.description import Description, relations
 
 if TYPE_CHECKING:
     from tests.memory import Shell
@@ -86,6 +86,12 @@ def test_views_and_tables_of_sqlite(tables: Shell) -> None:
     assert described(tables, "lost").facts["Broken"] == ["no such table: main.gone"]
     tables.run("CREATE TEMP TABLE short (a CHECK (a > 1));\n")
     assert described(tables, "short").facts == {"Check constraints": ["CHECK (a > 1)"]}
+
+
+def test_a_column_called_begin_does_not_cut_a_trigger_off(shell: Shell) -> None:
+    event = "moved AFTER UPDATE OF begin ON spans WHEN new.begin > 0"
+    shell.run(f"CREATE TABLE spans (begin);\nCREATE TRIGGER {event} BEGIN SELECT 1; END;\n")
+    assert described(shell, "spans").facts == {"Triggers": [event]}
 
 
 def test_names_and_patterns(tables: Shell) -> None:

@@ -30,10 +30,14 @@ if TYPE_CHECKING:
         ('UPDATE OR IGNORE "us""ers" SET a = 1', "table", 'us"ers'),
         ("DROP TABLE IF EXISTS users", "table", "users"),
         ("DROP VIEW main.v", "view", "v"),
+        ("DELETE FROM ignore", "table", "ignore"),
+        ("UPDATE fail SET a = 1", "table", "fail"),
     ],
 )
 def test_what_is_affected_as_a_whole_is_seen(sql: str, kind: str, name: str) -> None:
-    assert affected(Statement(sql)) == (kind, name)
+    target = affected(Statement(sql))
+    assert target is not None
+    assert (target.kind, target.name) == (kind, name)
 
 
 @pytest.mark.parametrize(

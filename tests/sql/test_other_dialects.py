@@ -38,6 +38,12 @@ def test_mysql_is_recognized(script: bytes) -> None:
     assert "mysqldump --tab" in str(caught.value.advice)
 
 
+@pytest.mark.parametrize("column", [b"a DEFAULT ') ENGINE=x'", b"a /* was: ) ENGINE=InnoDB */"])
+def test_a_value_or_a_comment_is_no_sign_of_mysql(column: bytes) -> None:
+    script = b"CREATE TABLE t (%s);\n" % column
+    assert [len(items) for _, items in Script().read([script])] == [1, 0]
+
+
 def test_a_late_row_of_mysql_ends_the_script() -> None:
     with pytest.raises(UnreadableScript, match="is for MySQL") as caught:
         check(b"INSERT INTO `t` VALUES (1,'a');\n", ROW)

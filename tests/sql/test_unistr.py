@@ -33,6 +33,13 @@ def test_a_query_keeps_the_names_of_its_columns() -> None:
     assert without_unistr("SELECT unistr('a')") == "SELECT unistr('a')"
 
 
+def test_a_with_does_not_make_a_query() -> None:
+    query = "WITH x AS (SELECT unistr('a')) SELECT * FROM x"
+    insert = "WITH x AS (SELECT {}) INSERT INTO t SELECT * FROM x"
+    assert without_unistr(query) == query
+    assert without_unistr(insert.format("unistr('a')")) == insert.format("'a'")
+
+
 def test_a_call_may_arrive_in_two_pieces() -> None:
     script = Script()
     found = [item.text for text in ("INSERT INTO t VALUES(uni", r"str('\u000a'));") for item in script.feed(text)]

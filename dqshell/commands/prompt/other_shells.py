@@ -6,7 +6,7 @@ import re
 
 from ...errors import InterfaceError
 from ...render.literals import identifier
-from ...sql.schema import COLUMNS, Description, relations
+from ...sql.description import COLUMNS, Description, relations
 from ...sqltext.patterns import CLOSED_STRING
 from ...sqltext.quoting import text_literal
 from ...system.shell_command import shell_command

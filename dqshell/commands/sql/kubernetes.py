@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
+from itertools import pairwise
 from typing import TYPE_CHECKING
 
 from ...driver import Session, Value
 from ...errors import Error, ReadCutOff
 from ...output.console import Console
+from ...sqltext.quoting import fold, folded_name
 from ...sqltext.statement import BEGIN, Statement
+from ...sqltext.target import DEFINING_VERBS
+from ...sqltext.tokens import tokens
 
 if TYPE_CHECKING:
     from ...kube.guards import Danger
@@ -17,9 +21,6 @@ if TYPE_CHECKING:
 Page = Sequence[tuple[Value, ...]]
 
 _USUAL_DATABASE = "k8s"
-_KINE = re.compile(r"\bkine\b", re.IGNORECASE)
-_LOCKS = re.compile(r"\b(IMMEDIATE|EXCLUSIVE)\b", re.IGNORECASE)
-_HEAD = 2000  # characters in which a statement names the table that it changes
 _FOR_PEOPLE = ("auto", "table", "box", "column", "line", "list")  # modes
 
 
@@ -51,7 +52,7 @@ def _warn(console: Console, dangers: Sequence[Danger]) -> bool:
 
 def warn_of_import(console: Console, session: Session, table: str) -> None:
     """An import writes in transactions. Raises Error."""
-    if (session.database == _USUAL_DATABASE or _KINE.fullmatch(table)) and is_kubernetes(session):
+    if (session.database == _USUAL_DATABASE or fold(table) == "kine") and is_kubernetes(session):
         from ...kube.guards import LOCKS
 
         _warn(console, [LOCKS])
@@ -72,38 +73,59 @@ class Guard:
     def check(self, statement: Statement, session: Session, is_typed: bool, is_in_one_transaction: bool) -> bool:
         """Call it before a statement that may write. Returns whether the user was asked. Raises Error."""
         transaction = session.transaction
-        self._was_warned &= transaction.is_open
+        if not transaction.is_open:
+            self._was_warned = False
         if session.readonly or transaction.is_lost:
             return False
-        names_kine = _KINE.search(statement.sql, 0, _HEAD) is not None
-        locks = statement.control == BEGIN and _LOCKS.search(statement.sql) is not None
-        is_known = self._known is not None and self._known[0] is session
-        if not is_known and (names_kine or locks or session.database == _USUAL_DATABASE):
-            self._look(statement, session)
-        known = self._known
-        if names_kine and statement.verb in ("CREATE", "DROP", "ALTER"):
-            self._known = None
-        if known != (session, True):
+        locks_in_advance = statement.control == BEGIN and statement.takes_write_lock
+        if not self._is_kubernetes(statement, session, locks_in_advance):
             return False
-        from ...kube import guards
-
-        warnings = [guards.unnoticed(statement)] if names_kine else []
-        writes = statement.writes
-        if (locks or (writes and (transaction.is_open or is_in_one_transaction))) and not self._was_warned:
-            warnings.append(guards.LOCKS)
-        new = [one for one in warnings if one is not None and (is_typed or one.what not in self._told)]
+        holds_lock = statement.takes_write_lock and (locks_in_advance or transaction.is_open or is_in_one_transaction)
+        dangers = self._dangers(statement, holds_lock)
+        new = [one for one in dangers if is_typed or one.what not in self._told]
         asks = _warn(self._console, new)
         self._told.update(one.what for one in new)
-        self._was_warned |= guards.LOCKS in warnings
+        if holds_lock:
+            self._was_warned = True
         return asks
+
+    def _is_kubernetes(self, statement: Statement, session: Session, locks_in_advance: bool) -> bool:
+        """Whether the database is Kubernetes'. It is asked only if there is a reason to think so."""
+        is_known = self._known is not None and self._known[0] is session
+        if not is_known and (locks_in_advance or session.database == _USUAL_DATABASE or _uses_kine(statement)):
+            self._look(statement, session)
+        known = self._known
+        if statement.verb in DEFINING_VERBS and statement.mentions("kine"):
+            self._known = None  # the table may come or go, so ask again when it matters
+        return known == (session, True)
+
+    def _dangers(self, statement: Statement, holds_lock: bool) -> list[Danger]:
+        from ...kube import guards
+
+        dangers = []
+        if unnoticed := guards.unnoticed(statement):
+            dangers.append(unnoticed)
+        if holds_lock and not self._was_warned:
+            dangers.append(guards.LOCKS)
+        return dangers
 
     def _look(self, statement: Statement, session: Session) -> None:
         try:
             self._known = session, is_kubernetes(session)
         except Error as error:
             if not (error.survives or isinstance(error, ReadCutOff)):  # otherwise, the statement finds out for itself
-                error.statement = statement.sql
-                raise
+                raise error.amended(statement=statement.sql) from None
+
+
+def _uses_kine(statement: Statement) -> bool:
+    """Whether a statement reads, changes or defines a table called kine."""
+    # These two tests only save time: a long INSERT is not read token by token because a value says "kinetic".
+    if not statement.mentions("kine") or not re.search(r"(?i)\bkine\b", statement.sql):
+        return False
+    target = statement.target
+    if target is not None and target.kind in ("index", "trigger"):
+        return ("on", "kine") in pairwise(map(folded_name, tokens(statement.sql)))
+    return (target is not None and target.is_named("kine")) or statement.reads_from("kine")
 
 
 def labels(statement: Statement, console: Console) -> Callable[[Page], Page] | None:
@@ -111,8 +133,13 @@ def labels(statement: Statement, console: Console) -> Callable[[Page], Page] | N
     settings = console.settings
     if not console.is_for_a_person or settings.mode not in _FOR_PEOPLE or settings.blobs or settings.quote:
         return None
-    if not _KINE.search(statement.sql):
+    if not _uses_kine(statement):
         return None
     from ...kube.values import label
 
-    return lambda page: [tuple(label(one) or one if isinstance(one, bytes) else one for one in row) for row in page]
+    def labelled(value: Value) -> Value:
+        if isinstance(value, bytes):
+            return label(value) or value
+        return value
+
+    return lambda page: [tuple(map(labelled, row)) for row in page]

@@ -1,0 +1,157 @@
+"""Describe a table or view for people, as `\\d` does: columns, indexes, constraints, triggers and references."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from difflib import get_close_matches
+from fnmatch import fnmatchcase
+
+from ..driver import Session
+from ..errors import DatabaseError, ProgrammingError
+from ..render.literals import identifier
+from ..sqltext.definition import Definition, after_keyword, in_parentheses
+from ..sqltext.quoting import fold
+from ..sqltext.schema import MAIN_AND_TEMP, Column, ForeignKey, Index, SchemaObject, Table
+from ..sqltext.target import CHANGING_VERBS, target_of
+from ..sqltext.tokens import Token, read_tokens
+from .schema import schema_of
+
+COLUMNS = ("column", "type", "nullable", "default")
+
+_VERBS_IN_TRIGGERS = CHANGING_VERBS | {"SELECT", "VALUES", "WITH"}
+
+
+class Relation:
+    """A table or view. `schema`: main or temp. `kind`: "table", "view" or "virtual table"."""
+
+    def __init__(self, found: SchemaObject) -> None:
+        self.schema = found.schema
+        self.name = found.name
+        self.sql = found.sql
+        self.kind = "virtual table" if found.is_virtual else found.kind
+
+
+def relations(session: Session, pattern: str) -> list[Relation]:
+    """The tables and views with this name, or whose names match it, if it contains `*` or `?`.
+
+    Raises ProgrammingError if there are none, with a similar name.
+    """
+    where = MAIN_AND_TEMP if session.temporary.are_there else "main"
+    known = sorted(schema_of(session, where).objects("table", "view"), key=lambda one: (one.name, one.schema))
+    known.append(SchemaObject("table", "sqlite_schema", "sqlite_schema", 1, ""))  # it does not list itself
+    if set("*?") & set(pattern):
+        wildcards = fold(pattern).replace("[", "[[]")
+        found = [one for one in known if one.sql and fnmatchcase(fold(one.name), wildcards)]
+    else:
+        found = [one for one in known if fold(one.name) == fold(pattern)]
+    if found:
+        return [Relation(one) for one in found]
+    names = {fold(one.name): one.name for one in known}
+    near = get_close_matches(fold(pattern), names, 1)
+    advice = f"Did you mean {names[near[0]]}?" if near else None
+    raise ProgrammingError(f"no such table: {pattern}", advice=advice)
+
+
+class Description:
+    """`columns`: a row of COLUMNS for each. `facts`: titles with lines."""
+
+    def __init__(self, session: Session, relation: Relation) -> None:
+        schema = schema_of(session, relation.schema)
+        is_ordinary = relation.kind == "table"
+        # A table is described part by part. Anything else is shown as it was written.
+        if is_ordinary:
+            definition, verbatim = Definition(relation.sql), []
+        else:
+            definition, verbatim = Definition(""), relation.sql.splitlines()
+        broken = []
+        try:
+            table = schema.table(relation.name)
+        except DatabaseError as error:
+            if is_ordinary or not error.survives:
+                raise
+            table = None
+            broken.append(error.message)  # a view of something that does not exist
+        belongings = sorted(schema.objects("index", "trigger", table=relation.name), key=lambda one: one.name)
+        # Reversed, the keys of a table are in the order of their declaration.
+        own_keys = schema.foreign_keys(relation.name)[::-1]
+        referring = schema.foreign_keys_to(relation.name)[::-1]
+        referring.sort(key=lambda key: key.table)
+        self.columns = [_column(table, column, definition) for column in table.columns] if table else []
+        facts = {
+            "Broken": broken,
+            "Indexes": list(_indexes(table, schema.indexes(relation.name), belongings)),
+            "Check constraints": [check for part in definition.parts for check in _checks(part)],
+            "Foreign keys": [_foreign_key(key) for key in own_keys],
+            "Referenced by": [f"{identifier(key.table)} {_foreign_key(key)}" for key in referring],
+            "Triggers": [_event(one.sql) for one in belongings if one.kind == "trigger"],
+            "Options": _text(definition.options).splitlines(),
+            "Definition": verbatim,
+        }
+        self.facts = {title: lines for title, lines in facts.items() if lines}
+
+
+def _column(table: Table, column: Column, definition: Definition) -> tuple[str, str, str, str]:
+    words = definition.column(fold(column.name))
+    declared = column.type
+    if collation := after_keyword("COLLATE", words):
+        declared = f"{declared} COLLATE {collation[0]}".lstrip()
+    default = column.default or ""
+    if expression := after_keyword("AS", words):
+        default = f"generated as {_text(in_parentheses(expression))}"
+    is_rowid = table.is_keyed_by_rowid and column.key_position  # a NULL becomes the next free number
+    nullable = "not null" if column.is_not_null or is_rowid else ""
+    return column.name, declared, nullable, default
+
+
+def _indexes(table: Table | None, indexes: Sequence[Index], objects: Sequence[SchemaObject]) -> Iterator[str]:
+    if table is not None and table.primary_key:
+        yield f"PRIMARY KEY {_list(table.primary_key)}"
+    statements = {one.name: one.sql for one in objects if one.kind == "index"}
+    for index in indexes:
+        if sql := statements.get(index.name):  # it also has expressions, the order, and the condition
+            words = read_tokens(sql)
+            indexed = _text(words[words.index(Token("(")) :])
+            unique = "UNIQUE " if index.is_unique else ""
+            yield f"{identifier(index.name)} {unique}{indexed}"
+        elif index.origin == "u":
+            yield f"UNIQUE {_list(str(name) for name, _ in index.columns)}"
+
+
+def _foreign_key(key: ForeignKey) -> str:
+    text = f"FOREIGN KEY {_list(key.columns)} REFERENCES {identifier(key.parent)}"
+    if not key.is_implicit:
+        text += _list(key.parent_columns)
+    for event, action in ("UPDATE", key.on_update), ("DELETE", key.on_delete):
+        if action != "NO ACTION":
+            text += f" ON {event} {action}"
+    return text
+
+
+def _event(sql: str) -> str:
+    """A trigger from its name up to its statements."""
+    target = target_of(sql, "CREATE")
+    assert target is not None  # SQLite has parsed it
+    words = read_tokens(sql[target.begin :])
+    for place in range(1, len(words) - 1):
+        # BEGIN is no reserved word, so a column may have that name. The keyword stands before a verb.
+        if words[place].upper() == "BEGIN" and words[place + 1].upper() in _VERBS_IN_TRIGGERS:
+            return _text(words[:place])
+    return _text(words)
+
+
+def _checks(part: Sequence[Token]) -> Iterator[str]:
+    for place, word in enumerate(part):
+        if word.upper() != "CHECK":
+            continue
+        check = f"CHECK {_text(in_parentheses(part[place + 1 :]))}"
+        has_name = place > 1 and part[place - 2].upper() == "CONSTRAINT"
+        yield f"{part[place - 1]} {check}" if has_name else check
+
+
+def _text(words: Iterable[Token]) -> str:
+    """Write tokens on one line, without comments."""
+    return "".join(f" {token}" if token.is_apart else token for token in words).strip()
+
+
+def _list(names: Iterable[str]) -> str:
+    return f"({', '.join(map(identifier, names))})"
