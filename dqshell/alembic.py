@@ -19,6 +19,7 @@ from sqlalchemy.dialects.sqlite.base import SQLiteDialect
 from .driver.sessions.foreign_keys import turns_on
 from .errors import ProgrammingError
 from .sqltext.quoting import quoted
+from .sqltext.schema import SchemaReader
 from .sqltext.statement import Statement
 from .wording import counted
 
@@ -82,7 +83,8 @@ class _Orphans:
         cursor: Any = connection.connection.cursor()
         if cursor.connection.session.transaction.is_lost:
             return  # the commit reports that
-        for (table,) in cursor.execute("SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage").fetchall():
+        schema = SchemaReader(lambda sql, params: cursor.execute(sql, params).fetchall())
+        for table in dict.fromkeys(key.table for key in schema.foreign_keys()):
             try:
                 parents = Counter(row[2] for row in cursor.execute(f"PRAGMA foreign_key_check({quoted(table)})"))
             except ProgrammingError:  # a foreign key does not fit its parent yet

@@ -15,7 +15,8 @@ from ..driver import Connection
 from ..driver.quirks.shrinking import when_unlocked
 from ..driver.sessions.snapshot_reads import Frozen, SnapshotQuery
 from ..errors import Error, ProgrammingError
-from ..sqltext.quoting import fold, quoted
+from ..sqltext.quoting import quoted
+from ..sqltext.schema import SchemaObject, SchemaReader, Table
 from ..system.interrupts import look
 from ..wire.rows import Rows
 from ..wire.values import Params
@@ -30,8 +31,6 @@ _SIZE = SnapshotQuery("SELECT * FROM pragma_page_count, pragma_page_size", 2)
 
 _SETTINGS = ("encoding", "page_size", "auto_vacuum", "user_version", "application_id", "schema_version")
 _ALL_SETTINGS = SnapshotQuery("SELECT * FROM " + ", ".join(f"pragma_{name}" for name in _SETTINGS), len(_SETTINGS))
-_OBJECTS = "SELECT type, name, tbl_name, rootpage, sql FROM sqlite_master ORDER BY rowid"
-_ROWIDS = ("_rowid_", "rowid", "oid")
 
 # Texts travel as hex digits, because the protocol ends them at a NUL. An expression has no declared type, so the server
 # does not convert its value, or crash on it.
@@ -39,7 +38,7 @@ _SELECTED = "CASE typeof({0}) WHEN 'text' THEN hex({0}) ELSE {0} END AS _"
 _INSERTED = "CASE typeof(?{0}) WHEN 'text' THEN CAST(from_hex(?{0}) AS TEXT) ELSE ?{0} END"
 
 Freeze = Callable[[Sequence[SnapshotQuery], object], Frozen | None]
-"""`driver.frozen.freeze` for the leader and the database at hand."""
+"""`driver.sessions.snapshot_reads.freeze` for the leader and the database at hand."""
 
 
 def _query(leader: Connection, sql: str, params: Params = ()) -> Rows:
@@ -135,27 +134,22 @@ class _RowCopy:
                 objects, columns, queries = self._plan()
                 self._make(leader, objects, columns, [query.sql for query in queries])
 
-    def _plan(self) -> tuple[list[Any], dict[str, list[str]], list[SnapshotQuery]]:
+    def _plan(self) -> tuple[list[SchemaObject], dict[str, list[str]], list[SnapshotQuery]]:
         """The rows of the schema, the columns of each table, and the queries: for the settings, and for each table."""
-        objects = _ask(self._leader, _OBJECTS)
-        names = [name for kind, name, _, root, _ in objects if kind == "table" and root]
-        names.sort(key=lambda name: name == "sqlite_sequence")  # other INSERTs change it
-        columns = {name: self._columns(name) for name in names}
+        schema = SchemaReader(lambda sql, params: _ask(self._leader, sql, *params))
+        objects = schema.objects()
+        # sqlite_sequence comes last, because other INSERTs change it.
+        tables = sorted(schema.stored_tables(), key=lambda table: table.name == "sqlite_sequence")
+        columns = {table.name: _copied_columns(table) for table in tables}
         queries = [
             SnapshotQuery(f"SELECT {', '.join(map(_SELECTED.format, own))} FROM main.{quoted(name)}", len(own))
             for name, own in columns.items()
         ]
         return objects, columns, [_ALL_SETTINGS, *queries]
 
-    def _columns(self, table: str) -> list[str]:
-        found = _ask(self._leader, "SELECT name, hidden FROM pragma_table_xinfo(?, 'main')", table)
-        columns = [quoted(name) for name, is_generated in found if not is_generated]
-        if not _ask(self._leader, "SELECT 1 FROM pragma_index_info(?, 'main')", table):  # it has rows for WITHOUT ROWID
-            taken = {fold(name) for name, _ in found}
-            columns += [name for name in _ROWIDS if name not in taken][:1]
-        return columns
-
-    def _make(self, source: Connection, objects: list[Any], columns: dict[str, list[str]], queries: list[str]) -> None:
+    def _make(
+        self, source: Connection, objects: list[SchemaObject], columns: dict[str, list[str]], queries: list[str]
+    ) -> None:
         copy = self._copy
         copy.create_function("from_hex", 1, bytes.fromhex)
         [(*settings, version)] = _ask(source, queries[0])
@@ -165,17 +159,19 @@ class _RowCopy:
         for setting in ("journal_mode=OFF", "synchronous=OFF", "ignore_check_constraints=ON", "writable_schema=ON"):
             copy.execute(f"PRAGMA {setting}")
         copy.execute("BEGIN")
-        creating = {name: sql for kind, name, _, _, sql in objects if kind == "table"}
+        creating = {one.name: one.sql for one in objects if one.kind == "table"}
         for name, select in zip(columns, queries[1:], strict=True):
+            # SQLite has made sqlite_sequence by itself, with the first table that needs it.
             if not copy.execute("SELECT 1 FROM sqlite_master WHERE name = ?", [name]).fetchall():
                 copy.execute(creating[name])
             copy.execute(f"DELETE FROM {quoted(name)}")
             self._fill(name, columns[name], _rows(source, select))
-        for kind, _, _, _, sql in objects:
-            if kind == "index" and sql is not None:
-                copy.execute(sql)
+        for one in objects:
+            if one.kind == "index" and one.sql:
+                copy.execute(one.sql)
         # Views, triggers and virtual tables have no pages. So this SQLite need not know their functions and modules.
-        copy.executemany("INSERT INTO sqlite_master VALUES (?, ?, ?, ?, ?)", [one for one in objects if not one[3]])
+        without_pages = [(one.kind, one.name, one.table, one.sql) for one in objects if not one.root]
+        copy.executemany("INSERT INTO sqlite_master VALUES (?, ?, ?, 0, ?)", without_pages)
         copy.execute(f"PRAGMA schema_version={version}")
         copy.execute("COMMIT")
 
@@ -185,6 +181,14 @@ class _RowCopy:
         # ABORT overrides the table's own rule, which might drop a row without an error.
         insert = f"INSERT OR ABORT INTO {quoted(table)} ({', '.join(columns)}) VALUES ({values})"
         self._copy.executemany(insert, rows)
+
+
+def _copied_columns(table: Table) -> list[str]:
+    """The columns that hold the data of a table, as SQL, with its rowid."""
+    columns = [quoted(column.name) for column in table.writable_columns]
+    if table.hidden_rowid:
+        columns.append(table.hidden_rowid)
+    return columns
 
 
 def _rows(source: Connection, sql: str) -> Iterator[Any]:

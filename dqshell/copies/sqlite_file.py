@@ -14,14 +14,15 @@ from ..driver.quirks.typed_values import Fitted, needs_fitting
 from ..driver.sessions.exactly_once.token import TABLE
 from ..errors import DataError, Error
 from ..sqltext.quoting import fold, quoted
+from ..sqltext.schema import SchemaObject, SchemaReader, Table
 from ..storage.header import JOURNAL_MODE, MAGIC
 from ..system.atomic_file import explained
 from ..system.progress import ReportProgress
 
 Result = TypeVar("Result")
 
-_ROWIDS = ("_rowid_", "rowid", "oid")
-_VIRTUAL, _SHADOW = "virtual", "shadow"
+_SIZE = ("page_count", "freelist_count", "page_size")
+_SETTINGS = ("user_version", "application_id")
 _OLDEST = (3, 37, 0)  # the first version with PRAGMA table_list
 
 
@@ -32,11 +33,11 @@ class StoredTable:
     no data of its own. `is_shadow`: it belongs to a virtual table, which creates it.
     """
 
-    def __init__(self, name: str, sql: str, kind: str, columns: Sequence[str], count: int) -> None:
-        self.name = name
-        self.sql = sql
-        self.is_shadow = kind == _SHADOW
-        self.is_virtual = kind == _VIRTUAL
+    def __init__(self, found: SchemaObject, is_shadow: bool, columns: Sequence[str] = (), count: int = 0) -> None:
+        self.name = found.name
+        self.sql = found.sql
+        self.is_shadow = is_shadow
+        self.is_virtual = found.is_virtual
         self.columns = list(columns)
         self.count = count
 
@@ -130,55 +131,57 @@ class SqliteFile:
         pages, free, length = (self._read(f"PRAGMA {name}").fetchone()[0] for name in _SIZE)
         self.size = int(pages - free) * int(length)
         self.settings = {name: int(self._read(f"PRAGMA {name}").fetchone()[0]) for name in _SETTINGS}
-        kinds = {str(row[1]): (str(row[2]), bool(row[4])) for row in self._read("PRAGMA main.table_list")}
-        made = self._read("SELECT type, name, tbl_name, sql FROM sqlite_schema WHERE sql IS NOT NULL ORDER BY rowid")
-        objects = [tuple(map(str, row)) for row in made.fetchall() if not row[1].startswith("sqlite_")]
-        objects = [row for row in objects if row[2] != TABLE]
-        tables = [self._table(name, sql, *kinds[name]) for kind, name, _, sql in objects if kind == "table"]
+        schema = SchemaReader(lambda sql, params: _ask_sqlite(self._read(sql, params).fetchall, self.path))
+        everything = schema.objects()
+        objects = [one for one in everything if one.sql and not one.is_internal and one.table != TABLE]
+        tables = self._tables([one for one in objects if one.kind == "table"], schema)
         self.tables = sorted(tables, key=lambda table: (table.is_shadow, table.is_virtual))
         counts = {fold(table.name): table.count for table in tables}
-        self.indexes = [(counts[fold(table)], sql) for kind, _, table, sql in objects if kind == "index"]
-        self.views = [sql for kind, _, _, sql in objects if kind == "view"]
-        self.triggers = [sql for kind, _, _, sql in objects if kind == "trigger"]
-        own = {str(row[0]) for row in self._read("SELECT name FROM sqlite_schema WHERE name GLOB 'sqlite_*'")}
-        self.has_sequence = "sqlite_sequence" in own
-        self.has_statistics = "sqlite_stat1" in own
+        self.indexes = [(counts[fold(one.table)], one.sql) for one in objects if one.kind == "index"]
+        self.views = [one.sql for one in objects if one.kind == "view"]
+        self.triggers = [one.sql for one in objects if one.kind == "trigger"]
+        names = {one.name for one in everything}
+        self.has_sequence = "sqlite_sequence" in names
+        self.has_statistics = "sqlite_stat1" in names
 
-    def _table(self, name: str, sql: str, kind: str, without_rowid: bool) -> StoredTable:
-        if kind == _VIRTUAL:
-            return StoredTable(name, sql, kind, [], 0)
-        found = self._read(f"PRAGMA table_xinfo({quoted(name)})").fetchall()
-        columns = [quoted(str(row[1])) for row in found if row[6] == 0]  # skips generated columns
-        own = len(columns)
-        if not without_rowid and not self._has_rowid_column(name, found):
-            names = {str(row[1]).lower() for row in found}
-            columns[:0] = [free for free in _ROWIDS if free not in names][:1]
-        if len(columns) > MAX_PARAMS:
-            what = f"{own} columns" + ", and a rowid" * (own < len(columns))
-            raise DataError(f"table {name} has {what}; no more than {MAX_PARAMS} can be restored")
-        kinds = {quoted(str(row[1])): str(row[2]).upper() for row in found}
-        self._fitted[name] = {
-            place: Fitted(column, kinds[column])
+    def _tables(self, objects: Sequence[SchemaObject], schema: SchemaReader) -> list[StoredTable]:
+        shadows = {name for _, name, kind, *_ in self._read("PRAGMA main.table_list") if kind == "shadow"}
+        stored = {table.name: table for table in schema.stored_tables()}
+        tables = []
+        for found in objects:
+            if found.is_virtual:
+                tables.append(StoredTable(found, is_shadow=False))
+                continue
+            columns = _restored_columns(stored[found.name])
+            self._note_types(stored[found.name], columns)
+            [(count,)] = self._read(f"SELECT count(*) FROM {quoted(found.name)}").fetchall()
+            tables.append(StoredTable(found, found.name in shadows, columns, count))
+        return tables
+
+    def _note_types(self, table: Table, columns: Sequence[str]) -> None:
+        """Remember the columns whose declared types accept only some values."""
+        types = {quoted(column.name): column.type.upper() for column in table.columns}
+        self._fitted[table.name] = {
+            place: Fitted(column, types[column])
             for place, column in enumerate(columns)
-            if needs_fitting(kinds.get(column, ""))
+            if needs_fitting(types.get(column, ""))
         }
-        count = self._read(f"SELECT count(*) FROM {quoted(name)}").fetchone()[0]
-        return StoredTable(name, sql, kind, columns, int(count))
 
-    def _has_rowid_column(self, name: str, columns: Sequence[Sequence[object]]) -> bool:
-        """Whether a column represents the rowid: INTEGER PRIMARY KEY without an index of its own (as DESC would
-        create)."""
-        keys = [str(row[2]).upper() for row in columns if row[5]]
-        if keys != ["INTEGER"]:
-            return False
-        return all(row[3] != "pk" for row in self._read(f"PRAGMA index_list({quoted(name)})"))
-
-    def _read(self, sql: str) -> sqlite3.Cursor:
-        return _ask_sqlite(lambda: self._connection.execute(sql), self.path)
+    def _read(self, sql: str, params: Sequence[str] = ()) -> sqlite3.Cursor:
+        return _ask_sqlite(lambda: self._connection.execute(sql, params), self.path)
 
 
-_SIZE = ("page_count", "freelist_count", "page_size")
-_SETTINGS = ("user_version", "application_id")
+def _restored_columns(table: Table) -> list[str]:
+    """See StoredTable.columns. Raises DataError if they are too many."""
+    own = [quoted(column.name) for column in table.writable_columns]
+    rowid = table.hidden_rowid
+    if rowid and "_rowid_" in table.rowid_names:
+        rowid = "_rowid_"  # in a message, nobody takes this name for that of a column
+    columns = [rowid, *own] if rowid else own
+    if len(columns) > MAX_PARAMS:
+        what = f"{len(own)} columns, and a rowid" if rowid else f"{len(own)} columns"
+        raise DataError(f"table {table.name} has {what}; no more than {MAX_PARAMS} can be restored")
+    return columns
 
 
 def _lacks_wal(path: str) -> bool:
@@ -195,7 +198,8 @@ def _open(path: str) -> sqlite3.Connection:
             raise Error(f"{path} is not an SQLite database")
     # An existing log belongs to the file. If there is none, none must be created.
     alone = not any(os.path.lexists(path + end) for end in ("-wal", "-journal"))
-    return _ask_sqlite(lambda: open_database(path, "mode=ro&immutable=1" if alone else "mode=ro"), path)
+    options = "mode=ro&immutable=1" if alone else "mode=ro"
+    return _ask_sqlite(lambda: open_database(path, options), path)
 
 
 def _ask_sqlite(read: Callable[[], Result], path: str) -> Result:

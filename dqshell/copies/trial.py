@@ -5,16 +5,13 @@ Its SQLite may lack a module, a function or a collation, or be too old for the s
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 
 from ..driver import Connection
 from ..errors import Error, ProgrammingError
-from ..sqltext.patterns import QUOTED_NAME, STRING
+from ..sqltext.definition import Definition
+from ..sqltext.target import target_of
 from ..system.shell_command import shell_command
-
-_BEFORE_NAME = re.compile(r"CREATE (?:VIRTUAL TABLE|TABLE|UNIQUE INDEX|INDEX) ")  # as SQLite stores it
-_NAMED = re.compile(rf"CREATE (?:VIRTUAL |UNIQUE )?(\w+) ({QUOTED_NAME}|{STRING}|[^\s(]+)")
 
 
 def try_schema(leader: Connection, statements: Iterable[str], path: str, database: str) -> None:
@@ -22,17 +19,28 @@ def try_schema(leader: Connection, statements: Iterable[str], path: str, databas
     leader.exec("PRAGMA temp_store=MEMORY")
     for sql in statements:
         try:
-            leader.exec(_BEFORE_NAME.sub(r"\g<0>temp.", sql, count=1))
+            leader.exec(_as_temporary(sql))
         except ProgrammingError as error:
             raise not_made(error, sql, path, database) from None
 
 
+def _as_temporary(sql: str) -> str:
+    """SQLite stores a CREATE statement without the name of its schema, so "temp." can be put before the name."""
+    target = target_of(sql, "CREATE")
+    if target is None:
+        raise ProgrammingError("its definition is no CREATE statement", statement=sql)
+    return f"{sql[: target.begin]}temp.{sql[target.begin :]}"
+
+
 def not_made(error: Error, sql: str, path: str, database: str) -> Error:
-    """Add to the error which object of the file `path` the statement makes, and what to do."""
-    if found := _NAMED.match(sql):
-        error.message = f"the server cannot make the {found[1].lower()} {found[2]} of {path}: {error.message}"
-        error.advice = "Drop or change it in a copy of the file, and restore that."
-        if sql.startswith("CREATE VIRTUAL"):
-            dump, load = shell_command("sqlite3", "--", path, ".dump"), shell_command("dqshell", "sql", "--", database)
-            error.advice = f"This loads all data, and the table as one that the server cannot use:\n  {dump} | {load}"
-    return error
+    """The error, with the object of the file `path` that the statement makes, and what to do."""
+    target = target_of(sql, "CREATE")
+    if target is None:
+        return error
+    advice = "Drop or change it in a copy of the file, and restore that."
+    if Definition(sql).is_virtual:
+        dump = shell_command("sqlite3", "--", path, ".dump")
+        load = shell_command("dqshell", "sql", "--", database)
+        advice = f"This loads all data, and the table as one that the server cannot use:\n  {dump} | {load}"
+    name = sql[target.begin : target.end]
+    return error.amended(context=f"the server cannot make the {target.kind} {name} of {path}", advice=advice)

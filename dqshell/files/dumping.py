@@ -17,8 +17,10 @@ from ..output.console import Console, safe
 from ..render.literals import Insert
 from ..render.settings import Settings
 from ..sql.reading import one_moment
-from ..sql.schema import closed
+from ..sql.schema import closed, schema_of
+from ..sqltext.definition import Definition
 from ..sqltext.quoting import quoted, text_literal
+from ..sqltext.tokens import has_open_comment
 from .nul_texts import WholeTexts
 
 
@@ -33,6 +35,12 @@ class _Rows(NamedTuple):
 
 _Part = str | _Rows
 
+# SQLite's own tables cannot be created. These statements make them ready for their rows.
+_RESTORED_INTERNALS = {
+    "sqlite_sequence": "DELETE FROM sqlite_sequence;\n",
+    **{f"sqlite_stat{number}": "ANALYZE sqlite_schema;\n" for number in range(1, 5)},
+}
+
 
 class SqlDump:
     """One run of `.dump`. After a failure, the output ends with a ROLLBACK, so that nobody restores half of it by
@@ -42,6 +50,7 @@ class SqlDump:
         self, session: Session, console: Console, patterns: Sequence[str], options: Collection[str] = ()
     ) -> None:
         self._session = session
+        self._schema = schema_of(session)
         self._console = console
         self._patterns = patterns
         self._options = options
@@ -107,29 +116,23 @@ class SqlDump:
                 f"SELECT sql FROM sqlite_schema AS o WHERE ({which}) AND sql NOT NULL "
                 "AND type IN ('index', 'trigger', 'view') ORDER BY rowid"
             ):
-                yield sql + ("\n;\n" if "--" in sql else ";\n")
+                yield _ended(sql)
         if self._writable_schema:
             yield "PRAGMA writable_schema=OFF;\n"
         if not self._data_only:
             yield "COMMIT;\n"
 
     def _table(self, name: str, sql: str) -> Iterator[_Part]:
-        schema = ""
-        if name == "sqlite_sequence" and "nosys" not in self._options:
-            schema = "DELETE FROM sqlite_sequence;\n"
-        elif len(name) == 12 and name.startswith("sqlite_stat") and "nosys" not in self._options:
-            schema = "ANALYZE sqlite_schema;\n"
-        elif name.startswith("sqlite_"):
+        is_internal = name.startswith("sqlite_")
+        if is_internal and (name not in _RESTORED_INTERNALS or "nosys" in self._options):
             return
-        elif sql.startswith("CREATE VIRTUAL TABLE"):
-            if not self._data_only:
-                yield from self._virtual_table(name, sql)
-                return
+        if self._data_only:
+            yield self._rows(name)
+        elif Definition(sql).is_virtual:
+            yield from self._virtual_table(name, sql)
         else:
-            schema = f"{closed(sql)};\n"
-        if not self._data_only:
-            yield schema
-        yield self._rows(name)
+            yield _RESTORED_INTERNALS.get(name) or f"{closed(sql)};\n"
+            yield self._rows(name)
 
     def _virtual_table(self, name: str, sql: str) -> Iterator[str]:
         """Yield a virtual table as a row of the schema. Its shadow tables are dumped as ordinary ones, so it must not
@@ -137,17 +140,17 @@ class SqlDump:
         if not self._writable_schema:
             yield "PRAGMA writable_schema=ON;\n"
             self._writable_schema = True
-        quoted = text_literal(name)
+        literal = text_literal(name)
         yield (
             "INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)"
-            f"VALUES('table',{quoted},{quoted},0,{text_literal(sql)});\n"
+            f"VALUES('table',{literal},{literal},0,{text_literal(sql)});\n"
         )
 
     def _rows(self, name: str) -> _Rows:
-        columns = [column for (column,) in self._fetch("SELECT name FROM pragma_table_info(?, 'main')", name)]
+        columns = [column.name for column in self._schema.columns(name) if not column.is_generated]
         # Every page repeats the names, so make them short.
         selected = [f"{quoted(column)} AS _" for column in columns]
-        rowid = self._rowid(name, columns) if "preserve_rowids" in self._options else ""
+        rowid = self._rowid(name) if "preserve_rowids" in self._options else ""
         if rowid:
             columns.insert(0, rowid)
             selected.insert(0, rowid)
@@ -165,32 +168,40 @@ class SqlDump:
         try:
             renderer.columns(rows.columns)
             for page in whole.pages(result, renderer.form):
-                renderer.text(page) if isinstance(page, str) else renderer.rows(page)
+                if isinstance(page, str):
+                    renderer.text(page)
+                else:
+                    renderer.rows(page)
         finally:
             result.close()
         renderer.finish()
 
-    def _rowid(self, name: str, columns: Sequence[str]) -> str:
+    def _rowid(self, name: str) -> str:
         """The name of a rowid worth preserving; "" if there is none, or if a column represents it."""
-        known = {column.lower() for column in columns}
-        rowid = next((word for word in ("rowid", "_rowid_", "oid") if word not in known), "")
-        keys = self._fetch("SELECT upper(type) FROM pragma_table_info(?, 'main') WHERE pk", name)
-        if [key for (key,) in keys] == ["INTEGER"] and not self._fetch(
-            "SELECT 1 FROM pragma_index_list(?, 'main') WHERE origin = 'pk'", name
-        ):
+        table = self._schema.table(name)
+        if table is None or not table.hidden_rowid:
             return ""
+        # A virtual table may lack a rowid although the schema does not show that.
         try:
-            self._fetch(f"SELECT {rowid or 'NULL'} FROM main.{quoted(name)} LIMIT 0")
+            self._fetch(f"SELECT {table.hidden_rowid} FROM main.{quoted(name)} LIMIT 0")
         except ProgrammingError:
             return ""
-        return rowid
+        return table.hidden_rowid
 
-    def _fetch(self, sql: str, *params: str) -> list[tuple[str, ...]]:
-        return self._session.run(sql, params).fetchall()  # type: ignore[return-value]
+    def _fetch(self, sql: str) -> list[tuple[str, ...]]:
+        return self._session.run(sql).fetchall()  # type: ignore[return-value]
 
     def _write(self, text: str) -> None:
         # Names may contain control characters, too.
         self._console.write(safe(text) if self._console.on_terminal else text)
+
+
+def _ended(sql: str) -> str:
+    """The statement of an index, a trigger or a view, with a semicolon that no comment hides."""
+    if has_open_comment(sql):
+        return f"{sql}*/;\n"
+    # Like sqlite3, do not look whether the dashes begin a comment. Another line does no harm.
+    return f"{sql}\n;\n" if "--" in sql else f"{sql};\n"
 
 
 def _like(pattern: str) -> str:
@@ -198,5 +209,5 @@ def _like(pattern: str) -> str:
     literal = text_literal(pattern)
     return (
         f"name LIKE {literal} ESCAPE '\\' OR EXISTS (SELECT 1 FROM sqlite_schema WHERE name LIKE {literal} ESCAPE '\\' "
-        "AND sql LIKE 'CREATE VIRTUAL TABLE%' AND substr(o.name, 1, length(name) + 1) = name || '_')"
+        "AND type = 'table' AND rootpage = 0 AND substr(o.name, 1, length(name) + 1) = name || '_')"
     )

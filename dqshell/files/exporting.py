@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable
-from contextlib import nullcontext, suppress
+from contextlib import suppress
 from io import BufferedWriter, TextIOWrapper
 from typing import IO
 
@@ -15,6 +15,7 @@ from ..errors import Cancelled, InterfaceError, Interrupted
 from ..output.output_file import packer
 from ..render.renderer import Page, Write, open_renderer
 from ..render.settings import Settings
+from ..sql.schema import schema_of
 from ..sqltext.quoting import quoted
 from ..sqltext.statement import Statement
 from ..system.atomic_file import Draft, explained
@@ -71,16 +72,21 @@ def export(
     statement = Statement(sql)
     if not (statement.reads and statement.yields_rows):
         raise InterfaceError("only a query that changes nothing can be exported")
-    names = (session.run(f"SELECT * FROM ({statement.sql}\n) LIMIT 0").columns or []) if is_table else []
-    frozen = session.freeze(lambda: [SnapshotQuery(statement.sql, len(names))]) if may_freeze else None
-    with frozen or nullcontext():
-        whole = WholeTexts(frozen or session, frozen.queries[0] if frozen else statement.sql, names)
-        _write_rows(whole, settings, write, tell)
+    names: list[str] = []
+    if is_table:
+        names = session.run(f"SELECT * FROM ({statement.sql}\n) LIMIT 0").columns or []
+    frozen = None
+    if may_freeze:
+        frozen = session.freeze(lambda: [SnapshotQuery(statement.sql, len(names))])
+    if frozen:
+        with frozen:
+            _write_rows(WholeTexts(frozen, frozen.queries[0], names), settings, write, tell)
+    else:
+        _write_rows(WholeTexts(session, statement.sql, names), settings, write, tell)
 
 
 def is_view(session: Session, table: str) -> bool:
-    sql = "SELECT 1 FROM sqlite_master WHERE type = 'view' AND name = ? COLLATE NOCASE"
-    return bool(session.run(sql, [table]).fetchall())
+    return schema_of(session).find(table, "view") is not None
 
 
 def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Callable[[str], object]) -> None:
@@ -99,7 +105,8 @@ def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Calla
         for page in whole.pages(result, renderer.form):
             look()
             is_utf_8 = is_utf_8 and _is_utf_8(page)
-            is_clear = is_clear and (settings.mode != "list" or _is_clear(page, settings.separator, len(columns)))
+            if settings.mode == "list":  # it has neither quotes nor escapes
+                is_clear = is_clear and _is_clear(page, settings.separator, len(columns))
             if isinstance(page, str):
                 renderer.text(page)
             else:
@@ -121,16 +128,21 @@ def _is_clear(page: str | Page, separator: str, columns: int) -> bool:
     """Whether the cells of these rows can be told apart without quotes."""
     if isinstance(page, str):
         return '"' not in page and page.count(separator) == page.count("\n") * (columns - 1)
-    texts = "".join([cell for row in page for cell in row if isinstance(cell, str)])
+    texts = "".join(_texts(page))
     return not any(mark in texts for mark in (separator, "\n", '"'))
 
 
 def _is_utf_8(page: str | Page) -> bool:
-    texts = [page] if isinstance(page, str) else [cell for row in page for cell in row if isinstance(cell, str)]
     try:
-        return all(text.isascii() or text.encode() for text in texts)
+        return all(text.isascii() or text.encode() for text in _texts(page))
     except UnicodeEncodeError:
         return False
+
+
+def _texts(page: str | Page) -> list[str]:
+    if isinstance(page, str):
+        return [page]
+    return [cell for row in page for cell in row if isinstance(cell, str)]
 
 
 def export_to_file(

@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from ..driver.sessions.snapshot_reads import FrozenReader
 
 _HAS_ONE = "(typeof({0}) = 'text' AND instr({0}, char(0)) > 0)"
+_AS_BLOB = f"CASE WHEN {_HAS_ONE} THEN CAST({{0}} AS BLOB) ELSE {{0}} END"  # a blob arrives whole
 # A third faster, because numbers sort before texts, and blobs after them.
 _MAY_HAVE_ONE = "({0} >= '' AND instr({0}, char(0)))"
 
@@ -45,13 +46,11 @@ class WholeTexts:
         """Run the query, whose rows are for `pages`."""
         if not self.cut:
             return self._session.run(self._sql)
-        selected = [
-            f"CASE WHEN {_HAS_ONE.format(column)} THEN CAST({column} AS BLOB) ELSE {column} END"
-            if place in self.cut
-            else column
-            for place, column in enumerate(self._places)
-        ]
-        selected = [f"{column} AS {quoted(name)}" for column, name in zip(selected, self.names, strict=True)]
+        selected = []
+        for place, (column, name) in enumerate(zip(self._places, self.names, strict=True)):
+            value = _AS_BLOB.format(column) if place in self.cut else column
+            selected.append(f"{value} AS {quoted(name)}")
+        # Further columns tell these texts from real blobs.
         selected += [_HAS_ONE.format(self._places[place]) for place in self.cut]
         return self._session.run(f"{self._source} SELECT {', '.join(selected)} FROM q")
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 import subprocess
+from contextlib import closing
 from typing import TYPE_CHECKING
 
 import pytest
@@ -228,3 +229,13 @@ def test_nothing_in_a_dump_steers_a_terminal(cluster: Sandbox, database: str) ->
         r'CREATE TABLE IF NOT EXISTS "a\x1b[31m\x9b" (a);',
         r"""INSERT INTO "a\x1b[31m\x9b" VALUES(replace(replace('\r\n\x1b','\r',char(13)),'\n',char(10)));""",
     ]
+
+
+def test_an_open_comment_in_the_schema_swallows_nothing(cluster: Sandbox, database: str) -> None:
+    with Session(cluster.addresses, database, create=True) as session:
+        for sql in ("CREATE TABLE t (a)", "CREATE INDEX i ON t (a) /* open", "CREATE VIEW v AS SELECT 1"):
+            session.run(sql)
+        dump = Shell(Interpreter(session, console())).run(".dump\n")
+    with closing(sqlite3.connect(":memory:")) as copy:
+        copy.executescript(dump)
+        assert copy.execute("SELECT name FROM sqlite_master").fetchall() == [("t",), ("i",), ("v",)]

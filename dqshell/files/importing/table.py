@@ -2,20 +2,25 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
 from itertools import islice
+from math import isfinite
 
 from ...driver import Session, Value
 from ...driver.bulk.insert import MAX_PARAMS
 from ...driver.sessions.schema_changes import change_schema
 from ...errors import DataError, InterfaceError, ProgrammingError, ReadCutOff
 from ...render.values import real_text
-from ...sqltext.quoting import fold, quoted, text_literal
+from ...sqltext.quoting import fold, quoted
+from ...sqltext.schema import MAIN_AND_TEMP, SchemaReader
 from ...sqltext.statement import COMMIT, ROLLBACK
 from ...system.interrupts import look
 from .records import Records
 
 _MOST_ZEROS = 10
+_IN_A_LINE = 4  # columns of a CREATE TABLE
 _SOME = 1000  # records
 
 
@@ -25,12 +30,12 @@ def check_number(columns: int) -> None:
         raise InterfaceError(f"{columns} columns are too many: a statement can have {MAX_PARAMS} values")
 
 
-def ask(session: Session, sql: str) -> list[tuple[Value, ...]]:
+def ask(session: Session, sql: str, params: Sequence[Value] = ()) -> list[tuple[Value, ...]]:
     """The rows of one of our own queries. An import outlasts a leader, so it gets one more try, as its batches do."""
     try:
-        return session.run(sql).fetchall()
+        return session.run(sql, params).fetchall()
     except ReadCutOff:
-        return session.run(sql).fetchall()
+        return session.run(sql, params).fetchall()
 
 
 def drop_if_empty(session: Session, table: str) -> bool:
@@ -62,7 +67,7 @@ class TargetTable:
         try:
             result = self.session.run(f"SELECT * FROM {self.sql} LIMIT 0")
         except ProgrammingError as error:
-            if error.message.startswith("no such table: "):
+            if error.reason.startswith("no such table: "):
                 return None
             raise
         result.close()
@@ -71,12 +76,12 @@ class TargetTable:
     def ordinary_columns(self) -> list[tuple[str, str]] | None:
         """Name and declared type (in capitals) of each column that is not generated; None if the table does not
         exist."""
-        name = text_literal(self.name)
-        view = f"EXISTS (SELECT 1 FROM sqlite_master WHERE type = 'view' AND name = {name} COLLATE NOCASE)"
-        rows = ask(self.session, f'SELECT name, upper(type), "notnull", {view} FROM pragma_table_info({name})')
-        self.is_view = any(is_view for *_, is_view in rows)
-        self.required = frozenset(str(name) for name, _, is_required, _ in rows if is_required)
-        return [(str(name), str(kind)) for name, kind, *_ in rows] or None
+        table = SchemaReader(partial(ask, self.session), MAIN_AND_TEMP).table(self.name)
+        if table is None:
+            return None
+        self.is_view = table.is_view
+        self.required = frozenset(column.name for column in table.writable_columns if column.is_not_null)
+        return [(column.name, column.type.upper()) for column in table.writable_columns]
 
 
 def column_names(fields: Iterable[str | None]) -> tuple[list[str], list[tuple[str, str]]]:
@@ -87,7 +92,7 @@ def column_names(fields: Iterable[str | None]) -> tuple[list[str], list[tuple[st
     """
     raw = [field or "?" for field in fields]
     folded = [fold(name) for name in raw]
-    repeated = {name for name in folded if folded.count(name) > 1} if len(set(folded)) < len(folded) else set()
+    repeated = {name for name, count in Counter(folded).items() if count > 1}
     digits = len(str(len(raw)))
     for zeros in range(_MOST_ZEROS + 1):
         tried = {
@@ -102,13 +107,11 @@ def column_names(fields: Iterable[str | None]) -> tuple[list[str], list[tuple[st
 
 def create_table(table: str, names: Sequence[str], types: Sequence[str] = ()) -> str:
     """The CREATE statement in sqlite3's layout. `table` and `types` are SQL; by default, all columns are TEXT."""
-    columns = "".join(
-        [
-            ("" if not place else ", " if place % 4 else ",\n ") + f"{quoted(name)} {type}".rstrip()
-            for place, (name, type) in enumerate(zip(names, types or ["TEXT"] * len(names), strict=True))
-        ]
-    )
-    return f"CREATE TABLE {table}(\n{columns})"
+    pairs = zip(names, types or ["TEXT"] * len(names), strict=True)
+    columns = [f"{quoted(name)} {declared}".rstrip() for name, declared in pairs]
+    lines = [", ".join(columns[begin : begin + _IN_A_LINE]) for begin in range(0, len(columns), _IN_A_LINE)]
+    body = ",\n ".join(lines)
+    return f"CREATE TABLE {table}(\n{body})"
 
 
 # How the numbers in a column look, and the type that SQLite writes them back with.
@@ -165,6 +168,7 @@ def _fields(records: Records, width: int) -> Iterator[Sequence[str | None]]:
 def _looks(texts: Sequence[str]) -> set[str]:
     """How these texts look as numbers. After the first that is none, the others do not matter."""
     try:
+        # The usual case, without a loop in Python. Up to 18 digits always fit into 64 bits.
         if list(map(str, map(int, texts))) == texts and max(map(len, texts), default=0) < 19:
             return {_INTEGER} if texts else set()
     except ValueError:
@@ -186,6 +190,6 @@ def _look_of(text: str) -> str:
     except ValueError:
         return _NONE
     as_sqlite_writes_it = real_text(number) if "e" in text else repr(number)
-    if text != as_sqlite_writes_it or number - number != 0 or text == "-0.0":
+    if text != as_sqlite_writes_it or not isfinite(number) or text == "-0.0":
         return _NONE
     return _WHOLE if number.is_integer() else _FRACTION
