@@ -18,6 +18,8 @@ from ..datadir.page_file import scratch_database
 from ..driver import Value
 from ..errors import Error
 from ..sqltext.quoting import quoted
+from ..sqltext.schema import SchemaReader
+from ..sqltext.target import target_of
 from ..storage.header import COUNTER, SCHEMA_VERSION, page_count
 from ..system.interrupts import look
 from .btree import Cell, Read, cells, chain, leaf, next_page
@@ -29,7 +31,6 @@ ROOT = 1
 """The root page of the schema's own tree."""
 
 OBJECTS = "CREATE TABLE objects(type TEXT, name TEXT, tbl_name TEXT, rootpage INTEGER, sql TEXT)"
-_UP_TO_NAME = re.compile(r"^.*?(?=\s*\()")
 _TOGETHER = 64  # cells that are tried on one page
 
 
@@ -61,43 +62,46 @@ class TableDecoder:
             self._run("PRAGMA synchronous=OFF")
             self._run("PRAGMA journal_mode=MEMORY")
             self._create(sql)
-            found = self._run(f"PRAGMA table_xinfo({quoted(name)})")
-            self._root = int(self._run("SELECT min(rootpage) FROM sqlite_schema WHERE rootpage > 0")[0][0])  # type: ignore[arg-type]
+            schema = SchemaReader(self._run)
+            table = schema.table(name)
+            if table is None:
+                raise Unreadable(f"{name}: its definition is that of another table")
+            self._root = min(one.root for one in schema.objects() if one.root)
             self._pages = int(self._run("PRAGMA page_count")[0][0])  # type: ignore[arg-type]
-            indexes = self._run(f"PRAGMA index_list({quoted(name)})")
         except BaseException:
             self.close()
             raise
-        self.columns = [str(row[1]) for row in found if row[6] != 1]
-        keys = sorted((int(row[5]), at) for at, row in enumerate(found) if row[5])
-        self.keys = [at for _, at in keys]
-        is_integer = len(keys) == 1 and str(found[self.keys[0]][2]).upper() == "INTEGER"
-        self.is_rowid = is_integer and all(row[3] != "pk" for row in indexes)
+        self.columns = [column.name for column in table.columns]
+        self.keys = [self.columns.index(column) for column in table.primary_key]
+        self.is_rowid = table.is_keyed_by_rowid
         self._select = f"SELECT * FROM {quoted(name)} NOT INDEXED"
 
     def _create(self, sql: str) -> None:
         """The node's SQLite may have more functions. Those in checks and stored columns only need to exist."""
         try:
-            self._run(sql)
-        except Unreadable as error:
-            found = re.search(r"(?:no such function:|arguments to function) (\w+)", error.message)
+            self._connection.execute(sql)
+        except sqlite3.Error as error:
+            found = re.match(r"(?:no such function:|wrong number of arguments to function) (\w+)", str(error))
             if not found or found[1] in self._lacks:
-                raise
+                raise self._unreadable(error) from None
             self._lacks.append(found[1])
-            self._connection.create_function(found[1], -1, lambda *_: 1 // 0, deterministic=True)
+            self._connection.create_function(found[1], -1, _missing_function, deterministic=True)
             self._create(sql)
 
     def close(self) -> None:
         self._connection.close()
         self._file.close()
 
-    def _run(self, sql: str) -> list[Row]:
+    def _run(self, sql: str, params: Sequence[str] = ()) -> list[Row]:
         try:
-            return self._connection.execute(sql).fetchall()
+            return self._connection.execute(sql, params).fetchall()
         except sqlite3.Error as error:
-            why = str(error).replace("user-defined function raised exception", f"it needs {', '.join(self._lacks)}")
-            advice = f"The node's SQLite may be newer than that of this Python, {sqlite3.sqlite_version}."
-            raise Unreadable(f"{self.name}: {why}", advice=advice) from None
+            raise self._unreadable(error) from None
+
+    def _unreadable(self, error: sqlite3.Error) -> Unreadable:
+        why = str(error).replace("user-defined function raised exception", f"it needs {', '.join(self._lacks)}")
+        advice = f"The node's SQLite may be newer than that of this Python, {sqlite3.sqlite_version}."
+        return Unreadable(f"{self.name}: {why}", advice=advice)
 
     def decode(self, cells: Sequence[Cell], read: Read) -> Iterator[Row]:
         """Yield the row in each cell. `read` returns the overflow pages. Raises Unreadable."""
@@ -107,6 +111,7 @@ class TableDecoder:
             self._end = self._pages
             page, count = leaf([self._complete(cell, read) for cell in cells[at : at + _TOGETHER]], self.page_size)
             self._write(self._root, page)
+            # SQLite drops its cache of pages only if the file's change counter is new.
             self._counter = (self._counter + 1) % (1 << 32)
             os.pwrite(self._file.fileno(), self._counter.to_bytes(4, "big"), COUNTER)
             rows = self._run(self._select)
@@ -138,6 +143,11 @@ class TableDecoder:
 
     def _write(self, number: int, page: bytes) -> None:
         os.pwrite(self._file.fileno(), page, (number - 1) * self.page_size)
+
+
+def _missing_function(*_: object) -> None:
+    """Stands for a function of the node. If a value depends on it, the query must fail rather than invent one."""
+    raise NotImplementedError
 
 
 @dataclass(frozen=True)
@@ -185,20 +195,30 @@ class Schema:
         A new table may get the root of a dropped one. Then that page is `written`, and only the SQL can tell: ALTER
         TABLE quotes the name, and keeps the rest.
         """
-        return {
-            old.name: now.name
-            for root, old in self.by_root.items()
-            if (now := new.by_root.get(root))
-            and old.kind == now.kind == "table"
-            and (old.kind, old.name) not in new.all
-            and (now.kind, now.name) not in self.all
-            and (root not in written or now.sql == f"CREATE TABLE {quoted(now.name)}{_UP_TO_NAME.sub('', old.sql)}")
-        }
+        names = {}
+        for root, old in self.by_root.items():
+            now = new.by_root.get(root)
+            if now is None or not old.kind == now.kind == "table":
+                continue
+            has_moved = ("table", old.name) not in new.all and ("table", now.name) not in self.all
+            if has_moved and (root not in written or now.sql == _renamed_sql(old.sql, now.name)):
+                names[old.name] = now.name
+        return names
+
+
+def _renamed_sql(sql: str, name: str) -> str:
+    """What ALTER TABLE ... RENAME TO makes of a CREATE TABLE."""
+    target = target_of(sql, "CREATE")
+    if target is None:
+        return sql
+    return f"{sql[: target.begin]}{quoted(name)}{sql[target.end :]}"
 
 
 def version(first_page: bytes | None) -> bytes | None:
     """Changes with each change of the schema."""
-    return first_page[SCHEMA_VERSION : SCHEMA_VERSION + 4] if first_page and page_count(first_page) else None
+    if first_page and page_count(first_page):
+        return first_page[SCHEMA_VERSION : SCHEMA_VERSION + 4]
+    return None
 
 
 def read_table(read: Read, root: int, table: TableDecoder) -> tuple[list[Row], bool]:

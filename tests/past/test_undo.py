@@ -271,6 +271,7 @@ GUEST = "INSERT INTO users(name) VALUES ('guest')"
         ((WITH_KEY, BOB, GUEST), [2]),
         ((tuple(one.format("") for one in USERS), (BOB, GRANT), GUEST), [2]),  # no foreign key says so
         ((WITH_KEY, GRANT, BOB, GUEST), [2]),
+        (((USERS[0].replace("KEY", "KEY /* no autoincrement */"), *WITH_KEY[1:]), GRANT, BOB, GUEST), [2]),
         ((WITH_KEY, GRANT, (BOB, GUEST)), [2]),
         ((WITH_KEY, GRANT, BOB, "INSERT INTO users VALUES (2, 'bob', 7)"), [2]),
         ((WITH_KEY, GRANT, BOB, GUEST, BOB), [2, 5]),
@@ -298,6 +299,7 @@ def test_a_row_returns_to_a_parent_that_is_the_same(tmp_path: Path, later: tuple
         (f"{BOB}; {GUEST}", "users 2"),
         ("CREATE TRIGGER g AFTER INSERT ON grants BEGIN DELETE FROM users WHERE id = 1; END", "schema"),
         ("ALTER TABLE grants ADD COLUMN more", "schema"),
+        ("ALTER TABLE grants RENAME COLUMN id TO ID", "schema"),  # its definition keeps its length
     ],
 )
 def test_the_script_notices_what_happens_after_it_was_written(

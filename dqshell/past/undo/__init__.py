@@ -1,13 +1,13 @@
 """Write the SQL that takes transactions back, whole or not at all.
 
-    rows     what the transactions have changed, taken together
-    present  the tables as they are at the end of the log: keys, references, and what triggers reach
-    parents  whether a key that an old row refers to still means the same row
-    order    an order of the changes that suits triggers, foreign keys and unique values
-    terms    the SQL for one row: its name, its key, its values
-    checks   the conditions under which a row cannot be taken back
-    plan     puts these together
-    script   the statements
+    rows            what the transactions have changed, taken together
+    current_schema  the tables as they are at the end of the log: keys, references, and what triggers reach
+    parents         whether a key that an old row refers to still means the same row
+    order           an order of the changes that suits triggers, foreign keys and unique values
+    terms           the SQL for one row: its name, its key, its values
+    checks          the conditions under which a row cannot be taken back
+    plan            puts these together
+    script          the statements
 
 The cluster may change after the script was written. So the script checks everything itself, inside its transaction.
 """

@@ -63,7 +63,9 @@ class Checks:
             yield "a row with its values exists", f"{taken} AND {exists(table.name, same)}"
 
     def _unless_back(self, table: Table, row: UndoneRow, condition: str) -> str:
-        return f"{condition} AND NOT {is_back(table, row)}" if self._partial else condition
+        if self._partial:
+            return f"{condition} AND NOT {is_back(table, row)}"
+        return condition
 
     def _unique_values(self, table: Table, row: UndoneRow) -> Iterator[Check]:
         for unique in table.uniques:
@@ -108,8 +110,10 @@ class Checks:
         elif table.name in self._plan.created or self._rows(table.name, reference.to, key, after=True):
             yield lost, _ALWAYS
         else:
-            same = [matches(reference.to, key), has_values(table, parent.values)]
-            yield lost, f"NOT {exists(table.name, ' AND '.join(filter(None, same)))}"
+            is_same = matches(reference.to, key)
+            if has_its_name := has_values(table, parent.values):
+                is_same += f" AND {has_its_name}"
+            yield lost, f"NOT {exists(table.name, is_same)}"
 
     def _children(self, table: Table, reference: Reference, row: UndoneRow) -> Iterator[Check]:
         """Check that no later row refers to a row that goes."""
@@ -145,11 +149,14 @@ class Checks:
 
     def _rows(self, table: str, columns: tuple[str, ...], values: Sequence[Value], *, after: bool) -> list[UndoneRow]:
         """The rows that are taken back, and have these values `after` the transactions, or else before them."""
+        if table not in self._tables:
+            return []
         index = self._indexes.get((table, columns, after))
         if index is None:
             index = self._indexes[table, columns, after] = {}
-            for row in self._tables[table].rows if table in self._tables else ():
-                if found := values_of(row.after if after else row.before, columns):
+            for row in self._tables[table].rows:
+                fields = row.after if after else row.before
+                if found := values_of(fields, columns):
                     index.setdefault(loosely(found), []).append(row)
         return index.get(loosely(values), [])
 

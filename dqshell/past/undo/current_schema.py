@@ -7,17 +7,17 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cached_property
-from itertools import groupby
 from typing import Any
 
 from ...driver import Value
 from ...errors import Error
+from ...sqltext.definition import Definition
 from ...sqltext.quoting import fold, quoted
+from ...sqltext.schema import SchemaReader
 from ..changes import Fields
 from ..log import Log, open_rest
 from ..opened import open_moment
 
-_ROWIDS = "rowid", "_rowid_", "oid"
 _WRITES = sqlite3.SQLITE_INSERT, sqlite3.SQLITE_UPDATE, sqlite3.SQLITE_DELETE
 
 
@@ -48,10 +48,15 @@ class Table:
     rowid: str
     uniques: tuple[dict[str, str], ...]
 
-    @property
+    @cached_property
     def counts_ids(self) -> bool:
         """Whether SQLite never gives the id of a deleted row to another."""
-        return self.is_keyed_by_rowid and "autoincrement" in fold(self.sql)
+        return self.is_keyed_by_rowid and Definition(self.sql).has_autoincrement
+
+    @property
+    def has_conflict_clause(self) -> bool:
+        """Whether one of its constraints says ON CONFLICT."""
+        return bool(Definition(self.sql).conflict_actions)
 
 
 @dataclass(frozen=True)
@@ -81,6 +86,7 @@ class Present:
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
+        self.schema = SchemaReader(lambda sql, params: self.rows(sql, *params))
         self._tables: dict[str, Table | None] = {}
 
     def rows(self, sql: str, *values: Value) -> list[Any]:
@@ -88,8 +94,11 @@ class Present:
 
     def definition(self, kind: object, name: object) -> str | None:
         """The SQL of a table, index, view or trigger, if it exists."""
-        found = self.rows("SELECT sql FROM sqlite_master WHERE type = ? AND name = ?", str(kind), str(name))
-        return str(found[0][0]) if found else None
+        found = self.schema.find(str(name), str(kind))
+        # The rows of the log are known by the exact name, so a table that differs in case is another one.
+        if found is not None and found.name == name:
+            return found.sql
+        return None
 
     def change(self, sql: str) -> None:
         """Create or drop something in the copy, as the script will."""
@@ -101,49 +110,45 @@ class Present:
 
     @cached_property
     def virtual(self) -> set[str]:
-        return {name for (name,) in self.rows("SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage = 0")}
+        return {one.name for one in self.schema.objects("table") if one.is_virtual}
 
     def names(self) -> list[str]:
         """The names of all ordinary tables."""
-        sql = "SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage > 0"
-        return [name for (name,) in self.rows(sql) if not name.startswith("sqlite_")]
+        return [one.name for one in self.schema.objects("table") if one.is_stored_table and not one.is_internal]
 
     def table(self, name: str) -> Table | None:
         if name not in self._tables:
             sql = self.definition("table", name)
-            self._tables[name] = None if sql is None or name in self.virtual else self._read(name, sql)
+            if sql is None or name in self.virtual:
+                self._tables[name] = None
+            else:
+                self._tables[name] = self._read(name, sql)
         return self._tables[name]
 
     def _read(self, name: str, sql: str) -> Table:
-        found = self.rows(f"PRAGMA table_xinfo({quoted(name)})")
-        columns = {row[1]: Column(row[1], row[4] or "NULL", _affinity(row[2])) for row in found if not row[6]}
-        keys = tuple([row[1] for row in sorted(found, key=lambda row: row[5]) if row[5]])
-        uniques, has_key_index, has_rowid = [], False, True
-        for _, index, is_unique, origin, is_partial in self.rows(f"PRAGMA index_list({quoted(name)})"):
-            parts = self.rows(f"PRAGMA index_xinfo({quoted(index)})")
-            if origin == "pk":
-                has_key_index, has_rowid = True, any(part[1] == -1 for part in parts)
-            unique = {part[2]: part[4] for part in parts if part[5]}
-            if is_unique and not is_partial and None not in unique:  # None: an expression
-                uniques.append(unique)
-        is_keyed_by_rowid = bool(keys) and not has_key_index
-        taken = {fold(row[1]) for row in found}
-        rowid = next((one for one in _ROWIDS if one not in taken), "") if has_rowid and not is_keyed_by_rowid else ""
-        return Table(name, sql, columns, keys, is_keyed_by_rowid, rowid, tuple(uniques))
+        table = self.schema.table(name)
+        assert table is not None
+        columns = {
+            one.name: Column(one.name, one.default or "NULL", _affinity(one.type)) for one in table.writable_columns
+        }
+        uniques = []
+        for index in reversed(self.schema.indexes(name)):
+            has_expression = any(column is None for column, _ in index.columns)
+            if index.is_unique and not index.is_partial and not has_expression:
+                uniques.append({str(column): collation for column, collation in index.columns})
+        return Table(name, sql, columns, table.primary_key, table.is_keyed_by_rowid, table.hidden_rowid, tuple(uniques))
 
     @cached_property
     def references(self) -> list[Reference]:
         """All foreign keys whose table exists."""
         found = []
         names = {fold(name): name for name in self.names()}
-        for child in names.values():
-            for _, same in groupby(self.rows(f"PRAGMA foreign_key_list({quoted(child)})"), lambda row: row[0]):
-                parts = list(same)
-                if parent := self.table(names.get(fold(parts[0][2]), "")):
-                    spelled = {fold(one): one for one in parent.columns}
-                    to = tuple([spelled.get(fold(part[4]), part[4]) for part in parts if part[4]]) or parent.keys
-                    if len(to) == len(parts):
-                        found.append(Reference(child, tuple([part[3] for part in parts]), parent.name, to))
+        for key in self.schema.foreign_keys():
+            parent = self.table(names.get(fold(key.parent), ""))
+            if parent is not None and key.fits_parent:
+                spelled = {fold(column): column for column in parent.columns}
+                to = tuple(spelled.get(fold(column), column) for column in key.parent_columns)
+                found.append(Reference(key.table, key.columns, parent.name, to))
         return found
 
     def find(self, table: str, columns: Sequence[str], values: Sequence[Value]) -> Fields | None:
@@ -163,7 +168,8 @@ class Present:
 
         def note(action: int, table: str | None, _column: object, _database: object, trigger: str | None) -> int:
             if action in _WRITES and table and not table.startswith("sqlite_"):
-                (by_triggers if trigger else others).add(table)
+                written = by_triggers if trigger else others
+                written.add(table)
             return sqlite3.SQLITE_OK
 
         self._connection.set_authorizer(note)

@@ -39,8 +39,8 @@ def order_rows(
 
     A row gives up a unique value before another gets it. A new row goes after those that refer to it.
     """
-    rows = sorted(rows, key=lambda row: (row.before is not None) + (row.after is None))
-    graph: dict[UndoneRow, list[UndoneRow]] = {row: [] for row in rows}
+    rows = sorted(rows, key=_phase)
+    graph: dict[UndoneRow, list[UndoneRow]] = {row: [] for row in rows}  # for each row, those that come before it
     for unique in table.uniques:
         for row, holder in _pairs(rows, unique, rows, unique, of_before=True):
             graph[row].append(holder)
@@ -49,20 +49,38 @@ def order_rows(
         if one.child == one.parent == table.name:
             for child, parent in _pairs(rows, one.columns, new, one.to, of_before=False):
                 graph[parent].append(child)
+    order, in_circles = _sort_topologically(graph)
+    return order, [row for row in in_circles if row.before]
+
+
+def _phase(row: UndoneRow) -> int:
+    """Deletions come first and insertions last, so that unique values are free when they are needed."""
+    if row.before is None:
+        return 0
+    return 2 if row.after is None else 1
+
+
+def _sort_topologically(graph: Mapping[UndoneRow, list[UndoneRow]]) -> tuple[list[UndoneRow], list[UndoneRow]]:
+    """Each row after those that it depends on; and the rows at which a circle had to be broken.
+
+    The search is depth first, with a stack of its own, because a chain may be longer than Python's recursion allows.
+    """
     order: dict[UndoneRow, None] = {}
     aside: dict[UndoneRow, None] = {}
-    for start in rows:  # depth first; a row that is on the path already closes a circle
-        path = {} if start in order else {start: iter(graph[start])}
+    for start in graph:
+        if start in order:
+            continue
+        path = {start: iter(graph[start])}
         while path:
             row = next(reversed(path))
             earlier = next(path[row], None)
             if earlier is None:
                 order[path.popitem()[0]] = None
-            elif earlier in path:
+            elif earlier in path:  # this closes a circle
                 aside[earlier] = None
             elif earlier not in order:
                 path[earlier] = iter(graph[earlier])
-    return list(order), [row for row in aside if row.before]
+    return list(order), list(aside)
 
 
 def _pairs(

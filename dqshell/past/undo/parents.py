@@ -1,6 +1,6 @@
 """Tell whether a key that an old row refers to still means the same row.
 
-SQLite gives the id of a deleted row to the next new one. A foreign key is content with that stranger, so the later
+SQLite gives the id of a deleted row to the next new one. A foreign key is content with that other row, so the later
 entries of the log must tell. A row is the same unless it was deleted; it is so again if it comes back unchanged. One
 transaction that deletes a row and reuses its id looks like an update. So a row whose name changes counts as another,
 too. Its name: its unique columns and its first text.
@@ -60,26 +60,30 @@ class Parents:
         if table.counts_ids and reference.to == table.keys:
             return Parent({})
         later = self._read(reference)
-        changes = [one for at, one in later.changes.get(loosely(key), ()) if since <= at < (until or at + 1)]
+        changes = [one for at, one in later.changes.get(loosely(key), ()) if since <= at and (not until or at < until)]
         if not changes:
             now = None if until else self._present.find(table.name, reference.to, key)
             return Parent(name_of(table, now or {}), is_known=later.unknown < since)
 
         def with_key(fields: Fields | None) -> Fields | None:
-            return fields if fields and loosely([fields.get(one) for one in reference.to]) == loosely(key) else None
+            if fields and loosely([fields.get(one) for one in reference.to]) == loosely(key):
+                return fields
+            return None
 
-        row, is_lost = with_key(changes[0].before), False
+        row = with_key(changes[0].before)
         if row is None:  # nothing had this key
             return Parent({}, is_known=False)
+        is_lost = False
         for change in changes:
             after = with_key(change.after)
             if is_lost:
-                is_lost = after is None or any(after.get(name) != value for name, value in row.items())
-            elif after is None or any(after.get(name) != value for name, value in name_of(table, row).items()):
+                is_lost = not _has_all(after, row)  # it may have come back unchanged
+            elif after is None or not _has_all(after, name_of(table, row)):
                 is_lost = True
             else:
                 row = after
-        return Parent(row if is_lost else name_of(table, row), is_lost, later.unknown < since)
+        values = row if is_lost else name_of(table, row)
+        return Parent(values, was_lost=is_lost, is_known=later.unknown < since)
 
     def _read(self, reference: Reference) -> _Later:
         found = self._later.get((reference.parent, reference.to))
@@ -97,6 +101,10 @@ class Parents:
                         for key in {loosely(one) for one in keys if one}:
                             found.changes.setdefault(key, []).append((step.event.index, change))
         return found
+
+
+def _has_all(row: Fields | None, values: Fields) -> bool:
+    return row is not None and all(row.get(name) == value for name, value in values.items())
 
 
 def name_of(table: Table, row: Fields) -> Fields:

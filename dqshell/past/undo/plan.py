@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 from ...render.literals import expression, identifier
 from ...sqltext.quoting import fold
+from ...sqltext.schema import SchemaObject
 from .current_schema import Present, Table
 from .order import order_rows, order_tables
 from .rows import Undone, UndoneRow
@@ -28,7 +29,7 @@ class TablePlan:
 class UndoPlan:
     """What to do.
 
-    definitions  the length of the SQL of each table and trigger at the end of the log, with its name and table
+    definitions  the tables and triggers at the end of the log
     conflicts    names of what cannot be taken back, with the reason
     first, last  statements that change the schema before and after the rows
     changed      the tables whose rows are taken back, in order
@@ -39,7 +40,7 @@ class UndoPlan:
     """
 
     undone: Undone
-    definitions: list[tuple[str, str, int]]
+    definitions: list[SchemaObject]
     conflicts: list[tuple[str, str]] = field(default_factory=list)
     first: list[str] = field(default_factory=list)
     last: list[str] = field(default_factory=list)
@@ -52,21 +53,17 @@ class UndoPlan:
 
 def make_plan(undone: Undone, present: Present, *, partial: bool) -> UndoPlan:
     """Make the plan, and change the schema of `present` as it will."""
-    sql = "SELECT name, tbl_name, length(sql) FROM sqlite_master WHERE type IN ('table', 'trigger') ORDER BY name, type"
-    plan = UndoPlan(undone, present.rows(sql))
+    plan = UndoPlan(undone, present.schema.objects("table", "trigger"))
     rows: dict[str, list[UndoneRow]] = {}
     for row in undone.rows:
         rows.setdefault(row.table, []).append(row)
     _plan_schema(plan, present, rows, partial)
     tables, virtual = _sort_out(plan, present, rows)
-    by_triggers: dict[str, set[str]] = {name: set() for name in tables}
+    by_triggers = {}
     reached: set[str] = set()
     for name, table in tables.items():
-        for statement in _statements(table, rows[name]):
-            triggered, others = present.reached(statement)
-            by_triggers[name] |= triggered
-            is_own_parent = any(one.child == one.parent == name for one in present.references)
-            reached |= triggered | (others if is_own_parent else others - {name})
+        by_triggers[name], by_foreign_keys = _side_effects(table, rows[name], present)
+        reached |= by_triggers[name] | by_foreign_keys
     for name in order_tables({name: rows[name] for name in tables}, by_triggers, present.references):
         plan.changed.append(TablePlan(tables[name], *order_rows(tables[name], rows[name], present.references)))
     for name in sorted(virtual - reached):
@@ -78,47 +75,104 @@ def make_plan(undone: Undone, present: Present, *, partial: bool) -> UndoPlan:
     return plan
 
 
+def _side_effects(table: Table, rows: list[UndoneRow], present: Present) -> tuple[set[str], set[str]]:
+    """The tables that may be written to when these rows are taken back: by triggers, and by foreign keys."""
+    by_triggers: set[str] = set()
+    by_foreign_keys: set[str] = set()
+    for statement in _statements(table, rows):
+        triggered, others = present.reached(statement)
+        by_triggers |= triggered
+        by_foreign_keys |= others
+    # SQLite also names the table of the statement itself, which counts only if it refers to itself.
+    if not any(one.child == one.parent == table.name for one in present.references):
+        by_foreign_keys.discard(table.name)
+    return by_triggers, by_foreign_keys
+
+
 def _plan_schema(plan: UndoPlan, present: Present, rows: dict[str, list[UndoneRow]], partial: bool) -> None:
     """Plan to drop what is new, and to create what was dropped. Removes the rows of tables that go, or cannot come."""
     definitions = plan.undone.definitions
     new_names = {one.key for one in definitions if one.before is None}
-    for one in sorted(definitions, key=lambda one: (one.after or one.before or {})["type"] == "table"):
-        kind, name = str((one.after or one.before or {})["type"]), str(one.key)
-        now = present.definition(kind, one.after["name"] if one.after else name)
-        if _owner(name, present):
+    # Tables come last: a new one counts as used until its new indexes and triggers are dropped.
+    for one in sorted(definitions, key=lambda one: _kind(one) == "table"):
+        name = str(one.key)
+        if _owner(name, present):  # it comes and goes with its virtual table
             continue
-        if one.after and (partial or name in present.virtual or (kind == "table" and one.before)):
-            what = "it is new" if one.before is None else "its definition was changed"
-            plan.conflicts.append((name, what if partial else f"{what}, which an undo cannot take back"))
-            continue
-        if now != (one.after["sql"] if one.after else None) or (one.after and _is_used(name, present, new_names)):
-            plan.conflicts.append((name, f"the {kind} was changed since" if one.after else f"the {kind} exists again"))
-            rows.pop(name if kind == "table" else "", None)
-            continue
-        if one.after:
-            if kind == "table" and (table := present.table(name)):
-                plan.dropped.append(TablePlan(table, rows.pop(name, [])))
-            plan.first.append(f"DROP {kind.upper()} {identifier(name)}")
-            present.change(plan.first[-1])
-        if one.before and kind == "table":
-            plan.created.add(name)
-            plan.first.append(str(one.before["sql"]))
-            present.change(plan.first[-1])
-            if count := plan.undone.counters.get(name):
-                plan.first.append(f"INSERT INTO sqlite_sequence VALUES ({expression(name)}, {count})")
-        elif one.before:
-            plan.last.append(str(one.before["sql"]))
+        if why := _why_irreversible(one, present, partial):
+            plan.conflicts.append((name, why))
+        elif why := _why_outdated(one, present, new_names):
+            plan.conflicts.append((name, why))
+            if _kind(one) == "table":
+                rows.pop(name, None)
+        else:
+            if one.after:
+                _plan_drop(plan, present, one, rows)
+            if one.before:
+                _plan_creation(plan, present, one, str(one.before["sql"]))
+
+
+def _kind(definition: UndoneRow) -> str:
+    """Whether this is a "table", an "index", a "view" or a "trigger"."""
+    return str((definition.after or definition.before or {})["type"])
+
+
+def _why_irreversible(definition: UndoneRow, present: Present, partial: bool) -> str:
+    """Why an undo does not drop what the transactions have created or altered; "" if it may."""
+    if not definition.after:
+        return ""
+    what = "it is new" if definition.before is None else "its definition was changed"
+    if partial:
+        return what
+    is_altered_table = _kind(definition) == "table" and definition.before
+    if is_altered_table or str(definition.key) in present.virtual:
+        return f"{what}, which an undo cannot take back"
+    return ""
+
+
+def _why_outdated(definition: UndoneRow, present: Present, new_names: Container[object]) -> str:
+    """How later transactions have changed this part of the schema; "" if it is as ours left it."""
+    kind, name, after = _kind(definition), str(definition.key), definition.after
+    if not after:
+        if present.definition(kind, name) is None:
+            return ""
+        return f"the {kind} exists again"
+    if present.definition(kind, after["name"]) != after["sql"] or _is_used(name, present, new_names):
+        return f"the {kind} was changed since"
+    return ""
+
+
+def _plan_drop(plan: UndoPlan, present: Present, definition: UndoneRow, rows: dict[str, list[UndoneRow]]) -> None:
+    kind, name = _kind(definition), str(definition.key)
+    if kind == "table" and (table := present.table(name)):
+        plan.dropped.append(TablePlan(table, rows.pop(name, [])))
+    sql = f"DROP {kind.upper()} {identifier(name)}"
+    plan.first.append(sql)
+    present.change(sql)
+
+
+def _plan_creation(plan: UndoPlan, present: Present, definition: UndoneRow, sql: str) -> None:
+    if _kind(definition) != "table":
+        plan.last.append(sql)  # after the rows, so that no trigger runs for them
+        return
+    name = str(definition.key)
+    plan.created.add(name)
+    plan.first.append(sql)
+    present.change(sql)
+    if count := plan.undone.counters.get(name):
+        plan.first.append(f"INSERT INTO sqlite_sequence VALUES ({expression(name)}, {count})")
 
 
 def _is_used(name: str, present: Present, new_names: Container[object]) -> bool:
     """Whether a later index, trigger or foreign key belongs to this table."""
-    later = present.rows("SELECT 1 FROM sqlite_master WHERE tbl_name = ? AND name != tbl_name AND sql NOT NULL", name)
-    return bool(later) or any(one.parent == name and one.child not in new_names for one in present.references)
+    if any(one.sql for one in present.schema.objects("index", "trigger", table=name)):
+        return True
+    return any(one.parent == name and one.child not in new_names for one in present.references)
 
 
 def _sort_out(plan: UndoPlan, present: Present, rows: dict[str, list[UndoneRow]]) -> tuple[dict[str, Table], set[str]]:
     """The tables whose rows statements can take back, and the virtual tables that were changed."""
-    tables, virtual = {}, set()
+    tables = {}
+    virtual = set()
     for name, some in rows.items():
         table = present.table(name)
         if owner := _owner(name, present):  # to change only some of these rows would damage it
@@ -136,14 +190,16 @@ def _sort_out(plan: UndoPlan, present: Present, rows: dict[str, list[UndoneRow]]
 
 def _lacking(table: Table, rows: list[UndoneRow], present: Present) -> str:
     """A column that these rows have, and the table has not, or ""."""
-    there = {name for (name,) in present.rows("SELECT name FROM pragma_table_xinfo(?)", table.name)}
+    there = {column.name for column in present.schema.columns(table.name)}
     return next((name for row in rows for name in (*(row.before or ()), *(row.after or ())) if name not in there), "")
 
 
 def _owner(name: str, present: Present) -> str:
     """The virtual table whose data is in this one, or ""."""
     owner, _, part = name.rpartition("_")
-    return owner if owner in present.virtual and fold(part) in _SHADOWS else ""
+    if owner in present.virtual and fold(part) in _SHADOWS:
+        return owner
+    return ""
 
 
 def _statements(table: Table, rows: list[UndoneRow]) -> Iterator[str]:

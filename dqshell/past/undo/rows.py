@@ -40,7 +40,9 @@ class UndoneRow:
     def changed(self) -> list[str]:
         """The columns that get their old value back."""
         before = self.before or {}
-        return [one for one in changed_columns(before, self.after) if one in before] if self.after else list(before)
+        if not self.after:
+            return list(before)
+        return [one for one in changed_columns(before, self.after) if one in before]
 
 
 @dataclass
@@ -72,26 +74,37 @@ def read_undone(
     found: dict[Hashable, UndoneRow] = {}
     for first, last in _merged(spans):
         for step in history(log, first, last, undone.database):
-            index = step.event.index
             _check_known(log, step)
             if not step.database:
                 continue
-            if is_noise and index not in named and is_noise(step):
+            if is_noise and step.event.index not in named and is_noise(step):
                 undone.left_out += 1
-                continue
-            undone.entries.append(index)
-            undone.tables |= step.tables
-            for change in step.changes:
-                if change.change == SCHEMA or change.table != SESSIONS:  # its rows say what was applied
-                    _add(found, change, index, undone.definitions if change.change == SCHEMA else undone.rows)
+            else:
+                _add_entry(undone, found, step)
     if not undone.entries:
         raise InterfaceError("these entries have only heartbeats", advice="To take one back, name it by itself.")
-    undone.rows = [one for one in undone.rows if one.conflict or _differ(one.before, one.after)]
-    undone.definitions = [one for one in undone.definitions if _sql(one.before) != _sql(one.after)]
+    _keep_net_effect(undone)
     for one in undone.definitions:
         if one.before and one.after is None and one.before["type"] == "table":
             undone.counters.update(_counter(log, undone.database, one))
     return undone
+
+
+def _add_entry(undone: Undone, found: dict[Hashable, UndoneRow], step: HistoryEntry) -> None:
+    index = step.event.index
+    undone.entries.append(index)
+    undone.tables |= step.tables
+    for change in step.changes:
+        if change.change == SCHEMA:
+            _add(found, change, index, undone.definitions)
+        elif change.table != SESSIONS:  # its rows say what was applied
+            _add(found, change, index, undone.rows)
+
+
+def _keep_net_effect(undone: Undone) -> None:
+    """Forget what the transactions have changed, and then changed back."""
+    undone.rows = [one for one in undone.rows if one.conflict or _differ(one.before, one.after)]
+    undone.definitions = [one for one in undone.definitions if _sql(one.before) != _sql(one.after)]
 
 
 def _database(log: Log, spans: Sequence[Span], wanted: str | None) -> str:
@@ -146,11 +159,17 @@ def _check_known(log: Log, step: HistoryEntry) -> None:
 def _lost(change: Change) -> str:
     """The virtual table or the column that is gone with this change, or ""."""
     before, after = change.before, change.after
-    if before and change.change == SCHEMA:
+    if not before:
+        return ""
+    if change.change == SCHEMA:
         is_virtual = before["type"] == "table" and not before["rootpage"]
-        return f"the virtual table {before['name']!s}" if is_virtual and after is None else ""
-    gone = [name for name in before if name not in after] if before and after else []
-    return f"the column {gone[0]} of {change.table}" if gone else ""
+        if is_virtual and after is None:
+            return f"the virtual table {before['name']!s}"
+        return ""
+    for name in before:
+        if after and name not in after:
+            return f"the column {name} of {change.table}"
+    return ""
 
 
 def _add(found: dict[Hashable, UndoneRow], change: Change, index: int, rows: list[UndoneRow]) -> None:
@@ -167,14 +186,18 @@ def _add(found: dict[Hashable, UndoneRow], change: Change, index: int, rows: lis
         return
     if change.change != SCHEMA and _differ(row.after, change.before, only_common=True):
         row.conflict = f"an entry before {index} changed it, too, and is not taken back"
-    row.is_replaced |= row.before is not None and change.before is None
+    if row.before is not None and change.before is None:
+        row.is_replaced = True
     row.after = change.after
 
 
 def _differ(one: Fields | None, other: Fields | None, *, only_common: bool = False) -> bool:
     if one is None or other is None:
         return one is not other
-    return any(not only_common or (name in one and name in other) for name in changed_columns(one, other))
+    changed = changed_columns(one, other)
+    if only_common:
+        return any(name in one and name in other for name in changed)
+    return bool(changed)
 
 
 def _sql(definition: Fields | None) -> object:

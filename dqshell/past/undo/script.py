@@ -44,8 +44,10 @@ class UndoScript:
 
     def lines(self) -> Iterator[str]:
         plan = self._plan
-        first, last, count = plan.undone.entries[0], plan.undone.entries[-1], len(plan.undone.entries)
-        which = f"entry {first}" if count == 1 else f"{count} entries from {first} to {last}"
+        entries = plan.undone.entries
+        which = f"entry {entries[0]}"
+        if len(entries) > 1:
+            which = f"{len(entries)} entries from {entries[0]} to {entries[-1]}"
         how = "as far as its rows allow" if self._partial else "whole or not at all"
         yield f"-- takes {which} of {sanitize(plan.undone.database)} back, {how}"
         yield "BEGIN IMMEDIATE;"
@@ -70,7 +72,9 @@ class UndoScript:
         yield "COMMIT;"
 
     def _stays(self, what: str, why: str, condition: str = "1") -> str:
-        return _finding(what, f" stays as it is: {why}" if self._partial else f": {why}", condition)
+        if self._partial:
+            return _finding(what, f" stays as it is: {why}", condition)
+        return _finding(what, f": {why}", condition)
 
     def _check_schema(self) -> Iterator[str]:
         """The plan holds only for the tables, triggers and foreign keys that it was made for."""
@@ -81,17 +85,18 @@ class UndoScript:
         if not names:
             return
         known = [
-            f"{name} {length}"
-            for name, table, length in plan.definitions
-            if fold(table) in names or (name == table and name in referring)
+            expression(one.sql)
+            for one in plan.definitions
+            if fold(one.table) in names or (one.kind == "table" and one.name in referring)
         ]
         where = f"tbl_name COLLATE NOCASE IN ({', '.join(map(expression, sorted(names)))})"
         if losing:
             parents = f'"table" COLLATE NOCASE IN ({", ".join(map(expression, sorted(losing)))})'
             where += f" OR type = 'table' AND EXISTS (SELECT 1 FROM pragma_foreign_key_list(name) WHERE {parents})"
-        found = f"SELECT name, sql FROM sqlite_master WHERE type IN ('table', 'trigger') AND ({where})"
-        now = f"SELECT group_concat(name || ' ' || length(sql)) FROM ({found} ORDER BY name, type)"
-        differs = f"({now}) IS NOT {expression(','.join(known) or None)}"
+        found = f"sqlite_master WHERE type IN ('table', 'trigger') AND ({where})"
+        # No two objects have the same SQL, so these two counts show that the sets are equal.
+        are_same = f"count(*) = {len(known)} AND total(sql IN ({', '.join(known)})) = {len(known)}"
+        differs = f"NOT (SELECT {are_same} FROM {found})"
         yield f"INSERT INTO undo_stays SELECT {_SCHEMA}, ' differs from that in the data directory' WHERE {differs};"
 
     def _check_rows(self) -> Iterator[str]:
@@ -133,42 +138,69 @@ class UndoScript:
 
     def _changes(self, plan: TablePlan) -> Iterator[str]:
         table = plan.table
-        name = identifier(table.name)
-        # IGNORE leaves the naming of a refused row to the check of the result. But it overrides the policies in
-        # triggers, which matters if the result may differ.
-        policy = " OR IGNORE" if not self._partial else " OR ABORT" if "conflict" in fold(table.sql) else ""
-        unique = {column for one in table.uniques for column in one}
-        for row in () if self._partial else plan.aside:
-            aside = [f"{identifier(one)} = abs(random())" for one in row.changed if one in unique & set(table.columns)]
+        policy = self._conflict_policy(table)
+        if not self._partial:
+            yield from self._put_aside(plan, policy)
+        is_parent = any(one.parent == table.name for one in self._present.references)
+        # The checks have compared the values of each row. Triggers may have changed them since, so only its key counts.
+        for row in plan.rows:
+            if row.before is None:
+                yield f"DELETE FROM {identifier(table.name)} WHERE {has_key(table, row)} AND {self._may(table, row)};"
+            elif row.after is None:
+                yield self._insert(table, row, policy, is_parent)
+            else:
+                yield from self._update(table, row, policy)
+
+    def _conflict_policy(self, table: Table) -> str:
+        """What follows INSERT and UPDATE.
+
+        IGNORE leaves the naming of a refused row to the check of the result. But any policy overrides those in
+        triggers, which matters if the result may differ. Then there is one only to override the table's own.
+        """
+        if not self._partial:
+            return " OR IGNORE"
+        return " OR ABORT" if table.has_conflict_clause else ""
+
+    def _put_aside(self, plan: TablePlan, policy: str) -> Iterator[str]:
+        """Give random values to the unique columns of rows that exchange their values with others."""
+        table = plan.table
+        unique = {column for one in table.uniques for column in one if column in table.columns}
+        for row in plan.aside:
+            aside = [f"{identifier(one)} = abs(random())" for one in row.changed if one in unique]
             if aside:
                 where = f"{has_key(table, row)} AND {self._may(table, row)}"
-                yield f"UPDATE{policy} {name} SET {', '.join(aside)} WHERE {where};"
-        is_parent = any(one.parent == table.name for one in self._present.references)
-        for row in plan.rows:
-            may = self._may(table, row)
-            where = has_key(table, row)  # the checks have compared its values; triggers may have changed them since
-            values = {one: expression((row.before or {})[one]) for one in row.changed if one in table.columns}
-            if row.before is None:
-                yield f"DELETE FROM {name} WHERE {where} AND {may};"
-            elif row.after is None:
-                if self._partial and is_parent:  # if a trigger has taken its key, fail rather than use that row
-                    may += f" AND NOT {is_back(table, row)}"
-                elif not (self._partial and table.rowid in key_of(table, row)) or table.name in self._watched:
-                    may += f" AND NOT {exists(table.name, has_key(table, row))}"
-                if table.rowid:  # if it is taken, NULL chooses another one
-                    free = f"NOT {exists(table.name, f'{table.rowid} = {row.rowid}')}"
-                    values = {table.rowid: f"(SELECT {row.rowid} WHERE {free})", **values}
-                columns = ", ".join(map(identifier, values))
-                yield f"INSERT{policy} INTO {name}({columns}) SELECT {', '.join(values.values())} WHERE {may};"
-            elif values:
-                if table.name in self._watched or self._partial:  # a trigger or an earlier undo may have done it
-                    may += f" AND NOT {is_back(table, row)}"
-                changed = ", ".join(f"{identifier(one)} = {value}" for one, value in values.items())
-                yield f"UPDATE{policy} {name} SET {changed} WHERE {where} AND {may};"
+                yield f"UPDATE{policy} {identifier(table.name)} SET {', '.join(aside)} WHERE {where};"
+
+    def _insert(self, table: Table, row: UndoneRow, policy: str, is_parent: bool) -> str:
+        may = self._may(table, row)
+        may_get_another_rowid = self._partial and table.rowid in key_of(table, row)
+        if self._partial and is_parent:  # if a trigger has taken its key, fail rather than use that row
+            may += f" AND NOT {is_back(table, row)}"
+        elif not may_get_another_rowid or table.name in self._watched:
+            may += f" AND NOT {exists(table.name, has_key(table, row))}"
+        values = _old_values(table, row)
+        if table.rowid:  # if it is taken, NULL chooses another one
+            is_taken = exists(table.name, f"{table.rowid} = {row.rowid}")
+            values = {table.rowid: f"(SELECT {row.rowid} WHERE NOT {is_taken})", **values}
+        into = f"{identifier(table.name)}({', '.join(map(identifier, values))})"
+        return f"INSERT{policy} INTO {into} SELECT {', '.join(values.values())} WHERE {may};"
+
+    def _update(self, table: Table, row: UndoneRow, policy: str) -> Iterator[str]:
+        """Yield the statement, unless only generated columns differ."""
+        values = _old_values(table, row)
+        if not values:
+            return
+        may = self._may(table, row)
+        if table.name in self._watched or self._partial:  # a trigger or an earlier undo may have done it
+            may += f" AND NOT {is_back(table, row)}"
+        changed = ", ".join(f"{identifier(one)} = {value}" for one, value in values.items())
+        yield f"UPDATE{policy} {identifier(table.name)} SET {changed} WHERE {has_key(table, row)} AND {may};"
 
     def _may(self, table: Table, row: UndoneRow) -> str:
         """The condition that the checks allow a row to be changed."""
-        return f"NOT EXISTS (SELECT 1 FROM undo_stays{f' WHERE what = {label(table, row)}' * self._partial})"
+        if self._partial:
+            return f"NOT EXISTS (SELECT 1 FROM undo_stays WHERE what = {label(table, row)})"
+        return "NOT EXISTS (SELECT 1 FROM undo_stays)"
 
     def _check_result(self) -> Iterator[str]:
         plan = self._plan
@@ -189,13 +221,7 @@ class UndoScript:
             yield _differs(expression(" ".join(sql.split())), "it failed", missing)
         for table in plan.watched:
             if table.uniques:
-                prefix, name = expression(f"{identifier(table.name)} "), expression(table.name)
-                own = f"version NOT NULL AND substr(what, 1, length({prefix})) = {prefix}"
-                expected = (
-                    f"SELECT total(iif(version IS NULL, -count, count)) FROM undo_written WHERE what = {name} OR {own}"
-                )
-                differs = f"(SELECT count(*) FROM {identifier(table.name)}) != ({expected})"
-                yield _differs(name, "a trigger replaces one of its rows", differs)
+                yield _differs(expression(table.name), "a trigger replaces one of its rows", _lost_rows(table))
 
     def _check_others(self) -> Iterator[str]:
         """Find the rows that have changed, and were not to."""
@@ -213,14 +239,36 @@ class UndoScript:
         only_then = "" if self._partial else " WHERE NOT EXISTS (SELECT 1 FROM undo_stays)"
         yield f"INSERT OR IGNORE INTO undo_stays SELECT * FROM undo_differs{only_then};"
         yield "SELECT what || why FROM undo_stays ORDER BY rowid;"
-        stale = f"SELECT RAISE(ROLLBACK, '{_STALE}') WHERE old.what = {_SCHEMA};"
-        failed = "" if self._partial else f" SELECT RAISE(ROLLBACK, '{_FAILED}');"
-        yield f"CREATE TEMP TRIGGER undo_verdict BEFORE DELETE ON undo_stays BEGIN {stale}{failed} END;"
+        # RAISE is allowed only in a trigger. The DELETE runs it for each finding.
+        body = f"SELECT RAISE(ROLLBACK, '{_STALE}') WHERE old.what = {_SCHEMA};"
+        if not self._partial:
+            body += f" SELECT RAISE(ROLLBACK, '{_FAILED}');"
+        yield f"CREATE TEMP TRIGGER undo_verdict BEFORE DELETE ON undo_stays BEGIN {body} END;"
         yield "DELETE FROM undo_stays WHERE why NOT NULL;"
         for number in range(len(self._plan.watched)):
             yield from [f"DROP TRIGGER temp.undo_{event.lower()}_{number};" for event in _EVENTS]
-        for name in ("stays", "differs", "written")[: 3 if self._watched else 2]:
-            yield f"DROP TABLE temp.undo_{name};"
+        yield "DROP TABLE temp.undo_stays;"
+        yield "DROP TABLE temp.undo_differs;"
+        if self._watched:
+            yield "DROP TABLE temp.undo_written;"
+
+
+def _old_values(table: Table, row: UndoneRow) -> dict[str, str]:
+    """The SQL for the value that each column gets back."""
+    before = row.before or {}
+    return {column: expression(before[column]) for column in row.changed if column in table.columns}
+
+
+def _lost_rows(table: Table) -> str:
+    """The condition that a watched table has another number of rows than our triggers have counted.
+
+    `_watch` has noted the number at the beginning, negated, in a row without a version.
+    """
+    prefix = expression(f"{identifier(table.name)} ")
+    is_its_row = f"version NOT NULL AND substr(what, 1, length({prefix})) = {prefix}"
+    counted = f"undo_written WHERE what = {expression(table.name)} OR {is_its_row}"
+    expected = f"SELECT total(iif(version IS NULL, -count, count)) FROM {counted}"
+    return f"(SELECT count(*) FROM {identifier(table.name)}) != ({expected})"
 
 
 def _finding(what: str, text: str, condition: str) -> str:
@@ -254,4 +302,6 @@ def _version(table: Table, side: str) -> str:
 
 def _ended(sql: str) -> str:
     """A statement with a semicolon that no comment hides."""
-    return f"{sql}\n;" if "--" in sql.rpartition("\n")[2] else f"{sql};"
+    if "--" in sql.rpartition("\n")[2]:
+        return f"{sql}\n;"
+    return f"{sql};"

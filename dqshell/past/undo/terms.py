@@ -27,7 +27,9 @@ def exists(table: str, condition: str) -> str:
 
 def equals(table: Table, name: str, value: Value) -> str:
     """The condition that a column has exactly this value, whatever its collation and its declared type are by now."""
-    condition = f"{identifier(name)} IS {expression(value)}" + " COLLATE BINARY" * isinstance(value, str)
+    condition = f"{identifier(name)} IS {expression(value)}"
+    if isinstance(value, str):
+        condition += " COLLATE BINARY"
     column = table.columns.get(name)
     if column is None or type(value) not in _TYPES or type(value) is (column.affinity or str):
         return condition
@@ -84,14 +86,18 @@ def label(table: Table, row: UndoneRow) -> str:
     if not all(isinstance(one, int) or (isinstance(one, str) and one.isprintable()) for one in values):
         return _label(table, [expression(one) for one in values])
     key = ", ".join(text_literal(one) if isinstance(one, str) else str(one) for one in values)
-    return expression(f"{identifier(table.name)} {key if len(values) == 1 else f'({key})'}")
+    if len(values) != 1:
+        key = f"({key})"
+    return expression(f"{identifier(table.name)} {key}")
 
 
 def label_in_trigger(table: Table, side: str) -> str:
     """The name of the row `side`, which is "old" or "new"."""
-    keys = [f"{side}.{identifier(one)}" for one in table.keys or ([table.rowid] if table.rowid else table.columns)]
+    without_key = [table.rowid] if table.rowid else table.columns
+    keys = [f"{side}.{identifier(one)}" for one in table.keys or without_key]
     if not (table.keys and table.rowid):
         return _label(table, keys)
+    # Several rows may have NULL in their primary key. Then the rowid tells them apart, as in `key_of`.
     has_null = " OR ".join(f"{one} IS NULL" for one in keys)
     return f"CASE WHEN {has_null} THEN {_label(table, [f'{side}.{table.rowid}'])} ELSE {_label(table, keys)} END"
 
@@ -99,13 +105,22 @@ def label_in_trigger(table: Table, side: str) -> str:
 def _label(table: Table, values: Sequence[str]) -> str:
     key = " || ', ' || ".join(f"quote({one})" for one in values)
     name = identifier(table.name)
-    return f"{expression(f'{name} ')} || {key}" if len(values) == 1 else f"{expression(f'{name} (')} || {key} || ')'"
+    if len(values) == 1:
+        return f"{expression(name + ' ')} || {key}"
+    return f"{expression(name + ' (')} || {key} || ')'"
 
 
 def loosely(values: Iterable[Value]) -> tuple[object, ...]:
     """These values in a form that is equal if a type or a collation could make SQLite find them equal."""
-    plain = [int(one) if isinstance(one, float) and one.is_integer() else one for one in values]
-    return tuple([one if one is None or isinstance(one, bytes) else str(one).casefold().rstrip() for one in plain])
+    return tuple(map(_loosely, values))
+
+
+def _loosely(value: Value) -> object:
+    if value is None or isinstance(value, bytes):
+        return value
+    if isinstance(value, float) and value.is_integer():
+        value = int(value)
+    return str(value).casefold().rstrip()  # as for the collations NOCASE and RTRIM
 
 
 def values_of(fields: Fields | None, columns: Iterable[str]) -> tuple[Value, ...] | None:
