@@ -14,6 +14,9 @@ from .context import Context, FromItem, expects_relation
 from .keywords import COLLATIONS, FUNCTIONS, KEYWORDS, PRAGMAS, TABLE_FUNCTIONS, VERBS, followers
 
 _MOST = 200  # maximum number of candidates
+# A lower rank comes first. These are added to that of a name which has the typed text further inside.
+_AT_A_PART, _ANYWHERE = 100, 200
+_OF_INDEXES = (["INDEX_INFO", "("], ["INDEX_XINFO", "("])  # after PRAGMA
 
 
 class Candidate(NamedTuple):
@@ -42,8 +45,10 @@ class _Offers:
     anywhere."""
 
     def __init__(self, word: str, requested: bool) -> None:
-        self._is_quoted = word[:1] in tuple('"`[')
-        self.typed = word[self._is_quoted :].lower()
+        self._is_quoted = word.startswith(('"', "`", "["))
+        self.typed = word.lower()
+        if self._is_quoted:
+            self.typed = self.typed[1:]
         self.wanted = bool(self.typed) or requested
         self._capitals = not word or not word[-1].islower()
         self._found: dict[str, tuple[int, int, int, str]] = {}  # by text: rank, place, number and kind
@@ -51,9 +56,11 @@ class _Offers:
     def words(self, words: Iterable[str], rank: int, kind: str = "keyword", end: str = "") -> None:
         if self._is_quoted or not self.wanted:
             return
+        if kind == "keyword" and not self._capitals:  # follow the user's style
+            words = map(str.lower, words)
         for place, word in enumerate(words):
             if word.lower().startswith(self.typed):
-                self._add(word if self._capitals or kind != "keyword" else word.lower(), rank, place, kind, end)
+                self._add(word, rank, place, kind, end)
 
     def names(self, names: Iterable[str], rank: int, kind: str) -> None:
         self._add_names(((name.lower(), name) for name in names), rank, kind)
@@ -68,10 +75,16 @@ class _Offers:
 
     def _add_names(self, names: Iterable[tuple[str, str]], rank: int, kind: str) -> None:
         typed = self.typed
+        as_sql = quoted if self._is_quoted else identifier
         for place, (folded, name) in enumerate(names):
-            if typed in folded:
-                fit = 0 if folded.startswith(typed) else 100 if f"_{typed}" in folded else 200
-                self._add(quoted(name) if self._is_quoted else identifier(name), rank + fit, place, kind)
+            if typed not in folded:
+                continue
+            if folded.startswith(typed):
+                self._add(as_sql(name), rank, place, kind)
+            elif f"_{typed}" in folded:
+                self._add(as_sql(name), rank + _AT_A_PART, place, kind)
+            else:
+                self._add(as_sql(name), rank + _ANYWHERE, place, kind)
 
     def _add(self, text: str, rank: int, place: int, kind: str, end: str = "") -> None:
         self._found.setdefault(text + end, (rank, place, len(self._found), kind))
@@ -104,12 +117,9 @@ def _by_position(offers: _Offers, context: Context, catalog: SchemaNames) -> Non
         offers.names(PRAGMAS, 0, "pragma")
     elif last == "COLLATE":
         offers.words(COLLATIONS, 0, "collation")
-    elif last in ("REINDEX", "INDEXED") or before[:2] == ["DROP", "INDEX"] or before[1:] in _OF_INDEXES:
-        offers.sorted_names(catalog.indexes, 0, "index")
-    elif before[:2] == ["DROP", "TRIGGER"]:
-        offers.sorted_names(catalog.triggers, 0, "trigger")
-    elif before[0] == "PRAGMA" and last == "(":
-        offers.sorted_names(catalog.relations, 0, "table")
+    elif kind := _kind_of_object(before):
+        names = {"index": catalog.indexes, "trigger": catalog.triggers, "table": catalog.relations}
+        offers.sorted_names(names[kind], 0, kind)
     elif last == "AS" or (before[0] == "CREATE" and last in ("TABLE", "VIEW")):  # the user chooses a new name
         offers.words(followers(before), 0)
     elif expects_relation(before):
@@ -120,7 +130,15 @@ def _by_position(offers: _Offers, context: Context, catalog: SchemaNames) -> Non
         _columns(offers, context.sources(catalog.columns_of))
 
 
-_OF_INDEXES = (["INDEX_INFO", "("], ["INDEX_XINFO", "("])  # after PRAGMA
+def _kind_of_object(before: list[str]) -> str:
+    """The kind of object that must be named next, where nothing else can follow; otherwise ""."""
+    if before[-1] in ("REINDEX", "INDEXED") or before[:2] == ["DROP", "INDEX"] or before[1:] in _OF_INDEXES:
+        return "index"
+    if before[:2] == ["DROP", "TRIGGER"]:
+        return "trigger"
+    if before[0] == "PRAGMA" and before[-1] == "(":
+        return "table"
+    return ""
 
 
 def _relations(offers: _Offers, context: Context, catalog: SchemaNames) -> None:
@@ -142,8 +160,9 @@ def _columns(offers: _Offers, sources: list[FromItem]) -> None:
 def _expression(offers: _Offers, context: Context, catalog: SchemaNames) -> None:
     sources = context.sources(catalog.columns_of)
     if context.before[-2:] == ["USING", "("]:  # columns that the last two relations have in common
-        first, second = [source.columns for source in sources[-2:]] if len(sources) > 1 else ([], [])
-        offers.names([name for name in first if name in second], 0, "column")
+        if len(sources) > 1:
+            left, right = sources[-2:]
+            offers.names([name for name in left.columns if name in right.columns], 0, "column")
         return
     offers.words(followers(context.before), -1)
     _columns(offers, sources)

@@ -8,13 +8,8 @@ from contextlib import suppress
 
 from ..driver import Limits, Session
 from ..errors import ProgrammingError
+from ..sql.schema import schema_of
 
-# One query for everything, because there may be thousands of tables. The hidden columns are those of virtual tables.
-_OBJECTS = "SELECT type, name, NULL FROM sqlite_schema WHERE name NOT LIKE 'sqlite\\_%' ESCAPE '\\'"
-_COLUMNS = """
-    UNION ALL SELECT NULL, s.name, c.name FROM sqlite_schema AS s, pragma_table_xinfo(s.name, 'main') AS c
-    WHERE s.type IN ({}) AND c.hidden <> 1
-"""
 _OWN = ("sqlite_schema", ("type", "name", "tbl_name", "rootpage", "sql"))
 
 Names = list[tuple[str, str]]  # sorted pairs: folded, and as written
@@ -34,8 +29,12 @@ class SchemaNames:
         for kind, name, column in rows:
             if column is not None:
                 self._columns.setdefault(str(name).lower(), []).append(str(column))
+            elif kind == "index":
+                indexes.append(str(name))
+            elif kind == "trigger":
+                triggers.append(str(name))
             else:
-                {"index": indexes, "trigger": triggers}.get(str(kind), relations).append(str(name))
+                relations.append(str(name))
         self.relations = _sorted(relations)
         self.indexes = _sorted(indexes)
         self.triggers = _sorted(triggers)
@@ -53,20 +52,23 @@ def _sorted(names: Iterable[str]) -> Names:
 def matching(names: Names, prefix: str, exact: bool = False) -> Names:
     """The names that begin with the prefix (in lower case), or are equal to it if `exact`."""
     begin = bisect_left(names, (prefix,))
-    return names[begin : bisect_left(names, (prefix + ("\0" if exact else "\U0010ffff"),), begin)]
+    beyond = prefix + ("\0" if exact else "\U0010ffff")  # sorts after all that match
+    return names[begin : bisect_left(names, (beyond,), begin)]
 
 
 def fetch(session: Session) -> SchemaNames:
     """Read the catalog of a session's database on a new connection. Raises Error."""
     limits = Limits(session.limits.step, session.limits.step, statement=30.0)
     with Session(
-        *(session.addresses, session.database),
+        session.addresses,
+        session.database,
         limits=limits,
         network=session.network,
         readonly=True,
         databases=session.databases,
     ) as another:
-        for kinds in ("'table', 'view'", "'table'"):  # a broken view makes the whole query fail
+        schema = schema_of(another)
+        for with_columns in ("table", "view"), ("table",):  # a broken view makes the whole query fail
             with suppress(ProgrammingError):
-                return SchemaNames(another.run(_OBJECTS + _COLUMNS.format(kinds)).fetchall())
-        return SchemaNames(another.run(_OBJECTS).fetchall())
+                return SchemaNames(schema.names(*with_columns))
+        return SchemaNames(schema.names())

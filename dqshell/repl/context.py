@@ -65,16 +65,16 @@ class Scanner:
 
         tokens = tokens[: bisect_left(tokens, True, key=may_differ)]
         last = next((token for token in reversed(tokens) if not token.is_comment), None)
-        is_between = last is None or last.ends_statement  # statements, so a dot may begin a command
+        is_between = last is None or last.ends_statement  # between statements, a dot may begin a command
         at = tokens[-1].end if tokens else 0
         while at < len(text):
             for begin, word, is_comment in spans(text, at):
                 at = begin + len(word)
-                if is_between and word[0] == "." and not text[text.rfind("\n", 0, begin) + 1 : begin].strip():
+                if is_between and word[0] == "." and _begins_line(text, begin):
                     end = text.find("\n", begin)
                     at = end if end >= 0 else len(text)
                     tokens.append(InputToken(begin, text[begin:at], is_command=True))
-                    break
+                    break  # scan anew from the next line, because a quote in a command opens no string
                 tokens.append(InputToken(begin, word, is_comment))
                 if not is_comment:
                     is_between = word == ";"
@@ -82,6 +82,11 @@ class Scanner:
                 break
         self._last = text, tokens
         return tokens
+
+
+def _begins_line(text: str, position: int) -> bool:
+    line_begin = text.rfind("\n", 0, position) + 1
+    return not text[line_begin:position].strip()
 
 
 scanner = Scanner()
@@ -111,6 +116,7 @@ class Context:
         self.word = ""
         self.begin = cursor
         tokens = scanner.tokens(text)
+        # tokens[first:before] stand before the word at the cursor, and tokens[behind:last] after it.
         behind = bisect_left(tokens, cursor, key=lambda token: token.begin)
         before = behind
         if behind and (tokens[behind - 1].end > cursor or _may_go_on(tokens[behind - 1], cursor)):
@@ -150,7 +156,8 @@ def _may_go_on(token: InputToken, cursor: int) -> bool:
     if token.is_comment:
         return text.startswith("--") or not text.endswith("*/")
     if text[0] in "'\"`[":
-        return len(text) == 1 or not text.endswith("]" if text[0] == "[" else text[0])
+        closer = "]" if text[0] == "[" else text[0]
+        return len(text) == 1 or not text.endswith(closer)
     return text[-1].isalnum() or text[-1] in "_$"
 
 
@@ -201,37 +208,15 @@ class _Queries:
 
     def sources(self, level: Level) -> list[FromItem]:
         """The relations in the FROM clause of one query."""
-        found: list[FromItem] = []
-        listing = False  # inside FROM
-        expected = False  # whether a relation or subquery must follow
-        pending: FromItem | None = None  # an item whose alias may follow
+        clause = _FromClause(self.columns)
         for item in level:
-            upper = _upper(item)
-            if upper in _BEFORE_RELATION or (upper == "ON" and (expected or not found)):  # of an index or a trigger
-                listing = expected = True
-                pending = None
-            elif upper in _ENDS_FROM:
-                listing = expected = False
-                pending = None
-            elif upper == "," and listing:
-                expected, pending = True, None
-            elif expected and isinstance(item, list):
-                found.append(pending := FromItem("", "", self._output(item)))
-                expected = False
-            elif isinstance(item, list):
-                pending = None
-            elif expected and item.is_name:
-                found.append(pending := FromItem(item.name, item.name, self.columns(item.name)))
-                expected = False
-            elif upper == "." and pending is not None:  # it was the name of a schema
-                found.pop()
-                expected, pending = True, None
-            elif pending is not None and item.is_name and upper not in _JOINS:
-                pending.alias = item.name
-                pending = None
-            elif upper != "AS":
-                pending = None
-        return found
+            if not isinstance(item, list):
+                clause.read_token(item)
+            elif clause.expects_item:
+                clause.add(FromItem("", "", self._output(item)))
+            else:
+                clause.end_item()
+        return clause.items
 
     def _output(self, level: Level) -> list[str]:
         """The names of the columns that a query returns, as far as known."""
@@ -244,16 +229,61 @@ class _Queries:
         names: list[str] = []
         for place in range(begin, end):
             item = level[place]
-            if not isinstance(item, InputToken) or (words[place + 1 : place + 2] != [","] and place + 1 < end):
-                continue  # it is not the last word of a column
+            ends_column = place + 1 == end or words[place + 1] == ","  # the last word of a column gives its name
+            if not isinstance(item, InputToken) or not ends_column:
+                continue
             if item.text == "*":
                 qualifier = level[place - 2] if words[place - 1] == "." else None
-                for source in self.sources(level):
-                    if not isinstance(qualifier, InputToken) or qualifier.name.lower() == source.alias.lower():
-                        names += source.columns
+                names += self._all_columns(level, qualifier)
             elif item.is_name:
                 names.append(item.name)
         return names
+
+    def _all_columns(self, level: Level, qualifier: InputToken | Level | None) -> list[str]:
+        """The columns that `*` or `qualifier.*` stands for."""
+        sources = self.sources(level)
+        if isinstance(qualifier, InputToken):
+            sources = [source for source in sources if source.alias.lower() == qualifier.name.lower()]
+        return [column for source in sources for column in source.columns]
+
+
+class _FromClause:
+    """Collects the relations of one query from its tokens, which may be incomplete or wrong."""
+
+    def __init__(self, columns_of: ColumnsOf) -> None:
+        self._columns_of = columns_of
+        self.items: list[FromItem] = []
+        self.expects_item = False  # a relation or subquery must follow
+        self._is_listing = False  # inside the clause, where a comma leads to another item
+        self._current: FromItem | None = None  # the item whose alias may follow
+
+    def add(self, item: FromItem) -> None:
+        self.items.append(item)
+        self._current = item
+        self.expects_item = False
+
+    def end_item(self) -> None:
+        self._current = None
+
+    def read_token(self, token: InputToken) -> None:
+        upper = token.upper
+        # ON before any relation is that of an index or a trigger, not of a join.
+        names_table = upper == "ON" and (self.expects_item or not self.items)
+        if upper in _BEFORE_RELATION or names_table or (upper == "," and self._is_listing):
+            self._is_listing = self.expects_item = True
+            self.end_item()
+        elif upper in _ENDS_FROM:
+            self._is_listing = self.expects_item = False
+            self.end_item()
+        elif self.expects_item and token.is_name:
+            self.add(FromItem(token.name, token.name, self._columns_of(token.name)))
+        elif self._current is not None and upper != "AS":
+            if upper == ".":  # it was the name of a schema
+                self.items.pop()
+                self.expects_item = True
+            elif token.is_name and upper not in _JOINS:
+                self._current.alias = token.name
+            self.end_item()
 
 
 def _upper(item: InputToken | Level) -> str:
@@ -264,8 +294,10 @@ def expects_relation(before: Sequence[str]) -> bool:
     """Whether the name of a table or view comes next."""
     if not before:
         return False
+    if before[-2:] in (["DO", "UPDATE"], ["FOR", "UPDATE"]):
+        return False
     if before[-1] in _BEFORE_RELATION:
-        return not (len(before) > 1 and before[-1] == "UPDATE" and before[-2] in ("DO", "FOR"))
+        return True
     if before[-1] == ",":  # in FROM a, b
         for word in reversed(before):
             if word == "FROM":
@@ -275,5 +307,5 @@ def expects_relation(before: Sequence[str]) -> bool:
     if before[-1] == "ON":  # of an index or a trigger
         return before[0] == "CREATE" and _BEFORE_RELATION.isdisjoint(before[:-2])
     if before[-1] == "EXISTS":
-        return "DROP" in before[:1] and before[1:2] in (["TABLE"], ["VIEW"])
+        return before[:2] in (["DROP", "TABLE"], ["DROP", "VIEW"])
     return False

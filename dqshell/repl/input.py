@@ -13,6 +13,7 @@ from .keywords import VERBS
 _LEAVE = frozenset(("exit", "quit", "\\q", ":q"))
 _HELP = frozenset(("help", "?"))
 _PHRASES = frozenset(("SHOW", "USE", "DESC", "DESCRIBE"))  # how MySQL's phrases begin
+_ENDING = r"(?s)(?P<sql>.*\S)\s*\\(?:(?P<go>g)|(?P<vertical>G|gx)|watch(?:\s+(?P<seconds>[\d.]+))?)[;\s]*"
 _VERBS = frozenset((*VERBS, "ATTACH", "DETACH"))
 
 
@@ -26,7 +27,9 @@ def unknown_word(text: str) -> str:
     """How the last statement begins, if no statement can begin so; "" otherwise."""
     splitter = Splitter()
     found = splitter.feed(f"{text}\n")
-    statement = splitter.unfinished or (found[-1] if found else None)
+    statement = splitter.unfinished
+    if statement is None and found:
+        statement = found[-1]
     if statement is None or statement.text[0] in ".\\#" or next(tokens(statement.text), "") in _VERBS:
         return ""
     return re.match(r"\w+|\S+", statement.text)[0]  # type: ignore[index]  # always matches
@@ -50,17 +53,24 @@ def interruption(text: str, is_command: Callable[[str], bool]) -> tuple[str, str
     """
     before, _, line = text.rpartition("\n")
     line = line.strip()
-    if not (before.strip() and (is_of_psql(line) or (line.startswith(".") and is_command(line.split()[0])))):
+    if not before.strip():
+        return None
+    is_dot_command = line.startswith(".") and is_command(line.split()[0])
+    if not (is_dot_command or is_of_psql(line)):
         return None
     splitter = Splitter()
     splitter.feed(f"{before}\n")
-    return None if splitter.open in ("string", "identifier", "comment") else (before, line)
+    if splitter.open in ("string", "identifier", "comment"):
+        return None
+    return (before, line)
 
 
 def misplaced(line: str) -> str:
     """How to leave the statement, for somebody who probably wanted to by typing this line; "" otherwise."""
     is_command = is_quit(line) or asks_for_help(line) or re.fullmatch(r"\s*[.\\][a-z]+\s*", line)
-    return f"{line.strip()} is now part of the statement. Ctrl-C discards the statement." if is_command else ""
+    if is_command:
+        return f"{line.strip()} is now part of the statement. Ctrl-C discards the statement."
+    return ""
 
 
 def is_quit(text: str) -> bool:
@@ -71,7 +81,7 @@ def is_quit(text: str) -> bool:
 def asks_for_help(text: str) -> bool:
     """Whether this shows the help of other shells, perhaps about one command."""
     words = _bare(text).split()
-    return words[:1] != [] and words[0] in _HELP and len(words) < 3 and "\n" not in text.strip()
+    return len(words) in (1, 2) and words[0] in _HELP and "\n" not in text.strip()
 
 
 def _bare(text: str) -> str:
@@ -93,9 +103,12 @@ def ended(text: str) -> tuple[str, bool] | None:
 
     Also returns whether to show one column per line. None for other input.
     """
-    found = re.fullmatch(r"(?s)(.*\S)\s*\\(?:(g)|(G|gx)|watch(?:\s+([\d.]+))?)[;\s]*", text)
-    if found is None or is_of_psql(text) or not Splitter().feed(f"{found[1]};"):  # it may be in a string
+    found = re.fullmatch(_ENDING, text)
+    if found is None or is_of_psql(text):
         return None
-    if found[2] or found[3]:
-        return f"{found[1]};", bool(found[3])
-    return f".watch {found[4] or 2} {' '.join(found[1].split())}", False
+    sql = found["sql"]
+    if not Splitter().feed(f"{sql};"):  # the backslash is in a string or a comment
+        return None
+    if found["go"] or found["vertical"]:
+        return f"{sql};", bool(found["vertical"])
+    return f".watch {found['seconds'] or 2} {' '.join(sql.split())}", False

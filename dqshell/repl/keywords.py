@@ -143,34 +143,67 @@ _DEFINITIONS = (
 
 def followers(before: Sequence[str]) -> Sequence[str]:
     """The keywords, the most likely first. `before`: the words and signs before the cursor, in capitals."""
-    last = before[-1] if before else ""
-    if before[:1] in (["CREATE"], ["ALTER"]):
-        text = " ".join(["x" if word[0] in "\"'`[" else word for word in before])
-        while (shorter := re.sub(r"\([^()]*\)", "#", text)) != text:
-            text = shorter
-        for pattern, found in _DEFINITIONS:
-            if re.fullmatch(pattern, text):
-                return _BEHIND.get(last, found) if found is _CONSTRAINTS else found
+    if not before:
+        return ()
+    # Each rule returns None if it does not apply, and () if it knows that no keyword can follow.
+    for rule in _in_definition, _after_keyword, _after_sign:
+        found = rule(before)
+        if found is not None:
+            return found
+    return _after_operand(before)
+
+
+def _in_definition(before: Sequence[str]) -> Sequence[str] | None:
+    if before[0] not in ("CREATE", "ALTER"):
+        return None
+    text = " ".join(["x" if word[0] in "\"'`[" else word for word in before])
+    replaced = 1
+    while replaced:  # from the innermost parentheses outwards
+        text, replaced = re.subn(r"\([^()]*\)", "#", text)
+    for pattern, found in _DEFINITIONS:
+        if re.fullmatch(pattern, text):
+            # A constraint may be unfinished, as after PRIMARY.
+            return _BEHIND.get(before[-1], found) if found is _CONSTRAINTS else found
+    return None
+
+
+def _after_keyword(before: Sequence[str]) -> Sequence[str] | None:
+    last = before[-1]
     if last in _BEHIND:
         return _BEHIND[last]
     if last == "AS":
         return TYPES if "CAST" in before else ()
-    if before[:1] == ["INSERT"] and last in ("OR", "ON"):
-        return ("REPLACE INTO", "IGNORE INTO") if last == "OR" else ("CONFLICT",)
+    if before[0] == "INSERT" and last == "OR":
+        return ("REPLACE INTO", "IGNORE INTO")
+    if before[0] == "INSERT" and last == "ON":
+        return ("CONFLICT",)
     if before[-3:-1] == ["CAST", "("]:
         return ("AS",)
-    if before[-2:] == ["OVER", "("]:
+    return None
+
+
+def _after_sign(before: Sequence[str]) -> Sequence[str] | None:
+    last = before[-1]
+    previous = before[-2] if len(before) > 1 else ""
+    if last == "(" and previous == "OVER":
         return ("PARTITION BY", "ORDER BY")
-    if last == "(":
-        return ("SELECT",) if before[-2:-1] and before[-2] in _WORDS | _OPERATORS and before[-2] != "VALUES" else ()
-    if last == "*" and before[-2:-1] and before[-2] in ("SELECT", ",", "DISTINCT", "."):
+    if last == "(":  # after a name, it begins arguments or columns
+        may_be_subquery = previous != "VALUES" and (previous in _WORDS or previous in _OPERATORS)
+        return ("SELECT",) if may_be_subquery else ()
+    if last == "*" and previous in ("SELECT", ",", "DISTINCT", "."):  # it is no multiplication
         return ("FROM",)
-    if last in _OPERATORS or last in _WORDS:
+    if last in _OPERATORS or last in _WORDS:  # an operand must follow
         return ()
+    return None
+
+
+def _after_operand(before: Sequence[str]) -> Sequence[str]:
+    """What follows a name, a value or a closing parenthesis."""
     clause = _clause(before)
-    operand = len(before) - 3 if before[-2:-1] == ["."] else len(before) - 1
-    if clause in _BEGIN_TESTS and operand and before[operand - 1] in _BEGIN_TESTS:
-        return (*_COMPARISONS, *_IN_CLAUSE[clause])
+    is_qualified = before[-2:-1] == ["."]
+    up_to_operand = before[:-3] if is_qualified else before[:-1]
+    if clause in _BEGIN_TESTS and up_to_operand and up_to_operand[-1] in _BEGIN_TESTS:
+        return (*_COMPARISONS, *_IN_CLAUSE[clause])  # it is the left side of a test
     return _IN_CLAUSE.get(clause, ())
 
 
