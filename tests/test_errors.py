@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import pickle
 import re
 from typing import NamedTuple
 
@@ -257,3 +258,36 @@ def test_an_error_carries_its_facts_and_its_own_advice() -> None:
 
 def test_no_leader_has_a_line_for_every_node() -> None:
     assert errors.NoLeader("none", ["a", "b"]).report == ["a", "b"]
+
+
+def test_an_amended_error_is_a_copy_that_says_all_its_facts_in_one_order():
+    original = errors.Interrupted("interrupted", node="n.invalid:1")
+    amended = original.amended(partial=errors.Partial("3 rows", "2 rows", "9 rows"))
+    amended = amended.amended(errors.Effect.INCOMPLETE_RESULT, context="line 4", detail="twice")
+    assert (original.message, original.stays, original.partial) == ("interrupted", False, None)
+    assert type(amended) is type(original)
+    assert (amended.node, amended.reason, amended.stays) == (original.node, "interrupted", True)
+    assert (
+        str(amended)
+        == amended.args[0]
+        == (
+            "line 4: interrupted; twice; the result is incomplete; "
+            "done before: 3 rows; unknown: 2 rows; not done: 9 rows"
+        )
+    )
+    assert vars(pickle.loads(pickle.dumps(amended))) == vars(amended)
+
+
+@pytest.mark.parametrize("effect", errors.Effect)
+def test_no_later_fact_makes_an_unknown_outcome_known(effect):
+    amended = errors.LeadershipLost("lost").amended(effect, partial=errors.Partial("1 row"))
+    assert (amended.outcome, amended.exit_code) == (errors.Outcome.UNKNOWN, 5)
+
+
+@pytest.mark.parametrize(
+    ("error", "code"),
+    [(errors.NotLeader("x"), 1), (errors.Refused("x"), 1), (errors.NoAnswer("x"), 5), (errors.Cancelled(), 130)],
+)
+def test_after_some_steps_no_exit_code_says_that_nothing_was_changed(error, code):
+    stopped = errors.partly_done(error, errors.Partial("step 1"))
+    assert (stopped.exit_code, stopped.stays) == (code, True)

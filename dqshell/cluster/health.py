@@ -6,7 +6,8 @@ from collections.abc import Callable, Mapping, Sequence
 
 from ..driver import ROLE_NAMES, SPARE, STANDBY, VOTER, ServerInfo
 from ..driver.node.restart_marker import RestartMark, how_to_mend
-from ..driver.routing.leader import ELECTION, if_lost, nobody_elected, shared
+from ..driver.routing.cluster_identity import shared
+from ..driver.routing.no_leader import ELECTION, if_lost, nobody_elected
 from ..system.shell_command import shell_command
 from .node import Node, View, leads_its_own
 from .quorum import Standing

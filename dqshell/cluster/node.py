@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from ..driver import ROLE_NAMES, SPARE, VOTER, ServerInfo
 from ..driver.node.restart_marker import RestartMark
-from ..driver.routing.leader import how_to_reach, only_unlisted, out_of_reach
+from ..driver.routing.no_leader import how_to_reach, only_unlisted, out_of_reach
 from ..driver.transport.via import Via
 from ..errors import Error, InterfaceError, NoLeader
 from .quorum import DRAINED_WEIGHT, Member, majority

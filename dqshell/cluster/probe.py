@@ -11,7 +11,8 @@ from time import monotonic
 
 from ..driver import VOTER, Connection, Listener, Network
 from ..driver.node.restart_marker import split_weight
-from ..driver.routing.leader import believed, is_same
+from ..driver.routing.cluster_identity import is_same
+from ..driver.routing.no_leader import believed
 from ..driver.transport.dial import Dial, split_address
 from ..errors import Error, InterfaceError, NodeUnreachable, NoLeader
 from ..system.interrupts import sleep

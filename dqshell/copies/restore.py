@@ -17,7 +17,8 @@ from time import monotonic
 from typing import Any
 
 from ..driver import Result, Session, Value
-from ..driver.bulk.insert import Bulk, most_rows
+from ..driver.bulk.batch import most_rows
+from ..driver.bulk.insert import Bulk
 from ..driver.quirks.releases import COMPARES_BEGINNINGS, MIXES_DATABASES
 from ..driver.routing.databases import exists, find
 from ..driver.sessions.exactly_once.token import TABLE

@@ -9,7 +9,7 @@ from typing import TypeVar
 
 from ..datadir.page_file import check, check_integrity, open_database
 from ..driver import Value
-from ..driver.bulk.insert import MAX_PARAMS
+from ..driver.bulk.batch import MAX_PARAMS
 from ..driver.quirks.typed_values import Fitted, needs_fitting
 from ..driver.sessions.exactly_once.token import TABLE
 from ..errors import DataError, Error

@@ -35,15 +35,16 @@ from ..wire.messages import ROLE_NAMES, SPARE, STANDBY, VOTER, Metadata, Server,
 from ..wire.rows import Rows
 from ..wire.values import Value
 from .node.connection import Connection
-from .routing.leader import Search, Verdict
+from .routing.leader import Search
 from .routing.network import Limits, Listener, Network
+from .routing.no_leader import Verdict
 from .routing.reply import Result
 from .sessions.session import Session
 
 if TYPE_CHECKING:
     from sqlite3 import Row
 
-    from .pep249.connection import (
+    from .pep249 import (
         BINARY,
         DATETIME,
         NUMBER,
@@ -51,6 +52,7 @@ if TYPE_CHECKING:
         STRING,
         Binary,
         Cursor,
+        DatabaseConnection,
         Date,
         DateFromTicks,
         InternalError,
@@ -60,17 +62,15 @@ if TYPE_CHECKING:
         TimestampFromTicks,
         Warning,
         connect,
+        run_transaction,
     )
-    from .pep249.connection import Connection as DatabaseConnection
-    from .pep249.transactions import run_transaction
 else:
 
     def __getattr__(name: str) -> object:
         """Import the interface of PEP 249 when it is used. The program itself does without it."""
         if name not in __all__:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        module = {"Row": "sqlite3", "run_transaction": ".pep249.transactions"}.get(name, ".pep249.connection")
-        return getattr(import_module(module, __name__), "Connection" if name == "DatabaseConnection" else name)
+        return getattr(import_module("sqlite3" if name == "Row" else ".pep249", __name__), name)
 
     def __dir__() -> list[str]:
         return sorted({*globals(), *__all__})

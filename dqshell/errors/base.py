@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, TypedDict, TypeVar
 
-from .facts import Effect, ExitCode, Outcome, Partial, describe
+from .facts import NOTHING_OF_TRANSACTION_APPLIED, Effect, ExitCode, Outcome, Partial, describe
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -107,6 +107,7 @@ class Error(Exception):
         """
         copy = type(self).__new__(type(self))  # without __init__, whose arguments differ between the classes
         vars(copy).update(vars(self), **replaced)
+        copy.args = self.args
         copy.__cause__ = self.__cause__
         copy.context = ": ".join(part for part in (context, self.context) if part)
         copy.details = (*self.details, detail) if detail else self.details
@@ -121,7 +122,13 @@ class Error(Exception):
         other = kind(self.reason, code=self.code, node=self.node, statement=self.statement, advice=advice)
         other.may_have_crashed = self.may_have_crashed
         other.details = self.details
+        other.__traceback__ = self.__traceback__
         return other.amended(*self.effects, context=self.context, partial=self.partial)
+
+    @property
+    def has_lost_transaction(self) -> bool:
+        """Whether the message says that nothing of the transaction was applied."""
+        return any(effect in NOTHING_OF_TRANSACTION_APPLIED for effect in self.effects)
 
     def _draw_conclusions(self) -> None:
         if Effect.PART_IN_DOUBT in self.effects:
@@ -131,8 +138,12 @@ class Error(Exception):
             self.outcome = Outcome.APPLIED
         if self.partial is not None and (self.partial.done or self.partial.unknown):
             self.stays = True
+        has_own_args = self.args != (
+            self.message,
+        )  # those of a signal handler's exception (see driver/node/signals.py)
         self.message = describe(self.context, self.reason, self.details, self.effects, self.partial)
-        self.args = (self.message,)
+        if not has_own_args:
+            self.args = (self.message,)
 
     @property
     def sqlite_errorcode(self) -> int | None:

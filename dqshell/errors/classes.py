@@ -129,11 +129,13 @@ GOES_ON = "the node may continue with it, and answer nothing until it has finish
 def interrupted(
     loss: str, *, but: str = "", node: str | None = None, statement: str | None = None, runs: bool = False
 ) -> Interrupted:
-    """The error for an interrupt. `loss` describes the transaction that ended with it; `runs`: the server is still
+    """The error for an interrupt. `loss` is not empty if a transaction ended with it; `runs`: the server is still
     working."""
-    message = "; ".join(filter(None, ("interrupted", but, GOES_ON if runs else "", loss)))
     advice = TransactionLost.advice if loss else None
-    return Interrupted(message, node=node, statement=statement, advice=advice)
+    error = Interrupted("interrupted", node=node, statement=statement, advice=advice).amended(detail=but)
+    if runs:
+        error = error.amended(detail=GOES_ON)
+    return error.amended(Effect.TRANSACTION_LOST) if loss else error
 
 
 def interrupted_behind(statement: str) -> Interrupted:

@@ -57,9 +57,22 @@ class Effect(Enum):
     INCOMPLETE_RESULT = "the result is incomplete"
     TRANSACTION_LOST = "the transaction is lost, and nothing of it was applied"
     TRANSACTION_NOT_APPLIED = "the transaction was not applied"
+    NOTHING_OF_IT_APPLIED = "nothing of it was applied"  # after a reason that names the transaction
     TRANSACTION_ROLLED_BACK = "this ended the transaction, and all of it was rolled back"
     TRANSACTION_IN_DOUBT = "whether the transaction was committed is unknown"
+    SETTLED_AS_NOT_APPLIED = "it was in doubt, and was settled: the transaction was not applied, and never will be"
+    SETTLED_AS_NOT_APPLIED_TWICE = "it was in doubt, and was settled: it was not applied, twice"
+    NOT_SENT = "the statement was not sent"
+    NOT_RUN = "this statement was not run"
     PART_IN_DOUBT = "it is unknown whether the rows that it had changed before stay, as they can under FAIL"
+
+
+NOTHING_OF_TRANSACTION_APPLIED = (
+    Effect.TRANSACTION_LOST,
+    Effect.TRANSACTION_NOT_APPLIED,
+    Effect.NOTHING_OF_IT_APPLIED,
+    Effect.SETTLED_AS_NOT_APPLIED,
+)
 
 
 @dataclass(frozen=True)

@@ -17,10 +17,11 @@ from ..errors import Cancelled, ConfigurationError, Error, Refused, reason_of
 from ..render.renderer import Renderer, open_renderer
 from ..render.settings import Settings
 from ..render.values import sanitize
-from ..system.environment import Environment
+from ..system.environment import Environment, OutputFailed
 from ..system.interrupts import look, note
 from .recent import RecentStatement
-from .report import Place, between_words, explain, explain_as_json, fitted, without_keys
+from .report import Place, explain, explain_as_json, without_keys
+from .wrapping import between_words, fitted
 
 if TYPE_CHECKING:
     from .output_file import OutputFile
@@ -119,13 +120,15 @@ class Console(Listener):
     def send_to(self, output_file: OutputFile | None) -> None:
         """Send results to a file or command from now on; None means stdout. Raises Error if earlier results could not
         be written."""
-        self.flush()
         before, self._output_file = self._output_file, output_file
         if output_file is not None:
             output_file.is_pressed = self.environment.is_pressed
         self.settings.for_terminal = self.on_terminal
-        if before is not None:
-            before.close()
+        try:
+            self.flush()  # first, because a command may write to the same place
+        finally:
+            if before is not None:
+                before.close()
 
     def line(self, text: str) -> None:
         """Write a line of our own, which may contain data."""
@@ -149,8 +152,10 @@ class Console(Listener):
         lists as text."""
         if self.settings.mode in ("json", "jsonl"):
             objects = [json.dumps(dict(zip(columns, row, strict=True))) for row in rows]
-            is_array = self.settings.mode == "json"
-            self.write("[" + ",\n".join(objects) + "]\n" if is_array else "".join(f"{text}\n" for text in objects))
+            if self.settings.mode == "json":
+                self.write("[" + ",\n".join(objects) + "]\n")
+            else:
+                self.write("".join(f"{text}\n" for text in objects))
             return
         texts = [tuple(map(_in_words, row)) for row in rows]
         names = list(columns)
@@ -243,19 +248,27 @@ class Console(Listener):
         try:
             if current_thread() is main_thread():  # which may be waiting in the middle of a write
                 self.flush()
+        except OutputFailed:
+            pass  # the next flush fails again; here, it would replace the error that is being reported
         finally:  # report outcomes even if nobody reads the results any more
             if self._status:
                 self._show_status("", self._status)
             text = without_keys(text)
             if self.environment.stderr_is_terminal:
-                text = safe(text)
-                if not self.environment.is_dumb:
-                    question = text.rstrip(" ")
-                    text = between_words(question, self.environment.width) + text[len(question) :]
-                    if text.startswith("error:") and not self.environment.variables.get("NO_COLOR"):
-                        text = f"{_RED}error:{_PLAIN}{text[6:]}"
+                text = self._for_terminal(text)
             self.environment.stderr.write(text + end)
             self.environment.stderr.flush()
+
+    def _for_terminal(self, message: str) -> str:
+        """The message without control characters, wrapped, and with its word "error" in red."""
+        message = safe(message)
+        if self.environment.is_dumb:
+            return message
+        words = message.rstrip(" ")  # a question ends with a blank, which must stay
+        message = between_words(words, self.environment.width) + message[len(words) :]
+        if message.startswith("error:") and not self.environment.variables.get("NO_COLOR"):
+            return f"{_RED}error:{_PLAIN}{message.removeprefix('error:')}"
+        return message
 
     def log_to(self, path: str) -> None:
         """Add all further messages to this file, or to none if it is "". Raises ConfigurationError."""
@@ -317,8 +330,10 @@ class Console(Listener):
         if self._assume_yes:
             return
         if not self.environment.interactive:
-            advice = "Use --yes. For a dot-command, start dqshell with it."
-            advice = "Run it on a terminal." if "yes" in self.lacks else advice
+            if "yes" in self.lacks:
+                advice = "Run it on a terminal."
+            else:
+                advice = "Use --yes. For a dot-command, start dqshell with it."
             raise Refused(f"not done without confirmation: {question}", advice=advice)
         self.say(f"{question}. Go on? [y/N] ", end="")
         answer = b""

@@ -4,15 +4,11 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Sequence
 from dataclasses import dataclass
 
 from ..errors import Error, Outcome, TransactionLost, Unavailable
 
-Row = tuple[str | int | float, ...]
-
 _BLOB = r"(?i)\bx'[0-9a-f]{17,}'"
-_COMMANDS = ("  ssh ", "  --via ", "  dqshell sql ", "  sqlite3 ")
 _KEY_MARKS = ("PRIVATE", "MI", "MHcC", "MC4C")  # the last ones begin a base64 key
 _PRIVATE_KEY = (
     r"-----BEGIN[^-]*PRIVATE[^-]*-----[\w+/=%\s\\]*(?:-----END[^-]*-----)?|"
@@ -42,54 +38,74 @@ class Place:
 
 
 def explain(error: Error, place: Place | None = None) -> list[str]:
-    """The lines of a message. The first one says what happened, and what became of the statement."""
+    """The lines of a message: what happened and what became of the statement; which statement; what to do next."""
+    lines = [_headline(error, place)]
+    lines += [f"  {line}" for line in getattr(error, "report", ())]
+    if error.statement is not None and _needs_statement(error, place):
+        lines.append(f"  {shortened(error.statement)}")
+    if error.advice:
+        lines.append(f"hint: {error.advice}")
+    if place is not None and place.resume:
+        lines.append(f"hint: {_how_to_resume(error, place)}")
+    return lines
+
+
+def _headline(error: Error, place: Place | None) -> str:
+    line = "error: "
+    if place is not None and place.file is not None:
+        line += f"{place}: "
+    line += error.message
+
     facts = []
     if error.code is not None:
         facts.append(f"code {error.code}")
     if error.node and not error.survives:
         facts.append(f"node {error.node}")
-    in_script = place is not None and place.file is not None
-    # Its message says what became of the transaction, and so of the statement.
-    is_lost = isinstance(error, TransactionLost) and "applied" in error.message
-    names_statement = in_script or not (error.survives or is_lost) or (place is not None and place.is_one_of_many)
-    where = f"{place}: " if in_script else ""
-    first = f"error: {where}{error.message}" + (f" ({', '.join(facts)})" if facts else "")
-    if error.statement is not None and not (_is_partly_applied(error) or is_lost):
-        first += "; outcome UNKNOWN" if error.outcome is Outcome.UNKNOWN else f"; {error.outcome.value}"
-    lines = [first]
-    lines += [f"  {line}" for line in getattr(error, "report", ())]
-    if error.statement is not None and names_statement and not isinstance(error, Unavailable):
-        lines.append(f"  {shortened(error.statement)}")
-    if error.advice:
-        lines.append(f"hint: {error.advice}")
-    if place and place.resume:
-        begin, same = f"--resume-from {place.resume}", "run the same input with"
-        if error.outcome is Outcome.UNKNOWN:
-            lines.append(
-                f"hint: To resume, {same} --resume-from {place.number + 1} if it was applied, else with {begin}."
-            )
-        else:
-            lines.append(f"hint: To resume there, {same} {begin}.")
-    return lines
+    if facts:
+        line += f" ({', '.join(facts)})"
+
+    if error.statement is None or _is_partly_applied(error) or _is_about_transaction(error):
+        return line
+    if error.outcome is Outcome.UNKNOWN:
+        return f"{line}; outcome UNKNOWN"
+    return f"{line}; {error.outcome.value}"
+
+
+def _needs_statement(error: Error, place: Place | None) -> bool:
+    """Whether to show the SQL. Somebody who has just typed it does not need that, unless it must be run again."""
+    if isinstance(error, Unavailable):
+        return False
+    if place is not None and (place.file is not None or place.is_one_of_many):
+        return True
+    return not error.survives and not _is_about_transaction(error)
+
+
+def _how_to_resume(error: Error, place: Place) -> str:
+    if error.outcome is Outcome.UNKNOWN:
+        return (
+            f"To resume, run the same input with --resume-from {place.number + 1} if it was applied, "
+            f"else with --resume-from {place.resume}."
+        )
+    return f"To resume there, run the same input with --resume-from {place.resume}."
 
 
 def explain_as_json(error: Error, place: Place | None = None) -> str:
     """An object with fixed keys. Unknown values are null, as is the outcome if there was no statement."""
-    concerns_none = error.statement is None and error.outcome is Outcome.NOT_APPLIED
-    concerns_none = concerns_none or _is_partly_applied(error)
+    has_no_statement = error.statement is None and error.outcome is Outcome.NOT_APPLIED
+    place = place or Place(file=None, line=0, number=0)
     return json.dumps(
         {
             "level": "error",
             "message": error.message,
-            "outcome": None if concerns_none else error.outcome.value,
+            "outcome": None if has_no_statement or _is_partly_applied(error) else error.outcome.value,
             "code": error.code,
             "exit_code": int(error.exit_code),
             "node": error.node,
-            "file": place.file or None if place else None,
-            "line": place.line if place and place.file is not None else None,
-            "statement": place.number if place else None,
+            "file": place.file or None,
+            "line": None if place.file is None else place.line,
+            "statement": place.number or None,
             "sql": None if error.statement is None else shortened(error.statement, 1000),
-            "resume_from": place.resume or None if place else None,
+            "resume_from": place.resume or None,
             "advice": error.advice or None,
             "report": list(getattr(error, "report", ())),
         }
@@ -99,6 +115,11 @@ def explain_as_json(error: Error, place: Place | None = None) -> str:
 def _is_partly_applied(error: Error) -> bool:
     """Whether the message itself says how much was applied, because no single outcome is right."""
     return error.stays and error.outcome is Outcome.NOT_APPLIED
+
+
+def _is_about_transaction(error: Error) -> bool:
+    """Whether the message says what became of the transaction, and so of the statement."""
+    return isinstance(error, TransactionLost) and error.has_lost_transaction
 
 
 def shortened(sql: str, width: int = 100) -> str:
@@ -112,44 +133,3 @@ def without_keys(text: str) -> str:
     if not any(mark in text for mark in _KEY_MARKS):
         return text
     return re.sub(_PRIVATE_KEY, "(a private key)", text)
-
-
-# Messages and small tables on a terminal.
-
-
-def between_words(text: str, width: int) -> str:
-    """Break the long lines of a message between words. Columns, and commands to copy, stay as they are."""
-    lines: list[str] = []
-    for line in text.split("\n"):
-        if len(line) < width or "  " in line.strip() or line.startswith(_COMMANDS):
-            lines.append(line)
-            continue
-        from textwrap import wrap
-
-        indent = line[: len(line) - len(line.lstrip())] + "  "
-        lines += wrap(line, width - 1, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
-    return "\n".join(lines)
-
-
-def fitted(names: Sequence[str], rows: Sequence[Row], width: int) -> tuple[list[str], list[Row], list[str]]:
-    """The columns and rows of a table of at most this width, and lines to show below it.
-
-    Empty columns are left out first. Then the widest columns move below the table, with each value after the address or
-    first cell of its row.
-    """
-    names = list(names)
-    columns = [list(column) for column in zip(*rows, strict=True)]
-    below: list[str] = []
-    while len(names) > 1 and columns:
-        widths = [
-            max(len(name), *(len(str(cell)) for cell in column)) for name, column in zip(names, columns, strict=True)
-        ]
-        if sum(widths) + 3 * len(widths) + 1 <= width:  # with the lines of the table
-            break
-        place = next((place for place, column in enumerate(columns) if not any(column)), -1)
-        if place < 0:
-            place = widths.index(max(widths[1:]), 1)
-            known = columns[names.index("address") if "address" in names[:place] else 0]
-            below += [f"{one!s}: {cell!s}" for one, cell in zip(known, columns[place], strict=True) if cell]
-        del names[place], columns[place]
-    return names, list(zip(*columns, strict=True)), below

@@ -172,7 +172,7 @@ class Prompt:
         interpreter = self._interpreter
         text, is_vertical = ended(text) or (text, False)
         has_many = text.count(";") > 1
-        interpreter.interrupted = False
+        interpreter.failures.interrupted = False
         members = interpreter.session.members
         before = self._last_done()
         self._is_working = True
@@ -194,10 +194,10 @@ class Prompt:
             is_unknown = interpreter.exit_code is ExitCode.UNKNOWN
             if is_unknown or self._last_done() != before:
                 self._unknown = is_unknown
-            interpreter.exit_code = ExitCode.OK
+            interpreter.failures.exit_code = ExitCode.OK
         if self._console.environment.is_ending:
             return
-        if interpreter.interrupted:
+        if interpreter.failures.interrupted:
             self._editor.discard_typed()
         if interpreter.session.node is None or interpreter.session.members != members:
             self._background.look_now()
@@ -221,7 +221,11 @@ class Prompt:
     def _reconnect(self, code: ExitCode) -> None:
         """Reconnect before the next statement, unless a search has just failed, would be useless, or must not delay the
         user. Then the background does it."""
-        if not self._interpreter.session.was_cut_off or self._interpreter.interrupted or code is ExitCode.NO_LEADER:
+        if (
+            not self._interpreter.session.was_cut_off
+            or self._interpreter.failures.interrupted
+            or code is ExitCode.NO_LEADER
+        ):
             return
         view = self._console.view
         if view is None or view.majority_answers:

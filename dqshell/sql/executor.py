@@ -2,25 +2,24 @@
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable, Sequence
 from functools import partial
-from itertools import chain, groupby
-from operator import itemgetter
-from time import sleep
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from ..driver import Result, Session, Value
 from ..driver.sessions.ignored_pragmas import without_effect
-from ..errors import Cancelled, Error, InterfaceError, Interrupted, Outcome, Outdated, interrupted
+from ..errors import Cancelled, Effect, Error, InterfaceError, Interrupted, Outdated, interrupted
 from ..output.console import Console, SeenEnough
 from ..output.recent import KEPT, Recent, RecentStatement
 from ..output.report import Place
 from ..render.renderer import Page, Renderer
 from ..sqltext.parameters import parameter_names
 from ..sqltext.statement import Statement
+from ..system.environment import OutputFailed
 from ..system.interrupts import note
-from .script import DotCommand, Item
+from .pipeline import Pipeline
+from .script import Item
+from .switches import RunOptions
 
 if TYPE_CHECKING:
     from .batches import Batches, CombinedStatements
@@ -28,73 +27,56 @@ if TYPE_CHECKING:
     from .parameters import Parameters
 
 
-# Queries that are sent along with another one, and their characters. The kernel accepts this much without waiting.
-_AHEAD = 400
-_AHEAD_SIZE = 1 << 14
-# While more than _MANY answers are still to come, let them gather. Waking up for each costs more than showing it.
-_MANY = 30
-_GATHER = 0.001  # seconds
-_QUICK = 0.1  # seconds
+_QUICK = 0.1  # seconds; if an answer takes longer, sending queries in advance gains nothing
 _MAY_DESTROY = ("DELETE", "UPDATE", "DROP")
 
 
-class RunOptions:
-    """The switches `.echo`, `.timer`, `.changes`, `.eqp` and `.bail`, and the number of changed rows.
+class Application(Protocol):
+    """What the interpreter knows about the application that uses the database, such as Kubernetes."""
 
-    `plans`: show the plan of each statement before it runs. `keeps_going`: go on after errors. `is_behind`: some
-    changes were not counted.
-    """
+    def guard(self, statement: Statement, is_typed: bool) -> bool:
+        """Warn before a statement that may write. Returns whether the user was asked. Raises Error."""
 
-    def __init__(self, keeps_going: bool) -> None:
-        self.echo = self.timer = self.changes = self.is_behind = self.plans = False
-        self.keeps_going = keeps_going
-        self._last = self._total = 0
-
-    def count(self, changed: int, total: int) -> None:
-        """Set the counts that the server has for this connection."""
-        self._last, self._total, self.is_behind = changed, total, False
-
-    def after(self, console: Console, done: RecentStatement) -> None:
-        """Called after a statement was applied."""
-        if done.changed is not None:
-            self._last = done.changed
-            self._total += done.changed
-        if self.changes:
-            console.line(f"changes: {self._last}   total_changes: {self._total}")
-        if self.timer:
-            console.say(f"Run Time: real {done.lasted():.3f}")
+    def labels(self, statement: Statement) -> Callable[[Page], Page] | None:
+        """A function that replaces values in this statement's result for the prompt, or None."""
 
 
 class Executor:
     """Runs statements on a session one after another, and shows their results. Raises their errors.
 
-    in_script  nobody reads an answer before the next statement, so the next queries can be sent in advance
-    options    are told about every statement
-    recent     remembers the outcome of the last statements
-    whole      the transaction around all statements, if there is one
-    ran        the last statement that was completed, until the interpreter starts something else
+    in_script        nobody reads an answer before the next statement, so the next queries can be sent in advance
+    options          are told about every statement
+    recent           remembers the outcome of the last statements
+    one_transaction  the transaction around all statements, if there is one
+    ran              the last statement that was completed, until the interpreter starts something else
     """
 
     def __init__(
-        self, session: Session, console: Console, in_script: bool, keep_going: bool, one_transaction: bool
+        self,
+        session: Session,
+        console: Console,
+        application: Application,
+        *,
+        in_script: bool,
+        keep_going: bool,
+        one_transaction: bool,
     ) -> None:
         self.session = session
-        self.console = console
         self.options = RunOptions(keep_going)
         self.recent = Recent()
-        self.whole: OneTransaction | None = None
+        self.one_transaction: OneTransaction | None = None
         self.ran: Statement | None = None
+        self._console = console
+        self._application = application
         self._in_script = in_script
         self._parameters: Parameters | None = None
-        # Statements that were sent in advance and not run yet, with their original text.
-        self._sent: deque[tuple[str, Statement]] = deque()
-        self._renderer: Renderer | None = None  # for all of them, because no command can come in between
+        self._pipeline = Pipeline()
         self._was_quick = False  # whether the last answer was
+        self._batches: Batches | None = None  # created after the first change of rows in a script's transaction
         if one_transaction:
             from .one_transaction import OneTransaction
 
-            self.whole = OneTransaction(lambda: self.session, console)
-        self._batches: Batches | None = None  # created after the first change of rows in a script's transaction
+            self.one_transaction = OneTransaction(lambda: self.session, console)
 
     @property
     def parameters(self) -> Parameters:
@@ -112,97 +94,131 @@ class Executor:
         `place`: its position, for the transaction around all statements. `behind`: the items that follow, of which some
         may be sent in advance.
         """
-        was_sent = bool(self._sent) and self._sent[0][0] is sql  # the same item, not an equal one that follows later
+        sent = self._pipeline.take(sql)
+        statement = sent or _parsed(sql)
         along: Sequence[Statement] = ()
-        if was_sent:
-            statement = self._sent.popleft()[1]
-        else:
-            self._sent.clear()
-            self._renderer = None
-            statement = _checked(sql)
-            if params is None:
-                along = self._along(statement, behind)
-        if statement.writes and self.session.holds_snapshot():
-            self.console.environment.deliver()  # change nothing if the reader has left before it had all rows
-        was_asked = not statement.reads and self.guard(statement, is_typed)
-        if self.whole is not None and self.whole.skips(statement):
+        if sent is None and params is None and behind and self._may_send_ahead():
+            along = self._pipeline.fill(statement, behind)
+        if not self._admits(statement, is_typed):
             return
-        if statement.deletes_database or (is_typed and statement.verb in _MAY_DESTROY and not was_asked):
-            from .destructive import ask_about
-
-            ask_about(statement, self.session, self.console)
         if self.options.echo:
-            self.console.line(f"{sql};")
+            self._console.line(f"{sql};")
         if params is None:
-            has_some = not was_sent and (self._parameters or parameter_names(sql))
-            params = self.parameters.of(sql) if has_some else ()
-        if self.options.plans and (statement.reads or statement.changes_rows) and statement.verb != "EXPLAIN":
-            from .query_plan import explained
+            params = self._stored_values(sql) if sent is None else ()
+        if self.options.plans:
+            self._show_plan(statement, params)
 
-            for line in explained(self.session, sql, params):
-                self.console.line(line)
-        done = RecentStatement(statement, self.console.clock)
+        done = RecentStatement(statement, self._console.clock)
         try:
-            if self.whole is not None:
-                result = self.whole.run(statement, params, place)
-            else:
-                is_deletion = statement.deletes_database and statement.verb == "PRAGMA"  # and the user has agreed
-                result = self.session.delete_database() if is_deletion else self.session.run(statement, params, along)
-                self.ran = statement
-            done.answered(result.node)
-            self._was_quick = done.seconds < _QUICK
-            done.changed = result.rows_affected
-            if result.columns is not None:
-                try:
-                    done.rows = self._show(statement, result, was_sent)
-                except (Cancelled, Error) as error:
-                    raise self._not_shown(statement, error) from None
-            if statement.pragma and not result.columns and (reason := without_effect(self.session, statement)):
-                self.console.notice(reason)
+            result = self._send(statement, params, place, along)
+            self._report(statement, result, done, was_sent_ahead=sent is not None)
         except Error as error:
             done.failed(error)
             raise
         finally:
             self.recent.add(done, self.session.transaction)
-        if self._batches is None and self._in_script and statement.changes_rows and self.session.transaction.is_open:
+        self._after_success(statement, done)
+
+    # Before a statement is sent.
+
+    def _may_send_ahead(self) -> bool:
+        # A failure must end the input. Then a query that was sent, and may have crashed a node, is never sent again.
+        if not self._in_script or self.options.keeps_going:
+            return False
+        return self._was_quick and not (self.one_transaction or self._parameters or self.options.timer)
+
+    def _admits(self, statement: Statement, is_typed: bool) -> bool:
+        """Ask the user if the statement is dangerous. Returns False if it is to be skipped. Raises Error."""
+        if statement.writes and self.session.holds_snapshot():
+            self._console.environment.deliver()  # change nothing if the reader has left before it had all rows
+        was_asked = not statement.reads and self._application.guard(statement, is_typed)
+        if self.one_transaction is not None and self.one_transaction.skips(statement):
+            return False
+        may_destroy = is_typed and statement.verb in _MAY_DESTROY and not was_asked
+        if may_destroy or statement.deletes_database:
+            from .destructive import ask_about
+
+            ask_about(statement, self.session, self._console)
+        return True
+
+    def _stored_values(self, sql: str) -> Sequence[Value]:
+        if self._parameters or parameter_names(sql):
+            return self.parameters.of(sql)
+        return ()
+
+    def _show_plan(self, statement: Statement, params: Sequence[Value]) -> None:
+        if (statement.reads or statement.changes_rows) and statement.verb != "EXPLAIN":
+            from .query_plan import explained
+
+            for line in explained(self.session, statement.sql, params):
+                self._console.line(line)
+
+    # The statement.
+
+    def _send(
+        self, statement: Statement, params: Sequence[Value], place: Place | None, along: Sequence[Statement]
+    ) -> Result:
+        if self.one_transaction is not None:
+            return self.one_transaction.run(statement, params, place)
+        if statement.deletes_database and statement.verb == "PRAGMA":  # the user has agreed in `_admits`
+            result = self.session.delete_database()
+        else:
+            result = self.session.run(statement, params, along)
+        self.ran = statement
+        return result
+
+    def _report(self, statement: Statement, result: Result, done: RecentStatement, was_sent_ahead: bool) -> None:
+        """Show the result, and record in `done` what the statement did."""
+        done.answered(result.node)
+        done.changed = result.rows_affected
+        self._was_quick = done.seconds < _QUICK
+        if result.columns is not None:
+            try:
+                done.rows = self._show(statement, result, was_sent_ahead)
+            except Cancelled:
+                error = interrupted(self.session.transaction.loss).amended(Effect.INCOMPLETE_RESULT)
+                raise self.after_running(statement, error) from None
+            except Error as error:
+                raise self.after_running(statement, error) from None
+        if statement.pragma and not result.columns and (reason := without_effect(self.session, statement)):
+            self._console.notice(reason)
+
+    def after_running(self, statement: Statement, error: Error) -> Error:
+        """Add the statement's outcome to an error that came while its result was shown. A write has run by then."""
+        if not statement.lasts:
+            return error
+        if self.session.transaction.is_open:
+            # At the prompt, the transaction goes on. A script is resumed at its beginning.
+            return error.amended(Effect.IN_OPEN_TRANSACTION, stays=not self._in_script)
+        return error.amended(Effect.APPLIED, stays=True, statement=statement.sql)
+
+    def _after_success(self, statement: Statement, done: RecentStatement) -> None:
+        in_transaction = self.session.transaction.is_open
+        if self._batches is None and self._in_script and statement.changes_rows and in_transaction:
             from .batches import Batches
 
             self._batches = Batches()
         if self._batches is not None:
             self._batches.ran(statement, self.session)
-        self.options.after(self.console, done)
-        self.console.summary(done, self.session.transaction.is_open)
+        self.options.after(self._console, done)
+        self._console.summary(done, self.session.transaction.is_open)
         if statement.verb == "VACUUM" or (statement.pragma is not None and statement.pragma[0] == "auto_vacuum"):
             from .shrunk import warn_of_copies
 
-            warn_of_copies(statement, self.session, self.console)
+            warn_of_copies(statement, self.session, self._console)
 
-    # What the interpreter knows of products.
-
-    def guard(self, statement: Statement, is_typed: bool) -> bool:
-        """Warn before a statement that may write. Returns whether the user was asked. Raises Error."""
-        return False
-
-    def labels(self, statement: Statement) -> Callable[[Page], Page] | None:
-        """A function that replaces values in this statement's result for the prompt, or None."""
-        return None
-
-    # Batches of changes.
+    # Several statements at a time.
 
     def batch(self, items: Sequence[Item], begin: int) -> CombinedStatements | None:
-        """The items from `begin` on that can run together, or None. There are none if each statement must be
-        reported."""
-        assert self._batches is not None
-        options = self.options
-        is_told = options.echo or options.timer or options.changes or options.plans
-        if is_told or not self.session.transaction.is_open:
+        """The items from `begin` on that can run together, or None."""
+        if self._batches is None or self.options.reports_each_statement or not self.session.transaction.is_open:
             return None
         return self._batches.next(items, begin, self.session)
 
     def run_together(self, batch: CombinedStatements, place: Place | None) -> None:
         """Run a batch, unless its statements must run one by one. Raises Error."""
         assert self._batches is not None
-        run = partial(self.whole.run, place=place) if self.whole else self.session.run
+        run = partial(self.one_transaction.run, place=place) if self.one_transaction else self.session.run
         self._batches.run(batch, run, self.session.transaction)
         self.options.is_behind = True
         for statement in batch.statements[: batch.done][-KEPT:]:
@@ -211,133 +227,86 @@ class Executor:
             done.answered(self.session.node)
             self.recent.add(done, self.session.transaction)
 
-    # Queries sent in advance.
-
-    def _along(self, statement: Statement, behind: Sequence[Item]) -> Sequence[Statement]:
-        """The next statements that can be sent along with a query, because they are queries, too.
-
-        Some are sent only if a failure ends the input: then a query that was sent, and may have crashed a node, is
-        never sent again. And only while answers are quick; otherwise, there is nothing to gain.
-        """
-        is_simple = not (self.whole or self._parameters or self.options.timer or self.options.keeps_going)
-        may_send = behind and self._in_script and self._was_quick and is_simple
-        if not (may_send and _is_plain_query(statement)):
-            return ()
-        size = 0
-        for item in behind[:_AHEAD]:
-            size += len(item.text)
-            if isinstance(item, DotCommand) or size > _AHEAD_SIZE or "\0" in item.text:
-                break
-            try:
-                statement = _checked(item.text)
-            except Error:  # it is reported when the statement is run
-                break
-            if not _is_plain_query(statement):
-                break
-            self._sent.append((item.text, statement))
-        return [statement for _, statement in self._sent]
-
     def show_arrived(self) -> int:
-        """Show the results of the queries that were sent in advance and are answered already. Returns their number.
-
-        This skips the work for each statement, none of which concerns a whole answer to a plain query. The last one is
-        left to `run_statement`, so that an interrupt always meets a statement.
-        """
-        renderer, options = self._renderer, self.options
-        if renderer is None or options.echo or options.changes or options.plans or not self.console.is_plain:
+        """Show the results of the queries that were sent in advance and are answered already. Returns their number."""
+        if self.options.reports_each_statement or not self._console.is_plain:
             return 0
-        statements = [statement for _, statement in self._sent][:-1]
-        results = list(self.session.arrived(statements))
-        for columns, alike in groupby(results, key=itemgetter(0)):
-            pages = [page for _, page in alike]
-            for page in [list(chain.from_iterable(pages))] if renderer.is_seamless else pages:
-                renderer.columns(columns)
-                renderer.rows(page)
-                renderer.finish()
-        node, transaction = self.session.node, self.session.transaction
-        for _, page in results:
-            statement = self._sent.popleft()[1]
-            if len(self._sent) < KEPT:
-                done = RecentStatement(statement)
-                done.node, done.rows = node, len(page)
-                self.recent.add(done, transaction)
-        if len(self._sent) > _MANY:
-            sleep(_GATHER)
-        return len(results)
+        return self._pipeline.show_arrived(self.session, self.recent)
 
     # Results.
 
-    def _show(self, statement: Statement, result: Result, was_sent: bool) -> int | None:
+    def _show(self, statement: Statement, result: Result, was_sent_ahead: bool) -> int | None:
         """Show a result. Returns the number of rows, if they were counted."""
         columns = result.columns or []
-        if statement.verb == "EXPLAIN" and columns[3:] == ["detail"] and self.console.is_for_a_person:
-            from .query_plan import tree
-
-            rows = result.fetchall()
-            for line in tree(rows):
-                self.console.line(line)
-            return len(rows)
-        count: int | None = 0
-        renderer = self._renderer or self.console.renderer()
-        if was_sent and renderer.is_reusable:
-            self._renderer = renderer
-        relabel = None if self._in_script else self.labels(statement)
+        if statement.verb == "EXPLAIN" and columns[3:] == ["detail"] and self._console.is_for_a_person:
+            return self._show_tree(result)
+        renderer = self._pipeline.renderer or self._console.renderer()
+        if was_sent_ahead and renderer.is_reusable:
+            self._pipeline.renderer = renderer
         try:
             renderer.columns(columns)
-            for page in map(relabel, result.pages) if relabel else result.pages_made_by(renderer.form):
-                if isinstance(page, str):
-                    renderer.text(page)
-                    count = None
-                else:
-                    renderer.rows(page)
-                    count = None if count is None else count + len(page)
-                self.console.shown()
+            count = self._write_pages(statement, result, renderer)
         except (Cancelled, Error) as error:
-            try:
-                renderer.finish()
-            except SeenEnough:
-                pass  # the reason must be reported even if the reader wants no more
-            except Cancelled:
-                note()  # it takes effect after the report
+            _finish_after_error(renderer)
             if isinstance(error, Interrupted):
-                error.message += "; the result is incomplete"
+                raise error.amended(Effect.INCOMPLETE_RESULT) from None
             raise
         except SeenEnough:
-            # Closing the connection early would lose these.
-            if self.session.transaction.is_open or self.session.temporary.are_there:
-                self.console.waiting(
-                    "reading the rest of the result, because stopping it would end the connection and the transaction"
-                )
-                for _ in result.pages:
-                    pass
+            self._skip_rest(result)
             raise
         finally:
             result.close()
         renderer.finish()
         return count
 
-    def _not_shown(self, statement: Statement, error: Cancelled | Error) -> Error:
-        """The error for a result that was not shown completely. A write has run before its first row is shown."""
-        transaction = self.session.transaction
-        if isinstance(error, Cancelled):
-            error = interrupted(transaction.loss, but="the result is incomplete")
-        if statement.lasts and transaction.is_open:
-            error.message += f"; {statement.verb} is part of the open transaction"
-            error.stays = not self._in_script  # a script is resumed at the beginning of the transaction
-        elif statement.lasts:
-            error.outcome, error.stays, error.statement = Outcome.APPLIED, True, statement.sql
-        return error
+    def _show_tree(self, result: Result) -> int:
+        from .query_plan import tree
+
+        rows = result.fetchall()
+        for line in tree(rows):
+            self._console.line(line)
+        return len(rows)
+
+    def _write_pages(self, statement: Statement, result: Result, renderer: Renderer) -> int | None:
+        relabel = None if self._in_script else self._application.labels(statement)
+        pages = map(relabel, result.pages) if relabel else result.pages_made_by(renderer.form)
+        count = 0
+        is_counted = True
+        for page in pages:
+            if isinstance(page, str):  # the compiled module has made text of the rows, without counting them
+                renderer.text(page)
+                is_counted = False
+            else:
+                renderer.rows(page)
+                count += len(page)
+            self._console.shown()
+        return count if is_counted else None
+
+    def _skip_rest(self, result: Result) -> None:
+        """Stopping a result ends its connection. Read on instead, if something would be lost with that."""
+        if self.session.transaction.is_open or self.session.temporary.are_there:
+            self._console.waiting(
+                "reading the rest of the result, because stopping it would end the connection and the transaction"
+            )
+            for _ in result.pages:
+                pass
 
 
-def _checked(sql: str) -> Statement:
+def _finish_after_error(renderer: Renderer) -> None:
+    """Write the rows that have arrived. Nothing that happens then may replace the error."""
+    try:
+        renderer.finish()
+    except (SeenEnough, OutputFailed):
+        pass
+    except Cancelled:
+        note()  # it takes effect after the report
+
+
+def _parsed(sql: str) -> Statement:
     """Parse a statement, and refuse one that cannot be sent. Raises Error."""
     if sql.startswith("."):
         raise InterfaceError("a dot-command must be on its own line")
     return Statement(sql)
-
-
-def _is_plain_query(statement: Statement) -> bool:
-    return statement.reads and statement.verb in ("SELECT", "VALUES") and not parameter_names(statement.sql)
 
 
 def check_reads(session: Session, console: Console) -> None:

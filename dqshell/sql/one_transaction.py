@@ -103,7 +103,7 @@ class OneTransaction:
                 self._session().run(statement, params)
             except Error as failure:
                 if isinstance(params, OneRequest):
-                    failure.message += "; the error is in this statement, or in one of the next"
+                    raise failure.amended(detail="the error is in this statement, or in one of the next") from None
                 raise
         self.failed_at = None
 

@@ -17,13 +17,17 @@ from .interrupts import sleep, wait
 _AT_ONCE = 4096  # bytes that a pipe accepts without blocking, if it accepts any (PIPE_BUF)
 
 
+class OutputFailed(OSError):
+    """Standard output cannot be written, as on a full disk. A reader that has left is a BrokenPipeError instead."""
+
+
 class Environment:
     """`stdin` yields bytes, because scripts may contain anything. `stdout` and `stderr` accept text, and write UTF-8.
 
     Invalid UTF-8 is kept in text as lone surrogates, and written unchanged. `is_ending`: a signal asked the program to
     end. `has_failed`: something failed besides the actual work, and was reported. `in_flight`: returns the outcome of
     the running statement if the program ends now. `is_pressed`: returns whether a wait for the reader of the results
-    would endanger a node.
+    would endanger a node. `has_lost_output`: an OutputFailed was reported, and need not be reported again.
     """
 
     def __init__(
@@ -36,11 +40,12 @@ class Environment:
         own = _Input(_target(0))  # created first, because a newly opened file takes the number of a closed stream
         self.stdin = stdin or BufferedReader(own)
         self.is_pressed: Callable[[], bool] = bool
-        self.stdout = stdout or _Output(1, "standard output", lambda: self.is_pressed())  # noqa: PLW0108
+        self.stdout = stdout or _Output(1, lambda: self.is_pressed())  # noqa: PLW0108
         own.environment = self
-        self.stderr = stderr or _Output(2, "standard error")
+        self.stderr = stderr or _Output(2)
         self.is_ending = False
         self.has_failed = False
+        self.has_lost_output = False
         self.in_flight: Callable[[], Error] = lambda: Interrupted("interrupted")
         self.variables = os.environ if variables is None else variables
         self.stdin_is_terminal = self.stdin.isatty()
@@ -189,26 +194,31 @@ class _Output(TextIOWrapper):
     bytes are written: an interrupt between the write and the buffer's update would write the bytes twice.
     """
 
-    def __init__(self, descriptor: int, called: str, is_pressed: Callable[[], bool] = bool) -> None:
+    def __init__(self, descriptor: int, is_pressed: Callable[[], bool] = bool) -> None:
         target = _target(descriptor)
         self._raw = Writer(target, closefd=target is os.devnull, is_pressed=is_pressed)
         super().__init__(BufferedWriter(self._raw, 1 << 16), "utf-8", "surrogateescape", "\n")
-        self._called = called
+        self._is_stdout = descriptor == 1
 
     def write(self, text: str, /) -> int:
         try:
             return super().write(text)
         except OSError as error:
-            error.filename = self._called
-            raise
+            raise self._named(error) from None
 
     def flush(self) -> None:
         try:
             super().flush()
             self._raw.flush()
         except OSError as error:
-            error.filename = self._called
-            raise
+            raise self._named(error) from None
+
+    def _named(self, error: OSError) -> OSError:
+        if isinstance(error, BrokenPipeError):
+            return error
+        if self._is_stdout:
+            return OutputFailed(error.errno, error.strerror, "standard output")
+        return OSError(error.errno, error.strerror, "standard error")
 
 
 def _target(descriptor: int) -> int | str:

@@ -42,6 +42,10 @@ class Frame:
         return f"Frame({self.type}, {self.schema}, {self.body!r})"
 
 
+class PeerSpeaksHttp(RemoteProtocolError):
+    """The answer is that of a web server, as in front of the nodes of LXD."""
+
+
 class FilesStart(Frame):
     """The start of a FILES response, whose body of `length` bytes is still arriving. `body` is empty.
 
@@ -155,7 +159,7 @@ def _check_stranger(head: bytes) -> None:
     length, these bytes would mean 500 KiB or more, for types with only a few bytes.
     """
     if head.startswith(b"HTTP/"):
-        raise RemoteProtocolError("the peer speaks HTTP, not dqlite")
+        raise PeerSpeaksHttp("the peer speaks HTTP, not dqlite")
     if head[0] in (0x15, 0x16) and head[1] == 3 and 1 <= head[2] <= 4 and head[4] not in _LARGE:
         raise RemoteProtocolError("the peer speaks TLS")
 

@@ -80,7 +80,10 @@ def test_while_the_error_waits_behind_results_that_nobody_reads():
 
 @pytest.mark.parametrize(
     ("target", "words"),
-    [("driver.session.Session.run", ["--keep-going", "db", "DELETE FROM t; SELECT 1"]), ("cli.main._call", ["nodes"])],
+    [
+        ("driver.sessions.session.Session.run", ["--keep-going", "db", "DELETE FROM t; SELECT 1"]),
+        ("cli.main._call", ["nodes"]),
+    ],
 )
 def test_while_an_unknown_outcome_is_on_its_way_to_the_user(monkeypatch, target, words):
     def cut_off(*_):

@@ -305,7 +305,8 @@ def test_what_cannot_be_written_is_not_committed_either(servers: str, table: str
     line = [*command("-s", servers, "--transaction", table), "--read", str(script)]
     with open("/dev/full", "wb") as full:
         done = subprocess.run(line, stdout=full, stderr=subprocess.PIPE, env=surroundings(), check=False, timeout=LIMIT)
-    assert (done.returncode, done.stderr) == (1, b"error: cannot write standard output: no space left on device\n")
+    assert done.returncode == 1
+    assert done.stderr.decode() == Facts("line 2", "cannot write standard output: no space left", "rolled back")
     assert within("-s", servers, table, "SELECT count(*) FROM t WHERE a = 77").stdout == "0\n"
 
 
@@ -400,3 +401,42 @@ def test_bad_text_in_a_very_long_line_is_found(servers: str, database: str) -> N
     done = within("-s", servers, database, stdin=b"SELECT 1;\nSELECT '" + b"x" * (2 << 20) + b"\xff';\n")
     assert done.code == 1
     assert done.first == Facts("error: line 2: not valid UTF-8", "0xff")
+
+
+def to_a_full_disk(servers, database, script, *options):
+    """Run a script whose results cannot be written. Returns the exit code, and the errors."""
+    line = command("-s", servers, "--errors", "json", *options, database)
+    with open("/dev/full", "wb") as full:
+        done = subprocess.run(
+            line, input=script.encode(), stdout=full, stderr=subprocess.PIPE, env=surroundings(), check=False
+        )
+    said = [json.loads(line) for line in done.stderr.splitlines()]
+    return done.returncode, [message for message in said if message["level"] == "error"]
+
+
+LONG_RESULT = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 50000) SELECT n FROM c;"
+
+
+@pytest.mark.parametrize("options", [(), ("--keep-going",)])
+@pytest.mark.parametrize("query", ["SELECT 1;", LONG_RESULT, f"SELECT 1;\nSELECT 2;\n{LONG_RESULT}"])
+@pytest.mark.parametrize("around", [("", ""), ("BEGIN; INSERT INTO t VALUES (500);", "COMMIT;")])
+def test_a_script_whose_output_is_full_can_be_resumed_as_its_error_says(servers, table, around, query, options):
+    within("-s", servers, table, "DELETE FROM t")
+    script = "\n".join(["INSERT INTO t VALUES (1);", around[0], query, around[1], "INSERT INTO t VALUES (20);\n"])
+    code, [error] = to_a_full_disk(servers, table, script, *options)
+    assert code == 1
+    assert error["message"] == Facts("no space left", "done before: statement")
+    assert within("-s", servers, table, "--resume-from", str(error["resume_from"]), stdin=script.encode()).code == 0
+    assert within("-s", servers, table, "SELECT sum(a) FROM t").stdout == ("521\n" if around[0] else "21\n")
+
+
+def test_a_write_whose_echo_cannot_be_written_is_called_applied(servers, table):
+    code, [error] = to_a_full_disk(servers, table, ".echo on\nINSERT INTO t VALUES (77);\n")
+    assert (code, error["outcome"], error["line"]) == (1, "applied", 2)
+    assert within("-s", servers, table, "SELECT count(*) FROM t WHERE a = 77").stdout == "1\n"
+
+
+def test_a_full_output_does_not_replace_the_exit_code_of_an_earlier_failure(servers, table):
+    code, errors = to_a_full_disk(servers, table, ".print text\nPRAGMA optimize;\n")
+    assert code == 7
+    assert [error["exit_code"] for error in errors] == [7, 1]

@@ -7,7 +7,7 @@ import pytest
 from dqshell.cluster.health import Health
 from dqshell.cluster.node import View
 from dqshell.driver import SPARE, STANDBY, VOTER, ServerInfo
-from dqshell.driver.routing.leader import nobody_elected
+from dqshell.driver.routing.no_leader import nobody_elected
 from tests.facts import Facts
 
 from .views import Cluster, voters

@@ -212,7 +212,7 @@ def ahead(cluster: Sandbox, database: str) -> Iterator[tuple[Shell, Recording]]:
     with closing(Recording(cluster.addresses, database, listener=output, create=True)) as session:
         session.run("CREATE TABLE t (a)")
         shell = Shell(Interpreter(session, output, in_script=True))
-        shell.interpreter._was_quick = True
+        shell.interpreter._executor._was_quick = True
         yield shell, session
 
 
@@ -271,9 +271,9 @@ def test_nothing_is_sent_ahead(why: str, ahead: tuple[Shell, Recording]) -> None
     elif why == "parameters":
         interpreter.parameters.give(":a", "1")
     elif why == "slow":
-        interpreter._was_quick = False
+        interpreter._executor._was_quick = False
     else:
-        interpreter._in_script = False
+        interpreter._executor._in_script = False
     text = "SELECT 1;\nSELECT 2;\n" if why != "slow" else "SELECT 1;\n"
     assert script(shell, text).startswith("1\n")
     assert session.sent == []

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from dqshell.driver import Connection, Session
-from dqshell.driver.bulk.insert import CAREFUL_ROWS, Bulk, Rejected, most_rows
+from dqshell.driver.bulk.batch import Rejected, most_rows
+from dqshell.driver.bulk.insert import CAREFUL_ROWS, Bulk
 from dqshell.driver.bulk.pack import Pack
 from dqshell.errors import (
     Abandoned,

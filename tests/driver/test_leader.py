@@ -12,7 +12,7 @@ from unittest.mock import Mock
 import pytest
 
 from dqshell.driver import Connection, Limits, Network, Search, ServerInfo, Session
-from dqshell.driver.routing.leader import believed
+from dqshell.driver.routing.no_leader import believed
 from dqshell.errors import ExitCode, NodeUnreachable, NoLeader
 from dqshell.wire.messages import SPARE, STANDBY, VOTER
 from tests.conftest import LATENCY_MS, running_sandbox

@@ -11,11 +11,12 @@ from click import Option
 
 from ...config.schema import FLAG
 from ...driver import Session, Value
-from ...errors import InterfaceError, Interrupted, Refused
+from ...errors import InterfaceError, Refused
 from ...output.console import Console
 from ...output.recent import Recent
-from ...sql.executor import RunOptions
+from ...sql.failures import Failures, Position
 from ...sql.parameters import Parameters
+from ...sql.switches import RunOptions
 from .catalog import COMMANDS as PROGRAM_COMMANDS
 from .options import dot_option
 from .parsing import Values, given_options, long
@@ -27,8 +28,8 @@ class Shell(Protocol):
 
     console: Console
     left_with: int | None
-    interrupted: bool
-    if_interrupted: Callable[[], Interrupted] | None
+    failures: Failures
+    position: Position
     options: RunOptions
     recent: Recent
 

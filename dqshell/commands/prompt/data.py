@@ -126,7 +126,7 @@ def _import(shell: Shell, file: str, table: str, **options: Any) -> None:
         from ...files.importing.like_sqlite3 import DotImport
 
         importing = DotImport(shell.session, shell.console, file, table, options)
-        shell.if_interrupted = importing.interrupted
+        shell.position.if_interrupted = importing.interrupted
         importing.run()
         return
     from ...files.importing.reading import form_of

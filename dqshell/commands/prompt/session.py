@@ -276,7 +276,7 @@ def _watch(shell: Shell, seconds: str, sql: str) -> None:
             try:
                 shell.execute(sql.rstrip().rstrip(";"))
             except Interrupted:
-                shell.interrupted = True
+                shell.failures.interrupted = True
                 return
             except Error as error:
                 if error.exit_code not in (ExitCode.NO_LEADER, ExitCode.NOT_APPLIED):
@@ -285,5 +285,5 @@ def _watch(shell: Shell, seconds: str, sql: str) -> None:
             shell.console.done()
             sleep(pause)
     except Cancelled:
-        shell.interrupted = True
+        shell.failures.interrupted = True
         shell.console.say("")  # the terminal shows ^C

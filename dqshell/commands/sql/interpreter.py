@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, BinaryIO
 
 from ...driver import Session, Value
 from ...errors import (
-    Abandoned,
     Cancelled,
     Error,
     ExitCode,
@@ -22,16 +21,21 @@ from ...errors import (
 from ...output.console import Console, SeenEnough
 from ...output.report import Place
 from ...sql.executor import Executor, check_reads
+from ...sql.failures import Failures, Position
 from ...sql.script import DotCommand, Item, Script
 from ...sql.script_file import has_ended, open_script, readable
 from ...sqltext.splitter import IncompleteStatement, UnreadableScript
 from ...sqltext.statement import COMMIT, Statement, is_setting
+from ...system.environment import OutputFailed
 from ...system.interrupts import forget
+from ...wording import counted, plural
 from ..framework.call import Quit
 from .kubernetes import Guard, Page, labels
 
 if TYPE_CHECKING:
     from ...output.progress import ProgressLine
+    from ...sql.batches import CombinedStatements
+    from ...sql.parameters import Parameters
     from ..framework.dot_command import DotCommandSpec
 
 
@@ -40,17 +44,16 @@ _DEEPEST = 25  # levels of nested scripts, the same as in sqlite3
 _NEXT = 400  # following items that a statement is told about
 
 
-class Interpreter(Executor):
-    """Runs statements, as an Executor, and dot-commands, and remembers failures.
+class Interpreter:
+    """Runs dot-commands, gives statements to an Executor, reports errors, and decides whether to go on after them.
 
-    exit_code        the code of the first failure
+    Statements and dot-commands are both called items.
+
     keep_going       go on after an error
     one_transaction  run all statements in one transaction
     first            skip the items before this number, which were run earlier, except those that only set something
     in_script        nobody reads an answer before the next statement
     is_guarded       warn of statements that would break a running Kubernetes
-    interrupted      by Ctrl-C
-    if_interrupted   the current command's own error for an interrupt
     left_with        the exit code that the user has chosen
     """
 
@@ -65,25 +68,37 @@ class Interpreter(Executor):
         first: int = 1,
         in_script: bool = False,
     ) -> None:
-        super().__init__(session, console, in_script, keep_going, one_transaction)
-        self.exit_code = ExitCode.OK
-        self.interrupted = False
-        self.if_interrupted: Callable[[], Interrupted] | None = None
+        self._executor = Executor(
+            session, console, self, in_script=in_script, keep_going=keep_going, one_transaction=one_transaction
+        )
+        self.console = console
+        self.options = self._executor.options
+        self.recent = self._executor.recent
+        self._one_transaction = self._executor.one_transaction
+        self._in_script = in_script
+        self.position = Position(first)
+        self.failures = Failures(self._executor, console, self.position, in_script)
         self.left_with: int | None = None
         self._commands = commands
         self.is_guarded = True
         self._guard = Guard(console)
-        self._first = first
         self._depth = 0  # level of nested scripts
-        self._number = 0  # of the current statement or command
-        self._where: tuple[str | None, int, int, bool] | None = None  # the same as a Place, which only errors need
-        self._began = 0  # number of the item that began the transaction which is open or lost
-        self._failures = 0
-        self._was_stopped = False  # whether an error has ended a script before its end
         self._progress: ProgressLine | None = None
         self._input: BinaryIO | Iterable[bytes] = ()  # the script that is being read
         self._beginning = ""  # of the input, to recognize scripts for other databases
-        self._held: tuple[Interrupted, Place | None] | None = None  # reported only if more input follows
+        self._held: tuple[Error, Place | None] | None = None  # an interrupt that is reported only if more input follows
+
+    @property
+    def session(self) -> Session:
+        return self._executor.session
+
+    @property
+    def exit_code(self) -> ExitCode:
+        return self.failures.exit_code
+
+    @property
+    def parameters(self) -> Parameters:
+        return self._executor.parameters
 
     @property
     def commands(self) -> Mapping[str, DotCommandSpec]:
@@ -101,11 +116,11 @@ class Interpreter(Executor):
 
     @property
     def has_begun(self) -> bool:
-        return self._number > 0
+        return self.position.number > 0
 
     def was_run(self, further: int = 0) -> bool:
         """Whether to skip this item, or the one `further` items later."""
-        return self._number + further < self._first
+        return self.position.number + further < self.position.first
 
     def use(self, session: Session) -> None:
         """Continue with another session, and close the present one."""
@@ -116,7 +131,7 @@ class Interpreter(Executor):
             temporary.disconnected()
             self.console.notice(f"lost with the last connection: {temporary.lost}")
         self.session.close()
-        self.session = session
+        self._executor.session = session
         self.console.attend(session)
 
     # Read input.
@@ -176,11 +191,13 @@ class Interpreter(Executor):
                 if not self._run_items(items, file, len(piece)):
                     return False
         except (IncompleteStatement, UnreadableScript) as error:
-            goes_on = self._failed(error, Place(file, error.line, self._number + 1))
+            goes_on = self._failed(error, Place(file, error.line, self.position.number + 1))
             return goes_on and isinstance(error, IncompleteStatement)  # otherwise the rest cannot be trusted
         except Cancelled:
-            self._failed(self._interrupted(), self._place)
+            self._failed(self._interrupted(), self.position.place)
             return False
+        except OutputFailed as error:
+            return self.failures.output_failed(error)
         except Error as error:
             self._failed(error, None)
             return False
@@ -188,69 +205,88 @@ class Interpreter(Executor):
 
     def _run_items(self, items: Sequence[Item], file: str | None, size: int) -> bool:
         """Run the items in a piece of the input. `size`: that of the piece. Returns whether to go on."""
-        place = 0
-        while place < len(items):
-            batch = None if self._batches is None or self.was_run(1) else self.batch(items, place)
-            behind = items[place + 1 : place + 1 + _NEXT]
-            if not self._run_item(batch or items[place], file, behind, batch is not None):
-                left = len(items) - place - 1
-                if left and self._failures and not self.reads_script:  # in a script, nobody expects them to run
-                    what = "1 statement after it was" if left == 1 else f"{left} statements after it were"
-                    self.console.notice(f"{what} not run")
+        index = 0
+        while index < len(items):
+            batch = None if self.was_run(1) else self._executor.batch(items, index)
+            behind = items[index + 1 : index + 1 + _NEXT]
+            if not self._run_item(items[index], batch, file, behind):
+                self._tell_what_is_left(len(items) - index - 1)
                 return False
-            done = 1 + self.show_arrived() if batch is None else batch.done
-            self._number += done - 1
-            place += done
+            done = batch.done if batch is not None else 1 + self._executor.show_arrived()
+            self.position.number += done - 1
+            index += done
             if self._progress is not None:
-                self._progress.update(size * place // len(items), self._number)
+                self._progress.update(size * index // len(items), self.position.number)
         return True
+
+    def _tell_what_is_left(self, left: int) -> None:
+        if left and self.failures.count and not self.reads_script:  # in a script, nobody expects them to run
+            self.console.notice(f"{counted(left, 'statement')} after it {plural(left, 'was', 'were')} not run")
 
     # Run one item.
 
-    def _run_item(self, item: Item, file: str | None, behind: Sequence[Item], is_batch: bool) -> bool:
-        """Run one item or batch. `behind`: the items after it. Returns whether to go on."""
+    def _run_item(self, item: Item, batch: CombinedStatements | None, file: str | None, behind: Sequence[Item]) -> bool:
+        """Run one item, or the `batch` that begins with it. `behind`: the items after it. Returns whether to go on."""
         if self._held is not None:
             return self._failed(*self._held)
-        number = self._number + 1
-        where = file, item.line, number, self._in_script and (number > 1 or bool(behind))
-        transaction = self.session.transaction
-        begins = not (transaction.is_open or transaction.is_lost)
-        self.if_interrupted = None
-        self._number, self._where, self.ran = number, where, None  # before anything else, for interrupts
-        if begins:
-            self._began = number
+        place = self._begin_item(item, file, has_more=bool(behind))
         goes_on = True
         try:
-            if isinstance(item, DotCommand):
-                goes_on = self._command(item.text)
-            elif is_batch:
-                self.run_together(item, Place(*where))  # type: ignore[arg-type]
-            elif not self.was_run() or is_setting(item.text):
-                self.execute(item.text, behind=behind)
+            goes_on = self._dispatch(item, batch, place, behind)
         except Cancelled as cancelled:
-            goes_on = self._ended(cancelled.doubt or self._interrupted(), Place(*where), behind) and not cancelled.doubt
+            goes_on = self._ended(cancelled.doubt or self._interrupted(), place, behind) and not cancelled.doubt
         except Error as error:
-            if lines := self._translated(item, error):
-                self.recent.forget(item.text)
-                goes_on = self._run_instead(lines)
-            else:
-                place = self.whole.failed_at if self.whole else None
-                goes_on = self._ended(error, place or Place(*where), behind)
+            goes_on = self._after_error(item, error, place, behind)
         except SeenEnough:
             pass
+        except OutputFailed as error:
+            goes_on = self.failures.output_failed(error, in_statement=not isinstance(item, DotCommand))
         except (OSError, Quit):
             raise
         except Exception as error:
-            goes_on = self._ended(unforeseen(error), Place(*where), behind)
+            goes_on = self._ended(unforeseen(error), place, behind)
         finally:
-            try:
-                self.console.done()
-            except Error as error:  # a result could not be written to its file
-                goes_on = self._failed(error, Place(*where)) and goes_on
-        # The interrupt came too late for this item.
+            goes_on = self._end_item(place) and goes_on
+        # An interrupt that came too late for this item stops the next one.
         if (forget() or self.console.environment.is_ending) and goes_on and self._held is None:
-            goes_on = self._ended(self._interrupted(), None if self._place is None else Place(*where), behind)
+            goes_on = self._ended(self._interrupted(), None if self.position.place is None else place, behind)
         return goes_on
+
+    def _begin_item(self, item: Item, file: str | None, has_more: bool) -> Place:
+        position, transaction = self.position, self.session.transaction
+        position.number += 1
+        position.if_interrupted = self._executor.ran = None
+        if not (transaction.is_open or transaction.is_lost):
+            position.began = position.number
+        is_one_of_many = self._in_script and (position.number > 1 or has_more)
+        position.place = Place(file, item.line, position.number, is_one_of_many)
+        return position.place
+
+    def _dispatch(self, item: Item, batch: CombinedStatements | None, place: Place, behind: Sequence[Item]) -> bool:
+        if isinstance(item, DotCommand):
+            return self._command(item.text)
+        if batch is not None:
+            self._executor.run_together(batch, place)
+        elif not self.was_run() or is_setting(item.text):  # the rest of a resumed script needs its settings
+            self.execute(item.text, behind=behind)
+        return True
+
+    def _end_item(self, place: Place) -> bool:
+        """Finish the item's output. Returns whether to go on."""
+        try:
+            self.console.done()
+        except Error as error:  # its result could not be written to a file
+            ran = self._executor.ran
+            return self._failed(error if ran is None else self._executor.after_running(ran, error), place)
+        return True
+
+    def _after_error(self, item: Item, error: Error, place: Place, behind: Sequence[Item]) -> bool:
+        if lines := self._translated(item, error):
+            self.recent.forget(item.text)
+            return self._run_instead(lines)
+        if self._one_transaction is not None and self._one_transaction.failed_at is not None:
+            place = self._one_transaction.failed_at  # an earlier statement, which was run again
+        return self._ended(error, place, behind)
 
     def _command(self, text: str) -> bool:
         if text[0] == "\\":
@@ -268,8 +304,8 @@ class Interpreter(Executor):
         command, words = find(self.commands, text)
         if self.was_run() and not command.sets and command.name != "read":
             return True
-        if self.whole is not None and not (command.offline or command.sets or command.name == "read"):
-            self.whole.begin()
+        if self._one_transaction is not None and not (command.offline or command.sets or command.name == "read"):
+            self._one_transaction.begin()
         if self.options.echo:
             self.console.line(text)
         return command.run(self, words)
@@ -280,18 +316,19 @@ class Interpreter(Executor):
         `behind`: the items after it.
         """
         self.session.creation.behind = behind
-        place = self._place if self.whole is not None else None
-        self.run_statement(sql, params, place, is_typed=not self.reads_script, behind=behind)
+        self._executor.run_statement(sql, params, self.position.place, is_typed=not self.reads_script, behind=behind)
 
     def guard(self, statement: Statement, is_typed: bool) -> bool:
-        return self.is_guarded and self._guard.check(statement, self.session, is_typed, self.whole is not None)
+        return self.is_guarded and self._guard.check(
+            statement, self.session, is_typed, self._one_transaction is not None
+        )
 
     def labels(self, statement: Statement) -> Callable[[Page], Page] | None:
         return None if self.reads_script else labels(statement, self.console)
 
     def _translated(self, item: Item, error: Error) -> str:
         """Translate a statement that SQLite does not know, but other shells do; "" if there is no translation."""
-        is_unknown = isinstance(error, ProgrammingError) and "syntax error" in error.message
+        is_unknown = isinstance(error, ProgrammingError) and "syntax error" in error.reason
         if isinstance(item, DotCommand) or not is_unknown:
             return ""
         from ..prompt.other_shells import from_mysql
@@ -300,25 +337,21 @@ class Interpreter(Executor):
 
     def _run_instead(self, lines: str) -> bool:
         """Run the translation of another shell's command, and count it as one item."""
-        number, where = self._number, self._where
+        number, place = self.position.number, self.position.place
         try:
             return self.run(lines)
         finally:
-            self._number, self._where = number, where
+            self.position.number, self.position.place = number, place
 
     # Failures.
 
-    @property
-    def _place(self) -> Place | None:
-        return None if self._where is None else Place(*self._where)
-
     def _interrupted(self) -> Interrupted:
         """The error for an interrupt outside of a statement, perhaps after the last one."""
-        if self.if_interrupted is not None:
-            return self.if_interrupted()
-        if self.whole is not None and self.whole.is_committed:
+        if self.position.if_interrupted is not None:
+            return self.position.if_interrupted()
+        if self._one_transaction is not None and self._one_transaction.is_committed:
             return interrupted_behind(COMMIT)
-        ran = self.ran
+        ran = self._executor.ran
         if ran is not None and ran.lasts:
             if self.session.transaction.is_open:
                 return Interrupted(f"interrupted after {ran.verb}, which is part of the open transaction")
@@ -330,51 +363,26 @@ class Interpreter(Executor):
         too late."""
         was_done = isinstance(error, Interrupted) and error.outcome is Outcome.APPLIED and not error.stays
         if was_done and self._in_script and not behind and self._depth < 2 and has_ended(self._input):
-            self._held = error, place  # type: ignore[assignment]
+            self._held = error, place
             return True
         return self._failed(error, place)
 
     def _failed(self, error: Error, place: Place | None) -> bool:
-        """Report an error with advice. Returns whether to go on."""
-        from ...sql.advice import advise, say_how_to_resume
-
-        advise(error, self.session, self.console, self._beginning if self.reads_script else "")
-        if self._in_script:
-            can_resume = self.whole is None and self.session.temporary.are_none
-            say_how_to_resume(
-                error,
-                place if can_resume and place is not None and place.file is not None else None,
-                following=max(self._number + 1, self._first),  # skipped items were applied earlier
-                first=max(self._began, self._first),
-                is_partly_done=self.if_interrupted is not None,
-            )
-        self.console.error(error, place)
-        is_interrupt = isinstance(error, (Interrupted, Abandoned))
-        self.interrupted = self.interrupted or is_interrupt
-        self._failures += 1
-        self._where = None  # a later interrupt must not name this item, or resume at it
-        if self.exit_code is ExitCode.OK:
-            self.exit_code = error.exit_code
-        goes_on = self.options.keeps_going and not is_interrupt
-        self._was_stopped = self._in_script and not goes_on
-        return goes_on
+        """Report an error. Returns whether to go on."""
+        return self.failures.add(error, place, self._beginning if self.reads_script else "")
 
     # The end.
 
     def finish(self) -> int:
         """End the input, and return the exit code. Report an open transaction, which is not applied."""
-        before = self._failures
-        whole = self.whole
+        before = self.failures.count
+        whole = self._one_transaction
         try:
-            try:
-                self.console.send_to(None)
-            except Error as error:  # a result could not be written to its file
-                self._failed(error, None)
-            self.console.flush()
+            self._finish_output()
             self._end_one_transaction()
         except Cancelled:
-            if self.exit_code is ExitCode.OK and not (whole is not None and whole.is_committed):
-                self._failed(self._interrupted(), None if whole else self._place)
+            if self.failures.exit_code is ExitCode.OK and not (whole is not None and whole.is_committed):
+                self._failed(self._interrupted(), None if whole else self.position.place)
             self._end_one_transaction()
         if self._in_script:
             self.check_reads()
@@ -383,7 +391,18 @@ class Interpreter(Executor):
             self.session.close()
         except Cancelled:
             pass  # everything is done
-        return self.left_with if self.left_with is not None and self._failures == before else self.exit_code
+        if self.left_with is not None and self.failures.count == before:
+            return self.left_with
+        return self.failures.exit_code
+
+    def _finish_output(self) -> None:
+        """Write the last results. If that fails, the transaction around all statements is not committed."""
+        try:
+            self.console.send_to(None)  # flushes stdout first
+        except Error as error:  # a result could not be written to its file
+            self._failed(error, None)
+        except OutputFailed as error:
+            self.failures.output_failed(error, at_end=True)
 
     def check_reads(self) -> None:
         """Report rows that may be out of date."""
@@ -393,25 +412,24 @@ class Interpreter(Executor):
             self._failed(error, None)
 
     def _end_one_transaction(self) -> None:
-        whole = self.whole
+        whole = self._one_transaction
         if whole is None or whole.is_committed:
             return
         try:
-            whole.finish(self.exit_code is ExitCode.OK and not self.left_with)
+            whole.finish(self.failures.exit_code is ExitCode.OK and not self.left_with)
         except Error as error:
             if error.outcome is not Outcome.APPLIED:  # otherwise the interrupt came too late
                 self._failed(error, whole.failed_at)
 
     def _sum_up(self) -> None:
-        if self.session.transaction.is_open and self._was_stopped:
+        if self.session.transaction.is_open and self.failures.has_stopped:
             told = "the open transaction is rolled back: none of its statements was applied"
             self.console.tell("notice", told, shown=True)  # even with --quiet
         elif self.session.transaction.is_open:
-            self._failures += 1
-            self.console.error(Error("the input ended inside a transaction, which is rolled back: not applied"))
-            if self.exit_code is ExitCode.OK:
-                self.exit_code = ExitCode.FAILED
-        if self._in_script and self.options.keeps_going and self._failures > 1:
-            self.console.notice(f"{self._failures} of {self._number} failed; the exit code is that of the first")
-        if self._number < self._first - 1 and self.exit_code is ExitCode.OK:
-            self.console.notice(f"no statement was run: the input ends before statement {self._first}")
+            self.failures.report(Error("the input ended inside a transaction, which is rolled back: not applied"))
+        if self._in_script and self.options.keeps_going and self.failures.count > 1:
+            self.console.notice(
+                f"{self.failures.count} of {self.position.number} failed; the exit code is that of the first"
+            )
+        if self.position.number < self.position.first - 1 and self.failures.exit_code is ExitCode.OK:
+            self.console.notice(f"no statement was run: the input ends before statement {self.position.first}")

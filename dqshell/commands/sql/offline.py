@@ -131,7 +131,9 @@ def _steps(shown: str, voters: int) -> list[str]:
         return [f"Start the node of {shown}."]
     others = "one other voter" if voters < 4 else f"{voters // 2} other voters"
     steps = [f"Start the node of {shown} and {others} first. Wait until one of them leads."]
-    return steps + ["Start the other nodes."] * (voters > 2)
+    if voters > 2:
+        steps.append("Start the other nodes.")
+    return steps
 
 
 def show_steps(console: Console, done: str, steps: Sequence[str]) -> None:

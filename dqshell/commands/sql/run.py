@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 import click
@@ -68,16 +69,21 @@ def sql(call: Call, *words: str) -> int:
         return _run_offline(call, words)
     if words and not call.named and _is_server(call, words):
         _check_behind_server(words)
-        call.values["servers"], words = words[0], words[1:]
-    by_default = bool(words) and not call.named  # then the first word may be a mistyped command
-    if by_default:
+        call.values["servers"] = words[0]
+        words = words[1:]
+    may_be_command = bool(words) and not call.named  # without the word "sql", the first word may be a mistyped command
+    if may_be_command:
         _check_for_a_command(call, words)
-    chosen = call.chosen
-    if words and is_to_be_run(words[0]) and call.database:
+    if words and is_to_be_run(words[0]) and call.database:  # the cluster's settings name the database
         words = (call.database, *words)
     database = words[0] if words else call.database
     _check_words(call, database, words)
-    statements = words[1:]
+    return _run_on_cluster(call, database, words[1:], may_be_command)
+
+
+def _run_on_cluster(call: Call, database: str | None, statements: Sequence[str], may_be_command: bool) -> int:
+    """Run the input. `may_be_command`: if the database does not exist, its name may be a mistyped command."""
+    chosen = call.chosen
     call.console = output = console(call, statements)
     output.cluster = chosen.name or ""
     output.prompt_color = chosen.text("prompt_color") or "none"
@@ -85,16 +91,16 @@ def sql(call: Call, *words: str) -> int:
         output.usual_database = call.database or ""
     session = call.session(database)
     interpreter = _interpreter(call, statements, session)
-    is_alone = (_is_prompt(call, statements) or statements) and not any(map(is_to_be_run, statements))
-    if by_default and is_alone:
+    has_no_sql = (_is_prompt(call, statements) or statements) and not any(map(is_to_be_run, statements))
+    if may_be_command and has_no_sql:
         _check_that_it_is_meant(call, session, _is_prompt(call, statements))
     try:
         code = feed(interpreter, call, statements)
-    except OSError:  # the output is closed, or the disk is full
+    except OSError:  # nobody reads the output any more
         interpreter.session.close()
         raise
     did_nothing = code == 0 and interpreter.reads_script and not interpreter.has_begun
-    if did_nothing and by_default:  # otherwise, a mistyped `health` in a probe would always succeed
+    if did_nothing and may_be_command:  # otherwise, a mistyped `health` in a probe would always succeed
         _check_that_it_is_meant(call, session, is_told=True)
     return code
 
@@ -247,14 +253,19 @@ def feed(interpreter: Interpreter, call: Call, statements: Sequence[str]) -> int
         except Cancelled:
             pass  # an open transaction must still be reported
         return interpreter.finish()
-    inputs = [("execute", text) for text in statements]
-    given = {option: iter(values[option]) for option in ("execute", "read")}
-    inputs += [(option, next(given[option])) for option in values.get(ORDER, ()) if option in given]
-    try:
-        if inputs:
-            all((interpreter.run if option == "execute" else interpreter.run_file)(text) for option, text in inputs)
-        else:
-            interpreter.run_lines(call.environment.stdin)
-    except Quit:
-        pass
+    with suppress(Quit):
+        _run_inputs(interpreter, call, statements)
     return interpreter.finish()
+
+
+def _run_inputs(interpreter: Interpreter, call: Call, statements: Sequence[str]) -> None:
+    """Run the SQL of the arguments, then that of -e and --read in their order; or stdin if there is none."""
+    inputs = [("execute", text) for text in statements]
+    given = {option: iter(call.values[option]) for option in ("execute", "read")}
+    inputs += [(option, next(given[option])) for option in call.values.get(ORDER, ()) if option in given]
+    if not inputs:
+        interpreter.run_lines(call.environment.stdin)
+    for option, text in inputs:
+        run = interpreter.run if option == "execute" else interpreter.run_file
+        if not run(text):
+            return

@@ -11,7 +11,7 @@ from ...sqltext.statement import Statement
 from ...wire.values import FLOAT, HOLE, NULL, TEXT, Encoded, Value
 from ..node.connection import Connection
 from ..node.exchange import Patience
-from ..sessions.run import BulkWork
+from ..sessions.sending import BulkWork
 
 Origin = Callable[[int], object]
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from ...errors import (
     ConnectionLost,
+    Effect,
     InterfaceError,
     LocalProtocolError,
     NoAnswer,
@@ -24,7 +25,7 @@ from ...errors import (
     from_failure,
 )
 from ...wire import messages
-from ...wire.framing import FilesStart, Frame
+from ...wire.framing import FilesStart, Frame, PeerSpeaksHttp
 from ...wire.rows import Page, RowDecoder, Rows
 from ...wire.values import Params, Value
 from ..transport.dial import Dial, dial
@@ -54,7 +55,7 @@ class Connection(Exchange, ABC):
         self.server: messages.Server | None = None
         self.reply_timeout: Patience | None = None
         self.dial: Dial = dial
-        self.witness: Callable[[str, Awaited], str] | None = None  # see witness.find_loss
+        self.witness: Callable[[str, Awaited], str] | None = None  # see routing/packet_loss.py
         self._prepared: set[int] = set()
         self._kept: dict[str, messages.Stmt] = {}
         self._decoder = RowDecoder()
@@ -379,8 +380,9 @@ class Connection(Exchange, ABC):
             advice = None
             if not self._heard:
                 # Perhaps the node speaks another protocol.
-                is_waiting = isinstance(error, NoAnswer) or "speaks HTTP" in error.message
-                advice = (is_waiting and self._stream.if_silent) or self._stream.if_ended
+                is_waiting = isinstance(error, (NoAnswer, PeerSpeaksHttp))
+                advice = self._stream.if_silent if is_waiting else ""
+                advice = advice or self._stream.if_ended
             elif isinstance(error, NotSent):
                 raise
             message = f"{step}: {error.message}"
@@ -461,8 +463,8 @@ class Unsent:
     def __exit__(self, _kind: object, error: BaseException | None, _trace: object) -> None:
         if isinstance(error, TimedOut):
             self._connection.close()
-            message = error.message.partition("; ")[0]  # the rest of the message assumes that the statement was sent
-            raise TimedOut(f"{message}; the statement was not sent", node=error.node) from None
+            # Only the reason: the details assume that the statement was sent.
+            raise TimedOut(error.reason, node=error.node).amended(Effect.NOT_SENT) from None
         if isinstance(error, OutcomeUnknown):
             self._connection.close()
             raise NotSent(error.message, code=error.code, node=error.node) from None

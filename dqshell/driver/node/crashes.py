@@ -23,5 +23,4 @@ def suspected(request: str, error: Error) -> ReadCutOff:
         advice="Nothing was changed. Check with `dqshell nodes` whether the node runs. If not, read its log before "
         "you try again.",
     )
-    verdict.may_have_crashed = True
-    return verdict
+    return verdict.amended(may_have_crashed=True)

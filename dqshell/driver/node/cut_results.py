@@ -7,15 +7,14 @@ is told which node to restart.
 
 from __future__ import annotations
 
-import re
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from itertools import islice, takewhile
+from itertools import takewhile
 from time import monotonic
 
 from ...errors import Cancelled, ConnectionLost, Error, Interrupted, NoAnswer
-from ...sqltext.tokens import outside_parentheses, tokens
+from ...sqltext.result_size import has_small_result, is_constant, may_be_recursive
 from ...system.interrupts import note
 from .connection import Connection
 from .limits import SILENCE, Limits
@@ -26,9 +25,6 @@ _QUIET = 0.5  # seconds for which discarding needs no message
 _STEP = 1.0  # seconds for each step of marking the node
 _SMALL = 2.0  # seconds to wait for a query whose result is small: only its end matters
 _SIGNALS = (KeyboardInterrupt, SystemExit)  # what handlers of signals raise
-_MORE_ROWS = frozenset(("GROUP", "UNION", "VALUES"))
-_NUMBER = r"(AVG|COUNT|SUM|TOTAL) \( \)( AS \w{1,100})?"
-_NUMBERS = re.compile(rf"{_NUMBER}( , {_NUMBER}){{,9}}")
 _HARM = "On dqlite 1.18.2 and later, such a query stays open: it may keep the database locked, or crash the node later"
 
 
@@ -40,26 +36,7 @@ def safe_to_send_ahead(queries: Sequence[str], in_transaction: bool) -> Sequence
     """
     if in_transaction:
         return ()
-    return list(takewhile(lambda sql: not _may_be_recursive(sql), queries))
-
-
-def _may_be_recursive(sql: str) -> bool:
-    return "with" in sql.lower() and "WITH" in tokens(sql)  # the first test only saves time
-
-
-def _is_constant(sql: str) -> bool:
-    """Whether a query is like SELECT 1, which checks a connection. It ends at once, and leaves nothing."""
-    words = [*islice(tokens(sql), 3)]
-    return len(words) == 2 and words[0] == "SELECT" and words[1].isdecimal()
-
-
-def _is_small(sql: str) -> bool:
-    """Whether a query certainly has one row of a few numbers, like SELECT count(*). Such a result is never cut."""
-    words = [*outside_parentheses(tokens(sql))]
-    if words.count("SELECT") != 1 or not _MORE_ROWS.isdisjoint(words):
-        return False
-    columns = takewhile(lambda word: word != "FROM", words[words.index("SELECT") + 1 :])
-    return _NUMBERS.fullmatch(" ".join(columns)) is not None
+    return list(takewhile(lambda sql: not may_be_recursive(sql), queries))
 
 
 class Cleanup:
@@ -113,7 +90,7 @@ class Cleanup:
             raise postponed
 
     def _clean_up(self, connection: Connection, failure: Error | None, begun: float) -> None:
-        if _is_constant(connection.query_sql) and not connection.has_sent_ahead:
+        if is_constant(connection.query_sql) and not connection.has_sent_ahead:
             return
         if failure is None:
             self._discard(connection, begun)
@@ -124,7 +101,7 @@ class Cleanup:
         if failure.may_have_crashed and not connection.is_relayed:
             return  # the node has ended, and its queries with it
         # A silent node that has sent no rows yet learns that it was deposed before it sends any.
-        goes_on = self._goes_on_when_deposed and connection.query_sql and not _is_small(connection.query_sql)
+        goes_on = self._goes_on_when_deposed and connection.query_sql and not has_small_result(connection.query_sql)
         if connection.is_streaming or self._has_lock() or goes_on:
             self._warn(
                 f"the connection to {connection.address} failed before the end of a result. If that node is still "
@@ -145,7 +122,7 @@ class Cleanup:
     def _limit(self, connection: Connection) -> float:
         if not connection.is_awaiting:  # nobody has given up these queries, so they may take as long as any other
             return max(self._limits.wait, SILENCE)
-        if _is_small(connection.query_sql) and not connection.has_sent_ahead:
+        if has_small_result(connection.query_sql) and not connection.has_sent_ahead:
             return min(self._limits.wait, _SMALL)
         return self._limits.wait
 
@@ -164,7 +141,7 @@ class Cleanup:
             with suppress(Error, KeyboardInterrupt), Connection.connect(node, _STEP, connection.dial) as another:
                 set_mark(another, RestartMark.CUT_RESULT)
             self._warn(f"a result was cut off, because {why}. Run {restart}. {_HARM}")
-        elif _is_small(connection.query_sql) and not connection.has_sent_ahead:
+        elif has_small_result(connection.query_sql) and not connection.has_sent_ahead:
             self._warn(
                 f"{node} goes on with the query, and may crash if others write more than 30 MB before it ends. If "
                 f"the query never ends, run {restart}"

@@ -163,9 +163,10 @@ class Exchange:
             self._stream.tcp.discard_at_end(on)
 
     def _broken(self, error: Error) -> Error:
-        error.node, self.cleanup = self.address, None
+        """Close a connection on which nothing more can be read. Returns the error, with the node."""
+        self.cleanup = None
         self.close()
-        return error
+        return error.amended(node=self.address)
 
     def _send(self, request: bytes, reply_timeout: Patience | None, has_queries: bool = False) -> None:
         """Send a request, unless that was done in advance. Raises NotSent, ConnectionLost, and as `reply_timeout`."""
@@ -181,12 +182,19 @@ class Exchange:
         if not self._reader.at_boundary:
             raise self._broken(NotSent("the node has sent more than it was asked for"))
         data = memoryview(self._greeting + request if self._greeting else request)
-        sent = 0
-        silent = 0.0
-        self._awaiting, self._has_queries, self.is_streaming = True, has_queries, False
+        self._awaiting = True
+        self._has_queries = has_queries
+        self.is_streaming = False
         self.requests += 1
         self.bytes_sent += len(data)
         self._request_size = len(data)
+        self._write(data, reply_timeout)
+        self._greeting = b""
+
+    def _write(self, data: memoryview, reply_timeout: Patience | None) -> None:
+        """Send all of the data, or close the connection."""
+        sent = 0
+        silent = 0.0
         try:
             while sent < len(data):
                 wait = self._wait(reply_timeout, silent)
@@ -196,17 +204,18 @@ class Exchange:
                     if self._silence is not None:
                         self._end_silence()
                 except TimeoutError as error:
+                    # With a number, it comes from the kernel, which has given the connection up.
                     if error.errno is not None or is_from_handler(error):
                         raise
                     silent = self._watch(reply_timeout, silent + wait, is_sent=False)
         except BaseException as error:
             if isinstance(error, OSError) and not is_from_handler(error):
                 lost = self._lost(error)
+                # From the first byte on, the node may have got the whole request.
                 raise self._broken(lost if sent else NotSent(lost.message)) from None
             self.cleanup = None  # half a request has no answer
             self.close()
             raise
-        self._greeting = b""
 
     def _frame(self, reply_timeout: Patience | None) -> Frame:
         """Read the next frame. Without `reply_timeout`, all of it must arrive within `timeout` seconds."""
@@ -226,9 +235,9 @@ class Exchange:
             raise self._broken(error) from None
         except BaseException as error:
             reads = sum(isinstance(one, str) for one in self._ahead)
-            if isinstance(error, ConnectionLost) and reads:
-                error.message += f"; reads behind this one were on their way, too ({reads})"
             self._close(error if isinstance(error, (ConnectionLost, NoAnswer)) else None)
+            if isinstance(error, ConnectionLost) and reads:  # any of them may have crashed the node
+                raise error.amended(detail=f"reads behind this one were on their way, too ({reads})") from None
             raise
         self._heard = True
         self.last_used = monotonic()
@@ -290,8 +299,7 @@ class Exchange:
                 raise
             raise self._given_up(error) from None
         except ConnectionDropped as error:
-            error.node = self.address
-            raise
+            raise error.amended(node=self.address) from None
         return silent
 
     def _given_up(self, error: OSError) -> Error:
@@ -304,7 +312,7 @@ class Exchange:
         with suppress(OSError):
             if tcp and self._request_size > _LARGE and tcp.counters().retransmits and tcp.is_peer_reachable():
                 tcp.discard_at_end(True)
-                lost.message += ", or all large ones (check the MTU)"
+                return lost.amended(reason=f"{lost.reason}, or all large ones (check the MTU)")
         return lost
 
     def _inquiry(self) -> Inquiry | None:
@@ -321,8 +329,13 @@ class Exchange:
         if error is not None and error.errno in GIVEN_UP:
             return ConnectionDropped(f"{reason_of(error)}: {_DROPPED}", node=self.address)
         is_relayed = self._stream.is_relayed
-        ended = "the node or the tunnel closed the connection" if is_relayed else "the node closed the connection"
-        what = ended if error is None else f"the connection was lost: {reason_of(error)}"
+        if error is not None:
+            what = f"the connection was lost: {reason_of(error)}"
+        elif is_relayed:
+            what = "the node or the tunnel closed the connection"
+        else:
+            what = "the node closed the connection"
+        # A tunnel may still deliver what it has taken from us.
         return ConnectionLost(what, node=self.address, advice=MAY_STILL_ARRIVE if is_relayed else None)
 
     # Answers that nobody reads.

@@ -9,7 +9,7 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Any
 
-from ...errors import Cancelled, Error
+from ...errors import Cancelled, Error, Interrupted
 
 
 def is_from_handler(error: BaseException) -> bool:
@@ -49,27 +49,43 @@ def with_outcome(raised: BaseException, verdict: Error) -> BaseException:
     if isinstance(raised, (Exception, KeyboardInterrupt)):
         with suppress(TypeError):  # its class can have no such subclass
             both = _as_both(raised, verdict)
-    facts = {name: getattr(verdict, name) for name in ("outcome", "message", "advice", "node", "statement", "stays")}
-    facts |= vars(verdict)
-    vars(both).update({name: fact for name, fact in facts.items() if not hasattr(raised, name)})
+    if both is raised:
+        _add_facts(raised, raised, verdict)
     note = f"outcome of the statement: {verdict.outcome.value}"
     vars(both)["__notes__"] = [*getattr(raised, "__notes__", ()), note]
     return both
 
 
+def without_statement(error: Error) -> BaseException:
+    """The interrupt that `error` reports, without the outcome of a statement that the program does not know about."""
+    plain = Interrupted("interrupted")
+    raised = getattr(error, "_raised", None)
+    return plain if raised is None else _as_both(raised, plain).with_traceback(error.__traceback__)
+
+
 def _as_both(raised: BaseException, verdict: Error) -> BaseException:
+    """A copy of `raised` that is also an instance of the verdict's class. Raises TypeError."""
     theirs = type(raised)
     bases = (type(verdict),) if isinstance(verdict, theirs) else (theirs, type(verdict))
     members: dict[str, Any] = {
         "__module__": theirs.__module__,
+        "_raised": raised,
         "__str__": lambda self: str(raised) or self.message,
         "__reduce__": lambda _: (with_outcome, (raised, verdict)),  # for the pools of multiprocessing
     }
+    if isinstance(raised, OSError):  # these are not among its vars
+        members |= {"errno": raised.errno, "strerror": raised.strerror}
     maker = type if isinstance(raised, Exception) else _NoException
     kind: Any = maker(theirs.__name__, bases, members)
     both: BaseException = kind.__new__(kind)
     both.args = raised.args
     vars(both).update(vars(raised))
-    if isinstance(raised, OSError) and isinstance(both, OSError):
-        both.errno, both.strerror = raised.errno, raised.strerror
+    _add_facts(both, raised, verdict)
     return both.with_traceback(raised.__traceback__)
+
+
+def _add_facts(exception: BaseException, raised: BaseException, verdict: Error) -> None:
+    """Give the exception the attributes of `verdict`, except those that the handler's own exception has."""
+    facts = {name: getattr(verdict, name) for name in ("outcome", "message", "advice", "node", "statement", "stays")}
+    facts |= vars(verdict)
+    vars(exception).update({name: fact for name, fact in facts.items() if not hasattr(raised, name)})

@@ -11,12 +11,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from datetime import date, datetime, time
 from itertools import chain, islice
 from operator import length_hint
 from os import getpid
 from threading import RLock
-from time import localtime
 from typing import Any
 from warnings import warn
 
@@ -27,8 +25,6 @@ from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement, statements
 from ...wording import counted
 from ..node.connection import Connection as NodeConnection
 from ..quirks.releases import DIES_OF_READERS, LOSES_RETURNING
-from ..routing.from_settings import choose, credentials, idle_limit, network_of, usable
-from ..routing.network import Limits
 from ..routing.reply import Result
 from ..sessions.foreign_keys import ignored_pragma, turns_on
 from ..sessions.ignored_pragmas import without_effect
@@ -58,53 +54,7 @@ class Closed(InterfaceError, ProgrammingError):
     """The connection or the cursor is closed. sqlite3 calls that a ProgrammingError."""
 
 
-# In SQLite, a value has a type, and a column has none. So these are equal to nothing in a cursor's `description`.
-STRING, BINARY, NUMBER, DATETIME, ROWID = str, bytes, float, datetime, int
-Date, Time, Timestamp, Binary = date, time, datetime, bytes
-DateFromTicks, TimestampFromTicks = date.fromtimestamp, datetime.fromtimestamp
-
-
-def TimeFromTicks(ticks: float) -> time:  # noqa: N802
-    return time(*localtime(ticks)[3:6])
-
-
-def connect(
-    servers: str | Sequence[str] = "",
-    database: str | None = None,
-    *,
-    autocommit: bool | str = False,
-    **settings: object,
-) -> Connection:
-    """Connect to the leader of a cluster.
-
-    `servers`: addresses, a DSN, or the name of a cluster, like "prod". `settings`: those of a cluster in the
-    configuration file, like `exactly_once=True`. What is not given is looked up as for the command line. Raises Error.
-    """
-    is_autocommit = _flag(autocommit)
-    if database is not None:
-        settings["database"] = database
-    chosen = choose(servers if isinstance(servers, str) else ",".join(servers), settings)
-    name = chosen.text("database")
-    if not name:
-        raise InterfaceError("no database was named", advice='Name it, as in connect("10.0.0.1:9001", "library").')
-    addresses = usable(chosen.servers())
-    step = chosen.seconds("timeout")
-    network = network_of(chosen, credentials(chosen), addresses)
-    session = Session(
-        network.via.as_members(addresses),
-        name,
-        limits=Limits(step, chosen.seconds("wait"), chosen.seconds("busy_timeout"), idle=idle_limit(chosen)),
-        network=network,
-        same_cluster_only=True,
-        readonly=chosen.flag("read_only"),
-        exactly_once=chosen.flag("exactly_once"),
-        create=None if chosen["create"] is None else chosen.flag("create"),
-    )
-    session.connect()
-    return Connection(session, is_autocommit, str(chosen["begin"]))
-
-
-def _flag(autocommit: object) -> bool:
+def autocommit_flag(autocommit: object) -> bool:
     """Read a value for `autocommit`, which may come from a URL. Raises ConfigurationError."""
     try:
         return bool(autocommit is not None and FLAG.parse(str(autocommit)))
@@ -160,7 +110,7 @@ class Connection:
 
     @autocommit.setter
     def autocommit(self, on: bool) -> None:
-        on = _flag(on)
+        on = autocommit_flag(on)
         if on != self._autocommit:
             self.commit()
         self._autocommit = on
@@ -257,14 +207,14 @@ class Connection:
         self._foreign_keys.before(statement)
         transaction = self.session.transaction
         if transaction.is_open or (transaction.is_lost and not transaction.unbegun):
-            if not statement.reads and self.has_only_read:
+            if not statement.reads and self.has_only_read:  # a setting of the connection leaves nothing to commit
                 self.has_only_read = statement.is_local and bool(statement.pragma) and transaction.is_open
             return
         self.has_only_read = False
         if self._autocommit or not may_begin or ends or statement.verb in _ALONE:
             return
         if self._begin != "sqlite3" or statement.changes_rows:
-            writes = self._begin == "immediate" or (statement.writes)
+            writes = self._begin == "immediate" or statement.writes
             self.session.run("BEGIN IMMEDIATE" if writes else BEGIN)  # waits for another writer here, and not later
             self.has_only_read = statement.reads
 
@@ -282,12 +232,14 @@ class Connection:
             self._prepare(statement, may_begin)
             yield
         except BusySnapshot as error:
-            error.message += ": another connection wrote after this transaction had read (see the setting `begin`)"
-            error.advice = "Roll back, and run it again. To avoid this, connect with begin=sqlite3 or begin=immediate."
-            raise
+            raise error.amended(
+                reason=f"{error.reason}: another connection wrote after this transaction had read (see the setting "
+                "`begin`)",
+                advice="Roll back, and run it again. To avoid this, connect with begin=sqlite3 or begin=immediate.",
+            ) from None
         except ProgrammingError as error:
             if type(error) is ProgrammingError and error.code == 1:
-                error.__class__ = OperationalProgrammingError
+                raise error.converted(OperationalProgrammingError, error.advice) from None
             raise
         finally:
             lock.release()
@@ -306,11 +258,12 @@ class Connection:
         name, argument = statement.pragma or ("", None)
         session = self.session
         if name == "busy_timeout" and (argument is None or argument.isdecimal()):  # it is the client that waits
-            session.limits.busy = session.limits.busy if argument is None else int(argument) / 1000
-            return _answer(session, "timeout", round(session.limits.busy * 1000))
+            if argument is not None:
+                session.limits.busy = int(argument) / 1000
+            return Result.of_value(session.node, "timeout", round(session.limits.busy * 1000))
         if name == "foreign_keys" and session.transaction.is_open:
             if argument is None and self._foreign_keys.value is not None:
-                return _answer(session, name, self._foreign_keys.value)
+                return Result.of_value(session.node, name, self._foreign_keys.value)
             if argument is not None and self.has_only_read:
                 self._foreign_keys.set(argument)
                 return Result(session.node)
@@ -341,13 +294,6 @@ class Connection:
                 if is_part and session.transaction.is_open:
                     self._receive()
                     session.run("RELEASE dqshell_rows")
-
-
-def _answer(session: Session, column: str, value: int) -> Result:
-    """The result of a PRAGMA that the client answers itself."""
-    result = Result(session.node)
-    result.columns, result.pages = [column], iter([[(value,)]])
-    return result
 
 
 def _statement(sql: object) -> Statement:

@@ -14,7 +14,8 @@ from ...sqltext.statement import Statement
 from ...sqltext.tokens import tokens
 from ...wire.values import MAX_PARAMS, Value
 from ...wording import counted
-from ..bulk.insert import Bulk, most_rows
+from ..bulk.batch import most_rows
+from ..bulk.insert import Bulk
 from ..bulk.pack import Pack
 from ..quirks.releases import OURS
 from ..sessions.binding import bound

@@ -8,7 +8,7 @@ does not count what triggers did before the first row.
 
 from __future__ import annotations
 
-from ...errors import DatabaseError, ExitCode, Outcome, ProgrammingError
+from ...errors import DatabaseError, Effect, ProgrammingError
 from ...sqltext.quoting import fold, unquoted
 from ...sqltext.statement import BEGIN, ROLLBACK, Statement
 from ...sqltext.tokens import tokens
@@ -26,10 +26,10 @@ _FOREIGN_KEY = 787  # checked at the end of a statement, and undoes all of it, a
 _CASCADING = frozenset(("update", "delete", "replace"))
 
 
-def tell(error: DatabaseError, statement: Statement, connection: Connection, in_transaction: bool) -> None:
+def tell(error: DatabaseError, statement: Statement, connection: Connection, in_transaction: bool) -> DatabaseError:
     """Add what remains to the error. `statement` must be the last one that was run on the connection."""
     if error.code == _FOREIGN_KEY:
-        return
+        return error
     where = " in the transaction" if in_transaction else ""
     try:
         changed, has_triggers, has_fail = connection.query(_LOOK).fetchall()[0]
@@ -37,19 +37,16 @@ def tell(error: DatabaseError, statement: Statement, connection: Connection, in_
             statement.sql, connection
         )
     except DatabaseError as reason:
-        error.message += f"; then {reason.message}"
+        error = error.amended(detail=f"then {reason.message}")
         changed, in_doubt = 0, not in_transaction  # a lost transaction leaves nothing
     if changed:
         rows = "1 row was" if changed == 1 else f"{changed!r} rows were"
-        error.message += f"; before that {rows} changed, and this stays{where}"
-        error.stays = True
-        if not in_transaction:  # inside one, nothing is applied before its end
-            error.outcome = Outcome.APPLIED
-    elif in_doubt:
-        error.message += f"; whether anything that it did before stays{where}, under FAIL, nothing tells"
-        if not in_transaction:
-            error.outcome = Outcome.UNKNOWN
-            error.exit_code = ExitCode.UNKNOWN
+        error = error.amended(detail=f"before that {rows} changed, and this stays{where}", stays=True)
+        return error if in_transaction else error.amended(Effect.APPLIED)
+    if in_doubt:
+        error = error.amended(detail=f"whether anything that it did before stays{where}, under FAIL, nothing tells")
+        return error if in_transaction else error.amended(Effect.PART_IN_DOUBT)
+    return error
 
 
 def is_open(connection: Connection) -> bool:

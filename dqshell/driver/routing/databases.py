@@ -28,6 +28,7 @@ _SLOW = 3.0  # seconds; a copy that takes longer to arrive counts as large
 _IN_NAMES = list(map(chr, range(0x21, 0x7F)))
 _ROUNDS = 9
 _PATIENCE = 1.0  # seconds; a node that answers LEADER but then stays silent for this long is copying a database
+_NO_SUCH_DATABASE = 1002  # the error code for a DUMP, from 1.18.3 on
 _NOT_OPEN = 12  # the leader's error code for a query before any database is open
 
 
@@ -47,6 +48,7 @@ def find(
     followers = [member for member in members if member.address != leader and member.role != SPARE]
     if kind is not None and kind.may(CRASHES_ON_DUMP):
         followers = []
+    # One follower that answers is enough. A stand-by is best, because no commit waits for it.
     for member in sorted(followers, key=lambda member: member.role != STANDBY):
         try:
             if found := found_by(database, member.address, network):
@@ -115,24 +117,25 @@ class _Copies:
 
         Servers up to 1.18.2 answer with empty files if there is none.
         """
-        content = size = main = 0
-        end = 0.0
+        checksum = size = main_size = 0
+        deadline = 0.0
         try:
             for event in self.connect().dump(database):
                 if isinstance(event, bytes):
-                    content = crc32(event, content)
-                    if monotonic() > end:
+                    checksum = crc32(event, checksum)
+                    if monotonic() > deadline:
                         self._large = 0  # so that later copies are described in the same way
-                        return -main
-                elif hasattr(event, "size"):
-                    main, end = main or event.size, end or monotonic() + _SLOW
-                    if size + event.size > self._large:
-                        return -main  # the size of the main file seldom changes
+                        return -main_size
+                elif hasattr(event, "size"):  # a file begins: first the main file, then the WAL
+                    main_size = main_size or event.size
+                    deadline = deadline or monotonic() + _SLOW
                     size += event.size
+                    if size > self._large:
+                        return -main_size  # which seldom changes
         except ProgrammingError as error:
-            if error.code != 1002:
+            if error.code != _NO_SUCH_DATABASE:
                 raise
-        return size and (size << 32 | content)
+        return size << 32 | checksum if size else 0
 
     def true_name(self, database: str, content: int) -> str:
         """The full name of the database with this content.

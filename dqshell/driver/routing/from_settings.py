@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 def choose(servers: str, options: Mapping[str, object]) -> ChosenSettings:
     """The settings for `servers`: addresses, a DSN, or the name of a cluster. The environment and the configuration
     file add what is missing. Raises ConfigurationError."""
-    given: dict[str, object] = {}
+    given: dict[str, object] = {}  # as if they were options of the command line
     for name, value in options.items():
         key = CLUSTER.get(name)
         if key is None:
@@ -37,8 +37,11 @@ def choose(servers: str, options: Mapping[str, object]) -> ChosenSettings:
             value = os.path.expanduser(str(value))
         given[key.option] = 0 if value is False else value  # False would count as an option that was not given
     if servers:
-        given["servers" if ":" in servers else "cluster"] = servers
-    file = settings.load(os.environ) if settings.named(given, os.environ) is not None else None
+        is_name = ":" not in servers
+        given["cluster" if is_name else "servers"] = servers
+    file = None
+    if settings.named(given, os.environ) is not None:
+        file = settings.load(os.environ)
     return select(given, os.environ, file)
 
 
@@ -78,7 +81,8 @@ def usable(servers: GivenServers) -> list[str]:
             check_address(address)
             addresses.append(address)
         except ConfigurationError as error:
-            if not servers.file or (not addresses and address == servers.addresses[-1]):
+            none_is_usable = not addresses and address == servers.addresses[-1]
+            if not servers.file or none_is_usable:
                 raise
             servers.flaws.append(f"{servers.file}: {error.message}")
     return addresses

@@ -6,51 +6,25 @@ search ends only with a connection to a node that says that it leads itself.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from time import monotonic
 
-from ...errors import DatabaseError, Error, NoLeader, Unavailable
+from ...errors import DatabaseError, Error, NoLeader
 from ...system.threads import Inbox, start_thread
-from ...wire.messages import VOTER, Cluster, Leader, Request, Server, ServerInfo
+from ...wire.messages import VOTER, Cluster, Leader, Request, ServerInfo
+from ...wording import plural
 from ..node.connection import Connection
+from .cluster_identity import is_same
 from .network import Network
+from .no_leader import FailedSearch, Verdict
 
-ReportSearch = Callable[[float, Sequence["Verdict"]], object]
+ReportSearch = Callable[[float, Sequence[Verdict]], object]
 
-ELECTION = 12.0  # seconds; with default settings, every election has ended by then
 _HEAD_START = 0.005  # seconds; the first node often leads, and connecting to all of them doubles the cost
 _FIRST_PAUSE = 0.02
 _SILENCE = 1.0  # seconds; then other members than the named ones are asked. A machine that is off gives no answer
 _LONGEST_PAUSE = 0.05  # seconds; failover should take hardly longer than the election
-
-
-class Verdict:
-    """The result of asking one node: `said` in words, the `milliseconds` it took, the `error` or the leader it
-    named."""
-
-    __slots__ = ("address", "error", "leader", "milliseconds", "said")
-
-    def __init__(self, address: str, milliseconds: float, leader: Server | None, error: Error | None) -> None:
-        self.address = address
-        self.milliseconds = milliseconds
-        self.leader = leader
-        self.error = error
-        if error is not None:
-            self.said = error.message
-        elif leader is None or not leader.address:
-            self.said = "knows no leader"
-        elif leader.address == address:
-            self.said = "leads"
-        else:
-            self.said = f"says that {leader.address} leads"
-
-    @property
-    def answered(self) -> bool:
-        return self.error is None
-
-    def __str__(self) -> str:
-        return f"{self.address}: {self.said} ({self.milliseconds:.0f} ms)"
 
 
 @dataclass(eq=False)
@@ -65,83 +39,9 @@ class _Candidate:
 
     def postpone(self) -> None:
         """Wait longer before the next attempt, up to a limit and with jitter, so that clients do not ask in step."""
-        self.due = monotonic() + self.pause * (1.0 - monotonic() * 1e6 % 0.5)
+        jitter = monotonic() * 1e6 % 0.5  # from the clock, because importing `random` would delay every start
+        self.due = monotonic() + self.pause * (1.0 - jitter)
         self.pause = min(self.pause * 2, _LONGEST_PAUSE)
-
-
-def believed(lists: Mapping[str, Sequence[ServerInfo]]) -> str | None:
-    """The node that most member lists name as a voter, given the lists by address; None if there is no list.
-
-    Leaders do not update spares, so the list of a spare may be old.
-    """
-
-    def votes(address: str) -> int:
-        return sum((address, VOTER) in [(one.address, one.role) for one in members] for members in lists.values())
-
-    return max(lists, key=votes, default=None)
-
-
-def nobody_elected(voters: Sequence[str], lists: Mapping[str, Sequence[ServerInfo]]) -> str:
-    """Why a majority of these voters elects no leader, and what helps. `lists`: those of the nodes that answer.
-
-    A node votes only if its own list has it as a voter, and only a leader updates that list.
-    """
-    up = [address for address in voters if lists.get(address)]
-    unaware = [address for address in up if (address, VOTER) not in [(one.address, one.role) for one in lists[address]]]
-    # If a list names further voters, then `voters` may be out of date, and those may only be down.
-    named = {one.address for members in lists.values() for one in members if one.role == VOTER}
-    if 2 * (len(up) - len(unaware)) > len(voters) or not named.issubset(voters):
-        return (
-            "This is longer than an election takes. Check in the nodes' logs whether they can reach each other and "
-            "write to their disks. Then restart them one by one."
-        )
-    cause = f"The vote of {' and '.join(unaware)} is missing. It does not know that it is a voter."
-    if 2 * len(unaware) < len(voters):
-        return f"{cause} Start {' and '.join(address for address in voters if address not in up)}."
-    return f"{cause} A restart does not help. Stop the nodes, and run dqshell recover on their directories."
-
-
-def if_lost(down: Sequence[str]) -> str:
-    """The alternative to starting these voters."""
-    return (
-        f"If {'it is' if len(down) == 1 else 'they are'} lost for good, dqshell recover makes a cluster of the others"
-    )
-
-
-def out_of_reach(leader: str, naming: int, voters: int) -> str:
-    """Say that so many voters name a leader that does not answer us."""
-    return f"{leader} leads according to {naming} of {voters} voters, but this machine cannot reach it"
-
-
-def only_unlisted(address: str, leader: str) -> str:
-    """Say that no member answers us, but an address that is none of theirs does, as the end of a tunnel would."""
-    return f"{address} says that {leader} leads, but this machine reaches no member at its own address"
-
-
-def how_to_reach(leader: str) -> str:
-    """Advice for a leader that is out of reach."""
-    return (
-        f"Check the route and the firewall from here to {leader}, use a tunnel (--via), or run dqshell on one of the "
-        "nodes. If it has only just failed, the others notice that within seconds."
-    )
-
-
-def shared(before: Sequence[ServerInfo], now: Sequence[ServerInfo]) -> set[tuple[int, str]]:
-    """The members that are in both lists, with the same id and address."""
-    return {(member.id, member.address) for member in before} & {(member.id, member.address) for member in now}
-
-
-def is_same(servers: Sequence[str], before: Sequence[ServerInfo], now: Sequence[ServerInfo]) -> bool:
-    """Whether half of the members are still there, among them the named servers."""
-    kept = shared(before, now)
-    named = {(member.id, member.address) for member in before if member.address in servers}
-    return 2 * len(kept) >= len(before) and named <= kept
-
-
-def another_cluster(before: Sequence[ServerInfo], now: Sequence[ServerInfo]) -> str:
-    """A message that the leader's members show another cluster."""
-    then, since = (", ".join(f"{member.id:x} at {member.address}" for member in members) for members in (before, now))
-    return f"the leader that answers now belongs to ANOTHER cluster: the members were {then}, and are {since}"
 
 
 class Search:
@@ -198,7 +98,7 @@ class Search:
             while True:
                 now = monotonic()
                 if now - begun >= wait:
-                    raise self._no_leader(f"no leader within {round(wait, 1):g} s", wait)
+                    raise self._failed().error(f"no leader within {round(wait, 1):g} s", wait)
                 self._ask_all_due(now)
                 answer = self._answers.take(self._next_wakeup(now, begun + wait))
                 while answer is not None:
@@ -208,7 +108,7 @@ class Search:
                         return connection  # type: ignore[no-any-return]
                     answer = self._answers.take()
                 if not patient and self._nobody_there():
-                    raise self._no_leader("no node answers")
+                    raise self._failed().error("no node answers")
                 if self._progress is not None:
                     self._progress(monotonic() - begun, self.verdicts)
         finally:
@@ -233,15 +133,22 @@ class Search:
             candidate.postpone()
         if members:
             self._lists[verdict.address] = members
-        named = [verdict.leader.address] if verdict.leader and verdict.leader.address else []
-        for address in named + [member.address for member in members]:
-            if address not in self._candidates:
+        named = verdict.leader.address if verdict.leader else ""
+        for address in [named, *(member.address for member in members)]:
+            if address and address not in self._candidates:
                 self._candidates[address] = _Candidate(address)
-        for address in named or self._candidates:
-            if self._candidates[address].verdict is None:
-                self._candidates[address].due = 0.0
-        if named and not self._candidates[named[0]].asking and named[0] != verdict.address:
-            self._candidates[named[0]].due = min(self._candidates[named[0]].due, monotonic() + _FIRST_PAUSE)
+        if named:
+            self._hurry(self._candidates[named], is_named_by_other=named != verdict.address)
+        else:  # the head start has not paid, so all others are asked now
+            for other in self._candidates.values():
+                self._hurry(other, is_named_by_other=False)
+
+    def _hurry(self, candidate: _Candidate, is_named_by_other: bool) -> None:
+        """Ask a node at once if it has never answered, and soon if another one says that it leads."""
+        if candidate.verdict is None:
+            candidate.due = 0.0
+        elif is_named_by_other and not candidate.asking:
+            candidate.due = min(candidate.due, monotonic() + _FIRST_PAUSE)
 
     def _nobody_there(self) -> bool:
         return all(c.verdict is not None and not c.verdict.answered for c in self._candidates.values())
@@ -277,60 +184,9 @@ class Search:
             if answer[1] is not None:
                 answer[1].close()
 
-    def _no_leader(self, what: str, seconds: float = 0.0) -> NoLeader:
-        report = [str(c.verdict or f"{c.address}: has not answered so far") for c in self._candidates.values()]
-        if error := self._out_of_reach(report):
-            return error
-        arithmetic, next_step = self._arithmetic(seconds)
-        advice = [v.error.advice for v in self.verdicts if isinstance(v.error, Unavailable) and v.error.advice]
-        # Some node answered, so addresses and credentials are right.
-        if any(verdict.answered for verdict in self.verdicts):
-            advice = [next_step] if next_step else []
-        return NoLeader(f"{what}: {arithmetic}", report, advice=advice[0] if advice else None)
-
-    def _out_of_reach(self, report: Sequence[str]) -> NoLeader | None:
-        """The error for a leader that others name, but that does not answer us; None if there is none."""
-        voters, members = self._voters(), [member.address for member in self._believed()]
-        said = {v.address: v.leader.address for v in self.verdicts if v.leader and v.answered}
-        unreached = {address: leader for address, leader in said.items() if leader and not self._answers_now(leader)}
-        if named := [leader for address, leader in unreached.items() if address in voters]:
-            leader = max(named, key=named.count)
-            message = out_of_reach(leader, named.count(leader), len(voters))
-        elif unreached and not any(member in said for member in members):
-            address, leader = next(iter(unreached.items()))
-            message = only_unlisted(address, leader)
-        else:
-            return None
-        return NoLeader(message, report, self._network.via.advice(members, said) or how_to_reach(leader))
-
-    def _believed(self) -> Sequence[ServerInfo]:
-        source = believed(self._lists)
-        return self._members if source is None else self._lists[source]
-
-    def _voters(self) -> list[str]:
-        return [member.address for member in self._believed() if member.role == VOTER]
-
-    def _arithmetic(self, seconds: float) -> tuple[str, str]:
-        """How many voters answered, and what would help; "" if that is unknown. `seconds`: how long nobody has led."""
-        voters = self._voters()
-        if not voters:
-            answered = sum(verdict.answered for verdict in self.verdicts)
-            return f"{answered} of {len(self._candidates)} known nodes answered", ""
-        # A voter lists its members. If the node at its address lists none, it is a different node.
-        missing = [address for address in voters if not (address in self._lists and self._answers_now(address))]
-        if 2 * len(missing) < len(voters):
-            text = f"{len(voters) - len(missing)} of {len(voters)} voters answered"
-            lists = {address: self._lists[address] for address in voters if address not in missing}
-            cure = nobody_elected(voters, lists) if seconds >= ELECTION else ""
-            return f"{text}: a majority, which has not elected a leader yet", cure
-        down = [address for address in missing if not self._answers_now(address)]
-        text = f"{len(missing)} of {len(voters)} voters unreachable: no majority"
-        advice = f"Start {' and '.join(down)}. {if_lost(down)}."
-        return text, advice if 2 * (len(missing) - len(down)) < len(voters) else ""
-
-    def _answers_now(self, address: str) -> bool:
-        candidate = self._candidates.get(address)
-        return candidate is not None and candidate.verdict is not None and candidate.verdict.answered
+    def _failed(self) -> FailedSearch:
+        verdicts = {address: candidate.verdict for address, candidate in self._candidates.items()}
+        return FailedSearch(verdicts, self._lists, self._members, self._network.via)
 
 
 def search_with_others(
@@ -348,12 +204,12 @@ def search_with_others(
         return named.run(min(wait, _SILENCE))
     except NoLeader as error:
         if any(verdict.answered for verdict in named.verdicts):
-            return None
+            return None  # they are there, and the cluster only lacks a leader
         failure = error
     try:
         connection = wider.run(max(wait - monotonic() + begun, _SILENCE))
         if is_same(servers, others, connection.cluster()):
-            verb = "does" if len(servers) == 1 else "do"
+            verb = plural(len(servers), "does", "do")
             tell(f"{', '.join(servers)} {verb} not answer; found its cluster through the members seen last time")
             return connection
         connection.close()
@@ -362,6 +218,6 @@ def search_with_others(
             raise
     except DatabaseError:
         pass
-    if len(named.verdicts) == len(set(servers)):
+    if len(named.verdicts) == len(set(servers)):  # all have failed, so waiting longer for them makes no sense
         raise failure
     return None

@@ -31,7 +31,8 @@ from ..node.crashes import may_ask_another, suspected
 from ..node.cut_results import Cleanup
 from ..quirks.refusals import check_statement
 from ..quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, KINDS, QUESTIONS, identify
-from .leader import Search, another_cluster, search_with_others, shared
+from .cluster_identity import another_cluster, shared
+from .leader import Search, search_with_others
 from .network import Limits, Listener, Network
 from .stale_reads import Vote, Voters
 
@@ -142,11 +143,18 @@ class Link:
             self.connection = self._find(begun, is_for_reading)
             self.address = address = self.connection.address
             if self.lost and not (self._quiet and address == self.before):
-                who = "it leads again" if address == self.before else f"{address} leads now"
-                who = "connected again" if address == self.before and self.was_dropped else who
-                why = "" if self.is_told else f"{self.lost}; "
-                self.listener.notice(f"{why}{who} (found after {monotonic() - begun:.2f} s){then}")
+                self._announce(address, monotonic() - begun, then)
         return self.connection
+
+    def _announce(self, address: str, seconds: float, then: str) -> None:
+        if address != self.before:
+            who = f"{address} leads now"
+        elif self.was_dropped:
+            who = "connected again"
+        else:
+            who = "it leads again"
+        why = "" if self.is_told else f"{self.lost}; "
+        self.listener.notice(f"{why}{who} (found after {seconds:.2f} s){then}")
 
     def check_strangers(self) -> None:
         """Raise Refused if one of the `strangers` belongs to another cluster than the connected node.
@@ -208,53 +216,64 @@ class Link:
         """Connect to the leader and prepare the connection for statements, within `wait` seconds from `begun` on."""
         while True:
             connection = self._search(monotonic() - begun)
-            is_known = False
+            is_identified = False
             try:
                 members = connection.cluster()
-                stranger = self._compare(members)
-                assert connection.server is not None
-                self.voters = Voters(connection.server, members, self.network)
-                self.vote = self.voters.ask(search=self._latest) if is_for_reading else None
-                self.kind = identify(connection)
-                if self.kind.may(HANGS_ON_CUT_RESULTS):
-                    is_deposed = partial(self._leader_besides, connection.address)
-                    goes_on = self.kind.may(KEEPS_TRANSACTIONS)
-                    connection.cleanup = Cleanup(self.limits, self.listener, is_deposed, self.has_lock, goes_on)
-                is_known = True
-                self.is_bare = not self.may_open(connection.address, members)
-                if self._database is not None and not self.is_bare:
-                    opened = monotonic()
-                    _open(connection, self._database, self.questions(members))
-                    self.delay = min(monotonic() - opened, _FARTHEST)
-                    self._restore_settings(connection)
-            except OperationalError as error:  # the node has just failed or lost the leadership
+                notice = self._compare(members)
+                self._identify(connection, members, is_for_reading)
+                is_identified = True
+                self._open_if_allowed(connection, members)
+            except BaseException as error:
                 connection.close()
                 self._forget_voters()
-                if isinstance(error, ConnectionLost) and not may_ask_another(error):
-                    raise suspected("a PRAGMA that each connection gets", error) from None
-                silent = isinstance(error.__cause__, NoAnswer)
-                # The error came from `_open`.
-                if (isinstance(error, NodeUnreachable) and is_known and not silent) or not may_ask_another(error):
+                if not isinstance(error, OperationalError):
                     raise
-                if monotonic() - begun >= self.limits.wait:
-                    message = f"{connection.address} leads, but cannot be used: {error.message}"
-                    is_stuck = silent and not isinstance(error.__cause__, ConnectionDropped)
-                    raise NoLeader(message, advice=_STUCK if is_stuck else None) from None
-                sleep(0.02)
-            except BaseException:
-                connection.close()
-                self._forget_voters()
-                raise
+                # The node has just failed, or lost the leadership.
+                self._check_may_search_again(error, connection.address, is_identified, begun)
             else:
-                self._joined(connection.address, members, stranger)
+                self._joined(connection.address, members, notice)
                 return connection
+            sleep(0.02)
+
+    def _identify(self, connection: Connection, members: list[ServerInfo], is_for_reading: bool) -> None:
+        """Find out what kind of server leads. Meanwhile, the voters are asked to confirm it for the first read."""
+        assert connection.server is not None
+        self.voters = Voters(connection.server, members, self.network)
+        self.vote = self.voters.ask(search=self._latest) if is_for_reading else None
+        self.kind = identify(connection)
+        if self.kind.may(HANGS_ON_CUT_RESULTS):
+            is_deposed = partial(self._leader_besides, connection.address)
+            goes_on = self.kind.may(KEEPS_TRANSACTIONS)
+            connection.cleanup = Cleanup(self.limits, self.listener, is_deposed, self.has_lock, goes_on)
+
+    def _open_if_allowed(self, connection: Connection, members: list[ServerInfo]) -> None:
+        self.is_bare = not self.may_open(connection.address, members)
+        if self._database is not None and not self.is_bare:
+            begun = monotonic()
+            _open(connection, self._database, self.questions(members))
+            self.delay = min(monotonic() - begun, _FARTHEST)
+            self._restore_settings(connection)
+
+    def _check_may_search_again(self, error: OperationalError, node: str, is_identified: bool, begun: float) -> None:
+        """Raise an error if our requests may have crashed the leader, and would crash the next; or if time is up."""
+        if isinstance(error, ConnectionLost) and not may_ask_another(error):
+            raise suspected("a PRAGMA that each connection gets", error) from None
+        is_silent = isinstance(error.__cause__, NoAnswer)
+        died_of_opening = isinstance(error, NodeUnreachable) and is_identified and not is_silent  # see `_open`
+        if died_of_opening or not may_ask_another(error):
+            raise error
+        if monotonic() - begun >= self.limits.wait:
+            is_stuck = is_silent and not isinstance(error.__cause__, ConnectionDropped)
+            advice = _STUCK if is_stuck else None
+            raise NoLeader(f"{node} leads, but cannot be used: {error.message}", advice=advice) from None
 
     def _joined(self, address: str, members: list[ServerInfo], notice: str) -> None:
         if notice:
             self.listener.notice(notice)
         self.members = members
         known = {address, *(member.address for member in members)} | self._asked
-        self.strangers = [server for server in self._servers if server not in known] if self._servers[1:] else []
+        if len(self._servers) > 1:  # a single one has led to this cluster, whatever its address is
+            self.strangers = [server for server in self._servers if server not in known]
         if self.network.remembered is not None:
             self.network.remembered.note(self._servers, members)
         self.listener.joined(members)

@@ -47,16 +47,17 @@ class LostLocks:
             with suppress(OSError):
                 os.unlink(self._path(node, database))
 
-    def explain(self, error: Busy, node: str | None, database: str) -> bool:
-        """Name a lost connection in the error. Returns whether there was one."""
+    def explained(self, error: Busy, node: str | None, database: str) -> Busy | None:
+        """The error with a lost connection as its likely cause; None if none was lost."""
         if node is None:
-            return False
+            return None
         lost = _of_this_process.get((node, database), 0.0)
         if self._directory:
             with suppress(OSError):
                 lost = max(lost, os.path.getmtime(self._path(node, database)))
         if time() - lost > _LONGEST:
-            return False
-        error.message += f", probably by our own connection that was lost at {strftime('%X', localtime(lost))}"
-        error.advice = f"{node} keeps its transaction open. To end it, {HOW_TO_RELEASE}."
-        return True
+            return None
+        return error.amended(
+            reason=f"{error.reason}, probably by our own connection that was lost at {strftime('%X', localtime(lost))}",
+            advice=f"{node} keeps its transaction open. To end it, {HOW_TO_RELEASE}.",
+        )

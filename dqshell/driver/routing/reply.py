@@ -8,6 +8,7 @@ from typing import Any
 
 from ...errors import GOES_ON, NoAnswer, OutcomeUnknown, TimedOut
 from ...wire.rows import Form, Page, Rows, compiled
+from ...wire.values import Value
 from ..quirks.releases import CRASHES_ON_LATE_READERS
 from .link import Link
 from .network import Listener
@@ -48,32 +49,47 @@ class ReplyTimeout:
 
     def __call__(self, silent: float) -> float:
         """How many seconds to wait now, after `silent` seconds without data. Raises NoAnswer, TimedOut."""
-        link, step = self._link, self._link.limits.step
-        gap, self._called = monotonic() - self._called, monotonic()
+        self._check_after_gap(silent)
+        # The time in which we ask the other nodes is silence, too, but the connection does not count it.
+        if not silent:
+            self._looks = 0.0
+        silent += self._looks
+        wait = self._next_wait(silent)
+
+        limits = self._link.limits
+        if self._limit is not None:
+            limit, left = self._limit, self.begun + self._limit - monotonic()
+        elif limits.silence is not None:
+            limit, left = limits.silence, limits.silence - silent
+        else:
+            return wait
+        if left <= 0:
+            raise TimedOut(f"no answer within {limit:g} s", node=self._link.address).amended(detail=GOES_ON)
+        return max(min(wait, left), 0.001)
+
+    def _check_after_gap(self, silent: float) -> None:
+        """If we have not read for a while, make sure that reading on does not crash the node. Raises NoAnswer."""
+        link = self._link
+        now = monotonic()
+        gap, self._called = now - self._called, now
         if gap > _GAP and self.has_rows and not silent and link.kind.may(CRASHES_ON_LATE_READERS):
             if link.has_moved():
                 raise NoAnswer(
                     "the node has lost the leadership since, and would crash if we read on", node=link.address
                 )
             self._called = monotonic()
-        self._looks = self._looks if silent else 0.0
-        silent += self._looks
+
+    def _next_wait(self, silent: float) -> float:
+        """The seconds until something is to be done about this silence. Raises NoAnswer."""
+        step = self._link.limits.step
         if silent >= step:
             self._look_around(silent)
-            wait = min(step, _LOOK_AGAIN)
-        else:
-            if silent:
-                self._listener.pausing()
-            wait = min(step - silent, _PAUSE) if silent < 2.5 * _PAUSE else step - silent
-        if self._limit is not None:
-            limit, left = self._limit, self.begun + self._limit - monotonic()
-        elif link.limits.silence is not None:
-            limit, left = link.limits.silence, link.limits.silence - silent
-        else:
-            return wait
-        if left <= 0:
-            raise TimedOut(f"no answer within {limit:g} s; {GOES_ON}", node=link.address)
-        return max(min(wait, left), 0.001)
+            return min(step, _LOOK_AGAIN)
+        if silent:
+            self._listener.pausing()  # so that the rows so far are shown
+        if silent < 2.5 * _PAUSE:
+            return min(step - silent, _PAUSE)
+        return step - silent
 
     def _look_around(self, silent: float) -> None:
         """Ask whether waiting makes sense, and tell the user. Raises NoAnswer."""
@@ -106,6 +122,14 @@ class Result:
         self.last_insert_id: int | None = None
         self._close: Callable[[], None] | None = None
         self._rows: Rows | None = None
+
+    @classmethod
+    def of_value(cls, node: str | None, column: str, value: Value) -> Result:
+        """A result of one value, for a PRAGMA that we answer ourselves."""
+        result = cls(node)
+        result.columns = [column]
+        result.pages = iter([[(value,)]])
+        return result
 
     def pages_made_by(self, form: Callable[[], Form | None]) -> Iterator[Page | str]:
         """Like `pages`, but pages after the first may be text if `form` returns a Form (see `wire.rows`)."""

@@ -2,7 +2,7 @@
 
 A leader that was cut off or frozen does not notice for some seconds that another one leads, and keeps answering
 queries. Its answers look normal. So the voters must confirm that they follow it: either just before it runs a query, or
-afterwards (Look), if it can also tell that it has led the whole time. docs/current-reads.md explains why this is
+afterwards (ReadCheck), if it can also tell that it has led the whole time. docs/current-reads.md explains why this is
 sufficient.
 """
 
@@ -15,6 +15,7 @@ from ...errors import DatabaseError, Error
 from ...system.interrupts import sleep
 from ...system.threads import Inbox
 from ...wire.messages import VOTER, ExecSql, Failure, QuerySql, Server, ServerInfo
+from ...wording import plural
 from ..node.connection import Connection
 from ..quirks.releases import KEEPS_TRANSACTIONS, Releases
 from .leader import Search
@@ -110,25 +111,29 @@ class Vote:
         `patience`: how many seconds the vote may take, if not those for the answers.
         """
         seconds = self._seconds if patience is None else patience
-        leader, others = self._voters.leader, self._others
-        while self._missing > 0 and self._refusals < len(others):
-            all_are_asked = not self._waiting
-            answer = self._answers.take(self._started + (seconds if all_are_asked else _HEAD_START) - monotonic())
+        while self._missing > 0 and self._refusals < len(self._others):
+            limit = _HEAD_START if self._waiting else seconds
+            answer = self._answers.take(self._started + limit - monotonic())
             if answer is not None:
-                address, named = answer
-                if address in others and named is not None and (named.id, named.address) == (leader.id, leader.address):
-                    self._following.add(address)
-                elif address in others:
-                    self._refusals += 1
-                    self._ask(1)
-            elif all_are_asked:
-                break
+                self._take(*answer)
+            elif self._waiting:  # those that were asked are slow, so ask all
+                self._ask(len(self._waiting))
             else:
-                self._ask(len(others))
+                break
         if self._missing <= 0:
             return ""
-        verb = "says" if self._count == 1 else "say"
-        return f"{self._count} of {len(self._all)} voters {verb} that {leader.address} leads"
+        verb = plural(self._count, "says", "say")
+        return f"{self._count} of {len(self._all)} voters {verb} that {self._voters.leader.address} leads"
+
+    def _take(self, address: str, named: Server | None) -> None:
+        if address not in self._others:
+            return  # the search has also asked the leader, and nodes that do not vote
+        leader = self._voters.leader
+        if named is not None and (named.id, named.address) == (leader.id, leader.address):
+            self._following.add(address)
+        else:
+            self._refusals += 1
+            self._ask(1)
 
 
 class ReadCheck:
@@ -137,8 +142,8 @@ class ReadCheck:
     Create it, call `ask`, then `doubt`. The first and last steps use the connection. `ask` does not, so it may run in
     another thread. Raises DatabaseError if the connection fails.
 
-    A server that keeps transactions (see servers) cannot tell that it has led the whole time. There, a vote must
-    come before each query, and this checks only that no transaction hides anything.
+    A server that keeps transactions (see KEEPS_TRANSACTIONS) cannot tell that it has led the whole time. There, a vote
+    must come before each query, and this checks only that no transaction hides anything.
     """
 
     def __init__(self, connection: Connection, kind: Releases, voters: Voters) -> None:

@@ -19,7 +19,7 @@ from ...sqltext.statement import ROLLBACK, Statement
 from ..node.connection import Connection, Unsent
 from ..routing.reply import Result
 
-# Sends the statement, with more SQL before and after it; see Run._send.
+# Sends the statement, with more SQL before and after it; see Sender._send.
 Send = Callable[..., Result]
 
 _BEGIN = "BEGIN IMMEDIATE"  # a plain BEGIN would wait for another writer forever
@@ -40,29 +40,37 @@ def in_own_transaction(connection: Connection, statement: Statement, send: Send,
         commit()
         return result
     except DatabaseError as error:
-        if not connection.closed:
-            _end(connection, error, commit)
-        error.message = error.message.replace(_END, "")
-        if error.message == 'near ";": syntax error' and statement.changes_rows:  # at the semicolon that we added
-            error.message = "incomplete input"
-        raise
+        final = error if connection.closed else _end(connection, error, commit)
+        raise _without_our_additions(final, statement) from final.__cause__
 
 
-def _end(connection: Connection, error: DatabaseError, commit: Callable[[], None]) -> None:
-    """End the transaction after a failed statement, if it is still open. Raises DatabaseError if that is unknown."""
+def _end(connection: Connection, error: DatabaseError, commit: Callable[[], None]) -> DatabaseError:
+    """End the transaction after a failed statement, if it is still open. Returns the error of the statement.
+
+    Raises DatabaseError if it is unknown how the transaction has ended.
+    """
     try:
         if isinstance(error, IntegrityError):
             try:
                 commit()
-                return
+                return error
             except IntegrityError as final:  # a foreign key that is checked only now undoes the whole statement
-                error.message, error.code = final.message, final.code
+                error = error.amended(reason=final.reason, code=final.code)
         connection.exec(ROLLBACK)
     except ProgrammingError:
         pass  # no transaction: BEGIN failed, or OR ROLLBACK ended it
     except DatabaseError:
         connection.close()  # with it ends what may still be open
         raise
+    return error
+
+
+def _without_our_additions(error: DatabaseError, statement: Statement) -> DatabaseError:
+    """The error that the server would have given for an incomplete statement without the COMMIT after it."""
+    reason = error.reason.replace(_END, "")
+    if reason == 'near ";": syntax error' and statement.changes_rows:  # at the semicolon that we added
+        reason = "incomplete input"
+    return error.amended(reason=reason)
 
 
 def delete_database(connection: Connection, send: Send) -> Result:

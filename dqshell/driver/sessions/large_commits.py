@@ -163,8 +163,8 @@ class LargeCommits:
         except RowsYielded as stop:  # the row of the check ends the request
             stop.with_traceback(None)  # which would keep the caller's rows in memory
         except ProgrammingError as error:
-            error.message = error.message.replace(check, "")  # a text without its closing quote has swallowed it
-            raise
+            # A text without its closing quote swallows the check, and the server then quotes it.
+            raise error.amended(reason=error.reason.replace(check, "")) from None
         try:
             with Unsent(connection):
                 self._prepare(connection)

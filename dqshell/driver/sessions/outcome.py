@@ -1,15 +1,28 @@
-"""Decide what an error means for the statement that caused it, by pure rules without a connection.
+"""Decide what an error means for the statement that caused it, by rules that need no connection.
 
-The connection knows only what happened to a request. Whether data may have changed depends on the statement, and on the
-transaction around it.
+The connection knows only what happened to a request: it was refused, or its answer never came. Whether data may have
+changed also depends on the statement, and on the transaction around it:
+
+    the request was                 refused, or never sent      sent, and not answered
+    inside a transaction            TransactionLost             TransactionLost
+    the COMMIT of a transaction     TransactionLost             OutcomeUnknown
+    a write on its own              NotApplied                  OutcomeUnknown
+    a read on its own               NotApplied                  ReadCutOff
+
+Errors that the connection survives, such as those in the SQL, stay as they are.
 """
 
 from __future__ import annotations
 
+from time import monotonic
+
 from ...errors import (
+    Busy,
+    BusySnapshot,
     ConnectionDropped,
     ConnectionLost,
     DatabaseError,
+    Effect,
     LeadershipLost,
     NoAnswer,
     NotApplied,
@@ -23,8 +36,12 @@ from ...errors import (
     TransactionLost,
 )
 from ...sqltext.statement import Statement
+from ...system.interrupts import sleep
 from ..node.crashes import may_ask_another
+from ..node.limits import Limits
 from .state import RUN_AGAIN, Transaction
+
+_FIRST_PAUSE, _LONGEST_PAUSE = 0.005, 0.1  # seconds between two attempts
 
 
 def judge(error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> DatabaseError:
@@ -34,41 +51,75 @@ def judge(error: DatabaseError, statement: Statement, transaction: Transaction, 
     permanent.
     """
     if isinstance(error, RowsYielded) and statement.reads:
-        why = "; this server only explains what reads" if statement.verb == "EXPLAIN" else ""
-        return ProgrammingError(error.message + why, code=error.code, node=error.node)
+        why = "this server only explains what reads" if statement.verb == "EXPLAIN" else ""
+        return error.converted(ProgrammingError).amended(detail=why)
     if error.survives and not isinstance(error, TimedOut):
         return error
-    unknown = isinstance(error, (OutcomeUnknown, TimedOut))
-    if transaction.is_open and not commits:
+
+    is_unanswered = isinstance(error, (OutcomeUnknown, TimedOut))
+    if commits and is_unanswered:
+        unknown = error.converted(NoAnswer) if isinstance(error, TimedOut) else error
+        return unknown.amended(Effect.TRANSACTION_IN_DOUBT) if transaction.is_open else unknown
+    if transaction.is_open and commits:
+        return error.converted(TransactionLost, RUN_AGAIN).amended(Effect.TRANSACTION_NOT_APPLIED)
+    if transaction.is_open:
+        # After a COMMIT, here of a transaction that has only read, the user need not roll back.
         advice = RUN_AGAIN if transaction.would_commit(statement) else None
-        return _converted(TransactionLost, error, "; the transaction is lost, and nothing of it was applied", advice)
-    if transaction.is_open and not unknown:
-        return _converted(TransactionLost, error, "; the transaction was not applied", advice=RUN_AGAIN)
-    if commits and unknown:
-        what = f"; whether {statement.verb} took effect is unknown" if transaction.is_open else ""
-        if isinstance(error, TimedOut):
-            return _converted(NoAnswer, error, what)
-        return _converted(type(error), error, what, error.advice)
+        return error.converted(TransactionLost, advice).amended(Effect.TRANSACTION_LOST)
     if isinstance(error, OutcomeUnknown):
-        advice = NotApplied.advice if isinstance(error, (LeadershipLost, ConnectionDropped)) else None
-        return _converted(OperationalError if isinstance(error, ServerFailed) else ReadCutOff, error, advice=advice)
+        return _read_without_answer(error)
     return error
+
+
+def _read_without_answer(error: OutcomeUnknown) -> DatabaseError:
+    if isinstance(error, ServerFailed):
+        return error.converted(OperationalError)
+    # The usual advice of ReadCutOff warns that the statement may have crashed the node. Here the cause is known.
+    if isinstance(error, (LeadershipLost, ConnectionDropped)):
+        return error.converted(ReadCutOff, NotApplied.advice)
+    return error.converted(ReadCutOff)
 
 
 def may_run_again(error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> bool:
     """Whether the statement can be run on the next leader without repeating an effect or crashing another node."""
-    if transaction.is_open or not (statement.control or may_ask_another(error)):
+    if transaction.is_open:
+        return False  # its earlier statements are lost
+    if not (statement.control or may_ask_another(error)):
         return False
     if isinstance(error, NotApplied):
         return True
-    if not isinstance(error, OutcomeUnknown) or commits:
-        return False
-    return isinstance(error, (ConnectionLost, LeadershipLost, NoAnswer))
+    return not commits and isinstance(error, (ConnectionLost, LeadershipLost, NoAnswer))
 
 
-def _converted(
-    kind: type[DatabaseError], error: DatabaseError, more: str = "", advice: str | None = None
-) -> DatabaseError:
-    converted = kind(error.message + more, code=error.code, node=error.node, advice=advice)
-    converted.may_have_crashed = error.may_have_crashed
-    return converted
+class Retries:
+    """Limits the attempts of one statement, and the pauses between them. `has_paused`: one attempt has failed."""
+
+    def __init__(self, limits: Limits) -> None:
+        self.has_paused = False
+        self._limits = limits
+        self._begun = monotonic()
+        self._pause = _FIRST_PAUSE
+        self._has_met_silence = False
+
+    def allow(self, error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> bool:
+        """Whether another attempt is safe after this error, and there is time for it."""
+        spent = monotonic() - self._begun
+        if isinstance(error, BusySnapshot):
+            return False  # no wait can help this transaction
+        if isinstance(error, Busy):
+            return spent + self._pause < self._limits.busy
+        if not may_run_again(error, statement, transaction, commits):
+            return False
+        if isinstance(error, NoAnswer):
+            # If a second leader falls silent, too, the statement is the likely cause, and would block them all.
+            if self._has_met_silence:
+                return False
+            self._has_met_silence = True
+        # It takes long to notice that the network has lost a connection, and the leader may be there all the time.
+        return isinstance(error, ConnectionDropped) or spent < self._limits.wait
+
+    def pause(self) -> None:
+        """Wait before the next attempt. Raises Cancelled."""
+        self.has_paused = True
+        sleep(self._pause)
+        self._pause = min(self._pause * 2, _LONGEST_PAUSE)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from functools import partial
 from os import getpid
 from time import monotonic
@@ -24,7 +25,8 @@ from ..routing.reply import Result
 from ..routing.stale_reads import VOTER_TIMEOUT, ReadCheck
 from .background import Keeper
 from .creation import Creation, is_new
-from .run import BulkWork, Run
+from .run import Run
+from .sending import BulkWork
 from .state import State, TemporaryObjects
 
 if TYPE_CHECKING:
@@ -230,6 +232,15 @@ class Session:
         with self.keeper:
             return ReadCheck(connection, link.kind, voters)
 
+    @contextmanager
+    def own_reads(self) -> Iterator[None]:
+        """Around queries whose rows the user never sees, so that no majority is asked to confirm them."""
+        unconfirmed = self.reads.unconfirmed
+        try:
+            yield
+        finally:
+            self.reads.unconfirmed = unconfirmed
+
     def doubt(self, seconds: float = VOTER_TIMEOUT) -> str:
         """Why rows that were read may be out of date; "" if all were current. Call it once, after reading.
 
@@ -345,7 +356,7 @@ class Session:
 
     def in_flight(self) -> Error:
         """The outcome of the running statement if nobody waits for its answer any longer."""
-        return interrupted("") if self._run is None else self._run.if_abandoned()
+        return interrupted("") if self._run is None else self._run.settlement.if_abandoned()
 
     def delete_database(self) -> Result:
         """Delete the database and everything in it, permanently.

@@ -14,7 +14,7 @@ from functools import partial
 from time import monotonic
 from typing import NamedTuple
 
-from ...errors import Busy, DatabaseError, LeadershipLost, NodeUnreachable, NotApplied
+from ...errors import Busy, DatabaseError, Effect, LeadershipLost, NodeUnreachable, NotApplied
 from ...sqltext.statement import Statement
 from ...system.interrupts import sleep
 from ...wire.rows import Page, Rows
@@ -106,8 +106,7 @@ def _run_in_turn(leader: Connection, script: str) -> bool:
             return True
         except Busy as error:
             if monotonic() - begun > _BUSY_WRITERS:
-                error.advice = "Other writers never paused, and nothing was read. Run it again."
-                raise
+                raise error.amended(advice="Other writers never paused, and nothing was read. Run it again.") from None
         version = when_unlocked(leader, lambda: leader.query("PRAGMA data_version").fetchall())
         if version != seen:
             seen, committed = version, monotonic()
@@ -161,16 +160,15 @@ class FrozenReader:
 
 
 def _pages(rows: Rows) -> Iterator[Page]:
-    with _as_a_read("; the result is incomplete"):
+    with _as_a_read(Effect.INCOMPLETE_RESULT):
         yield from rows
 
 
 @contextmanager
-def _as_a_read(more: str = "") -> Iterator[None]:
+def _as_a_read(*effects: Effect) -> Iterator[None]:
     """Report errors as those of a query, whose outcome is never unknown."""
     try:
         yield
     except DatabaseError as error:
         verdict = judge(error, Statement("SELECT 1"), Transaction(), commits=False)
-        verdict.message += more
-        raise verdict from None
+        raise verdict.amended(*effects, statement=None) from None  # the SQL is ours, and means nothing to the user

@@ -9,7 +9,7 @@ from enum import Enum
 from functools import partial
 from time import monotonic
 
-from ...errors import ConnectionDropped, DatabaseError, NotApplied, TransactionLost
+from ...errors import ConnectionDropped, DatabaseError, Effect, NotApplied, TransactionLost
 from ...sqltext.quoting import quoted
 from ...sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, SAVEPOINT, Statement
 from ...sqltext.tokens import tokens
@@ -90,7 +90,7 @@ class Transaction:
     @property
     def loss(self) -> str:
         """What was lost, in words; "" if nothing."""
-        return "the transaction is lost, and nothing of it was applied" if self.is_lost else ""
+        return Effect.TRANSACTION_LOST.value if self.is_lost else ""
 
     @property
     def openers(self) -> list[str]:
@@ -137,15 +137,16 @@ class Transaction:
                 "the open transaction belongs to the process that forked this one; this statement was not run",
                 advice="Run ROLLBACK, which leaves that transaction alone. Better, commit before you fork.",
             )
-        what = f"the transaction was lost ({reason}); nothing of it was applied"
-        advice = None
-        if self.unbegun or self.undone:
-            end = f"did not begin ({self.unbegun})" if self.unbegun else f"was rolled back ({self.undone})"
-            what = f"the transaction {end}; nothing of it was applied"
-            advice = "Run BEGIN again, or ROLLBACK to continue without a transaction."
+        advice = "Run BEGIN again, or ROLLBACK to continue without a transaction."
+        if self.unbegun:
+            error = TransactionLost(f"the transaction did not begin ({self.unbegun})", advice=advice)
+        elif self.undone:
+            error = TransactionLost(f"the transaction was rolled back ({self.undone})", advice=advice)
+        else:
+            error = TransactionLost(f"the transaction was lost ({reason})")
         if statement.control == COMMIT:
-            return TransactionLost(what, advice=RUN_AGAIN)
-        return TransactionLost(f"{what}, and this statement was not run", advice=advice)
+            return error.amended(Effect.NOTHING_OF_IT_APPLIED, advice=RUN_AGAIN)
+        return error.amended(Effect.NOTHING_OF_IT_APPLIED, Effect.NOT_RUN)
 
     def would_commit(self, statement: Statement) -> bool:
         """Whether this statement makes changes permanent if it succeeds now."""

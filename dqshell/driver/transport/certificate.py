@@ -88,7 +88,11 @@ class Certificate:
         names = [visible(name, _LONGEST_NAME) for name in self.dns_names + self.addresses]
         if len(names) > _NAMES_SHOWN:
             names[_NAMES_SHOWN:] = [f"and {len(names) - _NAMES_SHOWN} more"]
-        state = "" if self.is_current else " (EXPIRED)" if self.not_after < _now() else " (NOT YET VALID)"
+        state = ""
+        if self.not_after < _now():
+            state = " (EXPIRED)"
+        elif not self.is_current:
+            state = " (NOT YET VALID)"
         return (
             f"{visible(self.subject, _LONGEST_NAME)}, names: {', '.join(names) or 'none'}, "
             f"valid {_day(self.not_before)} to {_day(self.not_after)}{state}, SHA-256 {self.sha256}"

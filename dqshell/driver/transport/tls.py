@@ -235,8 +235,10 @@ class Client:
                 f"{address}: a unix socket has no name to expect in the node's certificate",
                 advice="Use --server-name with a name in it, or --pin with the certificate.",
             )
+        # OpenSSL checks one name for each handshake. If none fits, the error for the first one is reported.
         first: tuple[ssl.SSLCertVerificationError, str | None] | None = None
-        for name in [*names, self._shared] if self._shared else names or [None]:
+        attempts = [*names, self._shared] if self._shared else names
+        for name in attempts or [None]:
             try:
                 stream = self._shake_hands(self._context, address, name, deadline)
             except ssl.SSLCertVerificationError as error:
@@ -244,7 +246,9 @@ class Client:
                 if not _is_mismatch(error):
                     break
                 continue
-            if name in names or not names or (self.own and stream.fingerprint == self.own.sha256):
+            # The name in our own certificate counts only for a node that shows the very same certificate.
+            is_ours = self.own is not None and stream.fingerprint == self.own.sha256
+            if name in names or not names or is_ours:
                 return stream
             stream.close()
         assert first is not None
@@ -368,8 +372,8 @@ def _fingerprint(pin: str) -> str:
     try:
         return certificate.read(pin)[0].sha256
     except ConfigurationError as error:
-        error.advice = error.advice or "A pin is a certificate's file, or its SHA-256: 64 hexadecimal digits."
-        raise
+        advice = error.advice or "A pin is a certificate's file, or its SHA-256: 64 hexadecimal digits."
+        raise error.amended(advice=advice) from None
 
 
 @contextmanager

@@ -76,10 +76,7 @@ class Upgrade:
                 return stream
             stream.close()
             if not paths or refusal[0] != _UNKNOWN_PATH:
-                error = _refusal(*refusal, address)
-                if self._checks_host and error.advice == _ADVICE[403]:
-                    error.advice = _BY_OWN_ADDRESS.format(host=host)
-                raise error
+                raise _refusal(*refusal, address, checked_host=host if self._checks_host else "")
 
     def _host(self, address: str, stream: Stream) -> str:
         """The Host header. A server that checks it knows no names, so it gets the address that a name has led to."""
@@ -88,23 +85,41 @@ class Upgrade:
         return address if stream.is_relayed else stream.peer_address or address  # never the end of a tunnel
 
 
-def _refusal(status: int, reason: str, body: str, address: str) -> NodeUnreachable:
-    """The error for a response that refuses the upgrade, with the beginning of its body."""
-    page = re.search("<html", body, re.IGNORECASE)
-    title = re.search("<title[^>]*>(.*?)</title>", body, re.IGNORECASE | re.DOTALL)
-    told = re.search(r'"error": *"((?:[^"\\]|\\.)+)"', body)  # JSON of LXD and similar servers
-    text = re.sub(r"\\(.)", r"\1", told[1]) if told else body
-    said = " ".join((title[1] if title else "without a title" if page else text).split())
-    if page:
-        said = f"a web page, {said[:200]!r}"
-    said = said.removeprefix(f"{status} ")
-    what = f"{status} {visible(reason, 100)}".strip() + (f": {visible(said, 200)}" if said else "")
-    advice = "A proxy or another web server seems to answer instead." if page else _ADVICE.get(status)
-    if "Invalid request address" in body:
-        advice = "It knows itself by another address: name that one with --via, or set http_host to it."
+def _refusal(status: int, reason: str, body: str, address: str, checked_host: str) -> NodeUnreachable:
+    """The error for a response that refuses the upgrade, with the beginning of its body.
+
+    `checked_host`: the Host header that was sent, if this kind of server checks it.
+    """
+    is_web_page = re.search("<html", body, re.IGNORECASE) is not None
+    what = f"{status} {visible(reason, 100)}".strip()
     if status == 101:
         what = "the server switches to another protocol than dqlite"
+    elif said := _gist(body, is_web_page).removeprefix(f"{status} "):
+        what += f": {visible(said, 200)}"
+
+    if "Invalid request address" in body:
+        advice = "It knows itself by another address: name that one with --via, or set http_host to it."
+    elif is_web_page:
+        advice = "A proxy or another web server seems to answer instead."
+    elif status == 403 and checked_host:
+        advice = _BY_OWN_ADDRESS.format(host=checked_host)
+    else:
+        advice = _ADVICE.get(status, "")
     return NodeUnreachable(f"HTTP: {what}", node=address, advice=advice)
+
+
+def _gist(body: str, is_web_page: bool) -> str:
+    """What the body of a response says, on one line."""
+    if title := re.search("<title[^>]*>(.*?)</title>", body, re.IGNORECASE | re.DOTALL):
+        text = title[1]
+    elif is_web_page:
+        text = "without a title"
+    elif told := re.search(r'"error": *"((?:[^"\\]|\\.)+)"', body):  # JSON of LXD and similar servers
+        text = re.sub(r"\\(.)", r"\1", told[1])
+    else:
+        text = body
+    text = " ".join(text.split())
+    return f"a web page, {text[:200]!r}" if is_web_page else text
 
 
 def _upgrade(stream: Stream, path: str, host: str, address: str, deadline: float) -> tuple[int, str, str] | None:
@@ -120,9 +135,7 @@ def _upgrade(stream: Stream, path: str, host: str, address: str, deadline: float
             raise NodeUnreachable(f"HTTP: not an answer of HTTP's: {head[:40].decode('latin-1')!a}", node=address)
         if status[1] == b"101" and re.search(rb"^upgrade: *dqlite *\r?$", head, re.IGNORECASE | re.MULTILINE):
             return None
-        length = re.search(rb"^content-length: *(\d{1,9})\b", head, re.IGNORECASE | re.MULTILINE)
-        expected = int(length[1]) if length else 0 if status[1].startswith(b"1") else _LONGEST_BODY
-        body = _read_body(stream, min(expected, _LONGEST_BODY), deadline)
+        body = _read_body(stream, _body_length(head, int(status[1])), deadline)
         return int(status[1]), status[2].decode("latin-1"), body.decode("utf-8", "replace")
     except TimeoutError:
         raise NodeUnreachable("HTTP: no answer to the upgrade", node=address) from None
@@ -144,6 +157,13 @@ def _read_head(stream: Stream, address: str, deadline: float) -> bytes:
     if not data:
         raise NodeUnreachable("HTTP: the server closed the connection", node=address, advice=_why_ended(stream))
     return bytes(data)
+
+
+def _body_length(head: bytes, status: int) -> int:
+    """How many bytes of the body to wait for."""
+    if length := re.search(rb"^content-length: *(\d{1,9})\b", head, re.IGNORECASE | re.MULTILINE):
+        return min(int(length[1]), _LONGEST_BODY)
+    return 0 if status // 100 == 1 else _LONGEST_BODY  # informational responses have none
 
 
 def _why_ended(stream: Stream) -> str:

@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from ...driver import Session, Value
-from ...driver.bulk.insert import Rejected
+from ...driver.bulk.batch import Rejected
 from ...driver.bulk.pack import JoinedPack, Pack
 from ...driver.quirks.typed_values import needs_fitting
 from ...errors import Cancelled, Error, InterfaceError, Interrupted, interrupted_behind

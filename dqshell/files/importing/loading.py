@@ -12,7 +12,8 @@ from functools import partial
 from typing import Any
 
 from ...driver import Value
-from ...driver.bulk.insert import MAX_PARAMS, ROWS, SIZE, Bulk, Rejected, most_rows
+from ...driver.bulk.batch import MAX_PARAMS, Rejected, most_rows
+from ...driver.bulk.insert import ROWS, SIZE, Bulk
 from ...driver.sessions.schema_changes import change_schema
 from ...errors import DataError, Error, LocalProtocolError, Outcome
 from ...output.console import Console

@@ -11,7 +11,8 @@ from itertools import islice
 from json import dumps
 
 from ...driver import Session
-from ...driver.bulk.insert import ROWS, Rejected
+from ...driver.bulk.batch import Rejected
+from ...driver.bulk.insert import ROWS
 from ...errors import (
     Cancelled,
     DataError,

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import islice
 
 from ...driver import Session, Value
-from ...driver.bulk.insert import MAX_PARAMS
+from ...driver.bulk.batch import MAX_PARAMS
 from ...driver.sessions.schema_changes import change_schema
 from ...errors import DataError, InterfaceError, ProgrammingError, ReadCutOff
 from ...render.values import real_text

@@ -11,7 +11,7 @@ from ....system.interrupts import sleep
 from ....system.shell_command import shell_command
 from ....wire.messages import VOTER, ServerInfo
 from ...node.connection import Connection
-from ...routing.leader import another_cluster, shared
+from ...routing.cluster_identity import another_cluster, shared
 from ...routing.link import Link
 from ...routing.network import Limits, Listener, Network
 from ...routing.reply import ReplyTimeout

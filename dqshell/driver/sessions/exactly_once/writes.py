@@ -217,23 +217,31 @@ class ExactlyOnce:
         assert doubt is not None
         try:
             fate = self._doubts.settle(doubt, connect)
-        except Error as reason:
-            link = self._link
-            is_ours = isinstance(reason, Busy) and link.network.lost_locks.explain(reason, link.address, link.database)
-            verdict.message += f"; it could not be settled so far: {reason.message}"
-            verdict.advice = (self.postpone() or verdict.advice) + (f" {reason.advice}" if is_ours else "")
-            raise verdict from None
+        except Error as obstacle:
+            raise self._still_in_doubt(verdict, obstacle) from None
         self.in_doubt = None
         if fate is Fate.UNTOLD:
             self._session = ""
-            verdict.message += "; nothing can tell any more, because the session's row was removed in the meantime"
-            raise verdict
+            raise verdict.amended(
+                detail="nothing can tell any more, because the session's row was removed in the meantime"
+            )
         if fate is Fate.NOT_APPLIED:
             return None
         count = ", but to how many rows is not known" if self._counts else ""
         verb = Statement(doubt.statement).verb
         self._link.listener.notice(f"{verb} was in doubt, and was settled: it was applied{count}")
         return self._result or Result(self._link.address)
+
+    def _still_in_doubt(self, verdict: DatabaseError, obstacle: Error) -> DatabaseError:
+        """Keep the doubt for later, and say what has prevented settling it."""
+        link = self._link
+        advice = self.postpone() or verdict.advice
+        if isinstance(obstacle, Busy):
+            by_our_lock = link.network.lost_locks.explained(obstacle, link.address, link.database)
+            if by_our_lock is not None:
+                obstacle = by_our_lock
+                advice = f"{advice} {obstacle.advice}"
+        return verdict.amended(detail=f"it could not be settled so far: {obstacle.message}", advice=advice)
 
     def postpone(self) -> str | None:
         """Stop waiting for the transaction in doubt. Returns advice for the user, or None if there is no doubt."""

@@ -1,0 +1,196 @@
+"""Insert the rows of one batch inside a transaction, and find those among them that cannot be inserted."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from itertools import groupby
+from typing import Any
+
+from ...errors import (
+    DataError,
+    Error,
+    IntegrityError,
+    LocalProtocolError,
+    ProgrammingError,
+)
+from ...sqltext.statement import Statement
+from ...wire.values import Value
+from ..node.connection import Connection
+from ..node.exchange import Patience
+from ..sessions.sending import BulkWork
+from ..sessions.session import Session
+from .pack import Pack
+
+Row = Sequence[Value]
+
+
+MAX_PARAMS = 255  # all servers count up to here correctly
+
+# Errors that concern one row only.
+_ROW_ERRORS = (ProgrammingError, IntegrityError, DataError, LocalProtocolError)
+
+_SAVEPOINT = "dqshell_row"
+
+
+def most_rows(width: int) -> int:
+    """How many rows of `width` values fit into one statement."""
+    return max(MAX_PARAMS // width, 1)
+
+
+@dataclass(eq=False)
+class Rejected:
+    """A row that could not be inserted: its origin as given to `Bulk.add`, its values, and the reason."""
+
+    origin: Any
+    row: Row
+    error: Error
+
+    @property
+    def line(self) -> int:
+        """Its line, if it comes from a file."""
+        return self.origin[0]  # type: ignore[no-any-return]
+
+
+class BadRow(Exception):
+    """A row cannot be inserted, and the transaction is not applied."""
+
+    def __init__(self, error: Error) -> None:
+        self.error = error
+
+
+class InsertStatement(BulkWork):
+    """The INSERT statement for any number of rows, up to `most`."""
+
+    def __init__(
+        self, session: Session, around: tuple[str, str], width: int, meanwhile: Callable[[], bool] | None
+    ) -> None:
+        self.session = session
+        self._meanwhile = meanwhile
+        self._coming: deque[Pack] = deque()  # to be encoded
+        self._left: deque[Pack] = deque()  # to be sent with the running statement; all have the same size
+        self.width = width
+        self.most = most_rows(width)
+        # The numbers of rows that occur when a full statement is halved again and again. They are worth preparing.
+        self._usual = {rows for half in range(8) for rows in (self.most >> half, -(-self.most >> half))}
+        self._before, self._behind = around
+        self._row = "(" + ",".join("?" * width) + ")"
+        self.is_bad = False  # whether many of the last rows were bad, so that searching by halves takes longer
+        self.changed = 0  # rows changed by the last run
+        self._statements: dict[int, Statement] = {}
+
+    def sql(self, rows: int) -> str:
+        """The statement for this many rows."""
+        return self._before + ",".join([self._row] * rows) + self._behind
+
+    def run(self, packs: Sequence[Pack]) -> None:
+        """Insert these rows."""
+        self._coming = deque(pack for pack in packs if not pack.is_encoded)
+        self.changed = 0
+        for count, some in groupby(packs, lambda pack: pack.count):
+            if count not in self._statements:
+                self._statements[count] = Statement(self.sql(count))
+            self._left = deque(some)
+            self.session.run(self._statements[count], self)
+
+    def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:
+        """Run the statement for each pack. After Busy, the next call goes on with the pack that was refused."""
+        # The last few rows of a batch can be any number, so preparing a statement for them does not pay.
+        execute = connection.exec_again if self._left[0].count in self._usual else connection.exec
+        while self._left:
+            answer = execute(statement.sql, self._left[0].encode(), self._work_while_waiting, reply_timeout())
+            self.changed += answer.rows_affected
+            self._left.popleft()
+
+    def _work_while_waiting(self) -> bool:
+        while self._coming:
+            pack = self._coming.popleft()
+            if not pack.is_encoded:
+                try:
+                    pack.encode()
+                except LocalProtocolError:  # reported when these rows are inserted
+                    pass
+                return True
+        return self._meanwhile is not None and self._meanwhile()
+
+
+class Batch:
+    """Rows that are committed together. `bad` has the errors of rows that cannot be inserted, by pack and position.
+
+    `sent` counts the good rows, `inserted` those of them that are in the table afterwards. `stops`: stop at the first
+    bad row.
+    """
+
+    def __init__(self, insert: InsertStatement, packs: Sequence[Pack], stops: bool) -> None:
+        self._insert = insert
+        self._packs = packs
+        self._stops = stops
+        self.sent = self.inserted = 0
+        self.bad: dict[tuple[int, int], Error] = {}
+        self._is_saved = False  # whether there is a savepoint before the current rows
+
+    def rejected(self) -> Iterator[Rejected]:
+        """The bad rows, in order."""
+        for (number, place), error in sorted(self.bad.items()):
+            pack = self._packs[number]
+            yield Rejected(pack.origin(place), pack.row(place), error)
+
+    def insert(self, careful: bool) -> None:
+        """Insert all rows, or with `careful` all except the bad ones. Raises BadRow."""
+        self.sent = self.inserted = 0
+        self.bad = {}
+        self._is_saved = False
+        if not careful:
+            try:
+                self._insert.run(self._packs)
+            except _ROW_ERRORS as error:
+                raise BadRow(error) from None
+            self.sent = sum([pack.count for pack in self._packs])
+            self.inserted = self._insert.changed
+            return
+        for number, pack in enumerate(self._packs):
+            before = len(self.bad)
+            step = 1 if self._insert.is_bad else pack.count
+            for first in range(0, pack.count, step):
+                self._insert_carefully(number, first, step)
+            self._insert.is_bad = len(self.bad) - before > pack.count // 4
+        self._release()
+
+    def _insert_carefully(self, number: int, first: int, count: int) -> None:
+        """Insert some rows of a pack. If that fails, try each half separately."""
+        if self.bad and self._stops:
+            return
+        error = self._attempt(self._packs[number].part(first, count))
+        if error is None:
+            self.sent += count
+            self.inserted += self._insert.changed
+        elif count == 1:
+            self.bad[number, first] = error
+        else:
+            half = count // 2
+            self._insert_carefully(number, first, half)
+            self._insert_carefully(number, first + half, count - half)
+
+    def _attempt(self, pack: Pack) -> Error | None:
+        """Insert all of these rows or none, regardless of conflict clauses and triggers. Returns the error, if any."""
+        session = self._insert.session
+        try:
+            pack.encode()
+            if not self._is_saved:
+                session.run(f"SAVEPOINT {_SAVEPOINT}")
+                self._is_saved = True
+            self._insert.run([pack])
+        except _ROW_ERRORS as error:
+            if not session.transaction.is_open:
+                raise BadRow(error) from None
+            if self._is_saved:
+                session.run(f"ROLLBACK TO {_SAVEPOINT}")
+            return error.with_traceback(None)  # which would keep all these rows in memory
+        self._release()
+        return None
+
+    def _release(self) -> None:
+        if self._is_saved:
+            self._insert.session.run(f"RELEASE {_SAVEPOINT}")
+        self._is_saved = False

@@ -1,0 +1,15 @@
+"""The type objects and constructors that PEP 249 demands."""
+
+from __future__ import annotations
+
+from datetime import date, datetime, time
+from time import localtime
+
+# In SQLite, a value has a type, and a column has none. So these are equal to nothing in a cursor's `description`.
+STRING, BINARY, NUMBER, DATETIME, ROWID = str, bytes, float, datetime, int
+Date, Time, Timestamp, Binary = date, time, datetime, bytes
+DateFromTicks, TimestampFromTicks = date.fromtimestamp, datetime.fromtimestamp
+
+
+def TimeFromTicks(ticks: float) -> time:  # noqa: N802
+    return time(*localtime(ticks)[3:6])

@@ -1,0 +1,173 @@
+"""Explain why no leader was found, from what each node has answered, and say what would help."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from ...errors import Error, NoLeader, Unavailable
+from ...wire.messages import VOTER, Server, ServerInfo
+from ...wording import plural
+from ..transport.via import Via
+
+ELECTION = 12.0  # seconds; with default settings, every election has ended by then
+
+
+class Verdict:
+    """The result of asking one node: `said` in words, the `milliseconds` it took, the `error` or the leader it
+    named."""
+
+    __slots__ = ("address", "error", "leader", "milliseconds", "said")
+
+    def __init__(self, address: str, milliseconds: float, leader: Server | None, error: Error | None) -> None:
+        self.address = address
+        self.milliseconds = milliseconds
+        self.leader = leader
+        self.error = error
+        if error is not None:
+            self.said = error.message
+        elif leader is None or not leader.address:
+            self.said = "knows no leader"
+        elif leader.address == address:
+            self.said = "leads"
+        else:
+            self.said = f"says that {leader.address} leads"
+
+    @property
+    def answered(self) -> bool:
+        return self.error is None
+
+    def __str__(self) -> str:
+        return f"{self.address}: {self.said} ({self.milliseconds:.0f} ms)"
+
+
+class FailedSearch:
+    """What a search has found out.
+
+    `verdicts`: the last one of each known node, or None if it has not answered so far. `lists`: the members according
+    to each node that has named them. `known`: the members before the search.
+    """
+
+    def __init__(
+        self,
+        verdicts: Mapping[str, Verdict | None],
+        lists: Mapping[str, Sequence[ServerInfo]],
+        known: Sequence[ServerInfo],
+        via: Via,
+    ) -> None:
+        self._verdicts = verdicts
+        self._lists = lists
+        self._via = via
+        source = believed(lists)
+        self._members = known if source is None else lists[source]
+        self._voters = [member.address for member in self._members if member.role == VOTER]
+        self._answers = {address: verdict for address, verdict in verdicts.items() if verdict and verdict.answered}
+
+    def error(self, what: str, seconds: float = 0.0) -> NoLeader:
+        """The error for the search. `what`: how it has ended. `seconds`: for how long nobody has led."""
+        report = [str(verdict or f"{address}: has not answered so far") for address, verdict in self._verdicts.items()]
+        if error := self._out_of_reach(report):
+            return error
+        arithmetic, advice = self._arithmetic(seconds)
+        if not self._answers:  # only then can the addresses or the credentials be wrong
+            advice = self._advice_for_connecting()
+        return NoLeader(f"{what}: {arithmetic}", report, advice)
+
+    def _advice_for_connecting(self) -> str:
+        for verdict in self._verdicts.values():
+            if verdict and isinstance(verdict.error, Unavailable) and verdict.error.advice:
+                return verdict.error.advice
+        return ""
+
+    def _out_of_reach(self, report: Sequence[str]) -> NoLeader | None:
+        """The error for a leader that others name, but that does not answer us; None if there is none."""
+        members = [member.address for member in self._members]
+        leaders = {address: verdict.leader.address for address, verdict in self._answers.items() if verdict.leader}
+        unreached = {address: leader for address, leader in leaders.items() if leader and leader not in self._answers}
+        named_by_voters = [leader for address, leader in unreached.items() if address in self._voters]
+        if named_by_voters:
+            leader = max(named_by_voters, key=named_by_voters.count)
+            message = out_of_reach(leader, named_by_voters.count(leader), len(self._voters))
+        elif unreached and leaders.keys().isdisjoint(members):
+            address, leader = next(iter(unreached.items()))
+            message = only_unlisted(address, leader)
+        else:
+            return None
+        return NoLeader(message, report, self._via.advice(members, leaders) or how_to_reach(leader))
+
+    def _arithmetic(self, seconds: float) -> tuple[str, str]:
+        """How many voters answered, and what would help; "" if that is unknown."""
+        voters = self._voters
+        if not voters:
+            return f"{len(self._answers)} of {len(self._verdicts)} known nodes answered", ""
+        # A voter lists its members. If the node at its address lists none, it is a different node.
+        present = [address for address in voters if address in self._answers and address in self._lists]
+        if 2 * len(present) > len(voters):
+            text = f"{len(present)} of {len(voters)} voters answered: a majority, which has not elected a leader yet"
+            if seconds < ELECTION:
+                return text, ""
+            return text, nobody_elected(voters, {address: self._lists[address] for address in present})
+
+        text = f"{len(voters) - len(present)} of {len(voters)} voters unreachable: no majority"
+        down = [address for address in voters if address not in self._answers]
+        if 2 * (len(present) + len(down)) <= len(voters):
+            return text, ""  # starting them would not be enough
+        return text, f"Start {' and '.join(down)}. {if_lost(down)}."
+
+
+def believed(lists: Mapping[str, Sequence[ServerInfo]]) -> str | None:
+    """The node that most member lists name as a voter, given the lists by address; None if there is no list.
+
+    Leaders do not update spares, so the list of a spare may be old.
+    """
+
+    def votes(address: str) -> int:
+        return sum(_is_voter(address, members) for members in lists.values())
+
+    return max(lists, key=votes, default=None)
+
+
+def _is_voter(address: str, members: Sequence[ServerInfo]) -> bool:
+    return any(member.address == address and member.role == VOTER for member in members)
+
+
+def nobody_elected(voters: Sequence[str], lists: Mapping[str, Sequence[ServerInfo]]) -> str:
+    """Why a majority of these voters elects no leader, and what helps. `lists`: those of the nodes that answer.
+
+    A node votes only if its own list has it as a voter, and only a leader updates that list.
+    """
+    up = [address for address in voters if lists.get(address)]
+    unaware = [address for address in up if not _is_voter(address, lists[address])]
+    # If a list names further voters, then `voters` may be out of date, and those may only be down.
+    named = {one.address for members in lists.values() for one in members if one.role == VOTER}
+    if 2 * (len(up) - len(unaware)) > len(voters) or not named.issubset(voters):
+        return (
+            "This is longer than an election takes. Check in the nodes' logs whether they can reach each other and "
+            "write to their disks. Then restart them one by one."
+        )
+    cause = f"The vote of {' and '.join(unaware)} is missing. It does not know that it is a voter."
+    if 2 * len(unaware) < len(voters):
+        return f"{cause} Start {' and '.join(address for address in voters if address not in up)}."
+    return f"{cause} A restart does not help. Stop the nodes, and run dqshell recover on their directories."
+
+
+def if_lost(down: Sequence[str]) -> str:
+    """The alternative to starting these voters."""
+    return f"If {plural(len(down), 'it is', 'they are')} lost for good, dqshell recover makes a cluster of the others"
+
+
+def out_of_reach(leader: str, naming: int, voters: int) -> str:
+    """Say that so many voters name a leader that does not answer us."""
+    return f"{leader} leads according to {naming} of {voters} voters, but this machine cannot reach it"
+
+
+def only_unlisted(address: str, leader: str) -> str:
+    """Say that no member answers us, but an address that is none of theirs does, as the end of a tunnel would."""
+    return f"{address} says that {leader} leads, but this machine reaches no member at its own address"
+
+
+def how_to_reach(leader: str) -> str:
+    """Advice for a leader that is out of reach."""
+    return (
+        f"Check the route and the firewall from here to {leader}, use a tunnel (--via), or run dqshell on one of the "
+        "nodes. If it has only just failed, the others notice that within seconds."
+    )

@@ -1,0 +1,338 @@
+"""Make one attempt to run a statement on one connection.
+
+    attempt
+      _prepare            refuse what would crash the server, and ask it what must be known before
+      _send_wrapped       add the transaction or the commit token that the statement needs
+        _send             send one request, and read its answer
+          _execute, _query
+
+Errors pass through as the connection raises them. What they mean for the statement depends on `Sender.phase`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from enum import Enum
+from functools import partial
+from time import monotonic
+from typing import TYPE_CHECKING
+
+from ...errors import Busy, ConnectionLost, NotSupportedError, ProgrammingError, RowsExpected, RowsYielded
+from ...sqltext.statement import COMMIT, Statement
+from ...sqltext.tokens import terminated
+from ...system.interrupts import MOMENT
+from ...wire import messages
+from ...wire.rows import Rows
+from ...wire.values import MAX_PARAMS, Encoded, ManyParams, Params, Value
+from ..node.connection import Connection, Unsent
+from ..node.crashes import may_ask_another, suspected
+from ..node.cut_results import safe_to_send_ahead
+from ..node.exchange import Patience
+from ..quirks.many_parameters import with_values
+from ..quirks.refusals import check_statement, holds_anyway, spills
+from ..quirks.releases import COUNTS_IN_A_BYTE, HANGS_ON_CUT_RESULTS, KEEPS_LOCK_AFTER_FAIL
+from ..routing.reply import ReplyTimeout, Result
+from .autocommit import delete_database, in_own_transaction
+from .background import Keeper
+from .creation import Creation
+from .state import State
+
+if TYPE_CHECKING:
+    from .exactly_once.writes import ExactlyOnce
+
+
+_CHANGES_SCHEMA = ("ALTER", "CREATE", "DROP", "REINDEX")
+
+# The answer of servers from 1.18.2 on to a query that could not begin, as RETURNING and EXPLAIN of a write cannot while
+# another one writes (gateway.c, handle_query_sql_done_cb). We never send a second statement that it could mean.
+_NOT_BEGUN = "nonempty statement tail"
+
+
+class Phase(Enum):
+    """How far a statement has come. If the connection ends, only COMMITTING leaves its outcome unknown."""
+
+    UNSENT = "nothing of it was sent, or its outcome is settled"
+    HARMLESS = "the server has it, and it makes nothing permanent"
+    COMMITTING = "the server has it, and may make its changes permanent"
+
+
+class BulkWork:
+    """Replaces the parameters of a statement to do more work than one statement. Only inside a transaction.
+
+    It does not report what it changes, or what remains after a failure. The caller must roll that back.
+    """
+
+    def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:
+        """Do the work, with a new timeout for each answer. Raises as Connection.exec does."""
+        raise NotImplementedError
+
+
+class Sender:
+    """Sends one statement, as often as `attempt` is called. The arguments are those of Run.
+
+    statement       as it is sent; for some servers, it has the values of its parameters written into it
+    phase           how far the present attempt has come
+    was_sent_ahead  the statement is a query that was sent along with another, so the next attempt only reads
+    unread_rows     the result of a query that has succeeded, if not all of its rows have arrived yet
+    """
+
+    def __init__(
+        self,
+        state: State,
+        keeper: Keeper,
+        creation: Creation,
+        once: ExactlyOnce | None,
+        statement: Statement,
+        behind: Sequence[Statement],
+        is_repeated: bool,
+        meanwhile: Callable[[], bool] | None,
+    ) -> None:
+        self.statement = statement
+        self.phase = Phase.UNSENT
+        self.was_sent_ahead = False
+        self.unread_rows: Rows | None = None
+        self._state = state
+        self._keeper = keeper
+        self._creation = creation
+        self._once = once
+        self._behind: Sequence[str] = [each.sql for each in behind] if behind else ()
+        self._is_repeated = is_repeated
+        self._meanwhile = meanwhile
+        self._has_values_in_text = False
+        self._requests_before = 0  # on this connection, before the statement
+        self._begun = monotonic()
+        self._notice = ""  # for after the statement has succeeded
+
+    @property
+    def is_committing(self) -> bool:
+        return self.phase is Phase.COMMITTING
+
+    @property
+    def may_have_left(self) -> bool:
+        """Whether any byte of the statement may have left this process."""
+        connection = self._state.link.connection
+        return connection is None or connection.requests > self._requests_before
+
+    def attempt(self, connection: Connection, params: Params | BulkWork) -> Result:
+        """Run the statement on this connection. Raises Error."""
+        if self.was_sent_ahead:
+            self.was_sent_ahead = False
+            self._enter(Phase.HARMLESS, connection)
+            return self._query(connection, (), ReplyTimeout(self._state.link), is_confirmed=False)
+        self.phase = Phase.UNSENT
+        if params and not isinstance(params, (BulkWork, Encoded)) and len(params) > MAX_PARAMS:
+            params = self._with_many(connection, params)
+        result = self._prepare(connection, params)
+        if result is None:
+            result = self._send_wrapped(connection, params)
+        if self._notice:
+            self._state.link.listener.notice(self._notice)
+        return result
+
+    def _enter(self, phase: Phase, connection: Connection) -> None:
+        self.phase = phase
+        self._requests_before = connection.requests
+
+    # Before the statement is sent.
+
+    def _with_many(self, connection: Connection, params: Sequence[Value]) -> Params:
+        """Encode more parameters than a byte counts, or write them into the statement for a server that needs it."""
+        link = self._state.link
+        if self._has_values_in_text:  # an earlier attempt has done it
+            return ()
+        if not link.kind.may(COUNTS_IN_A_BYTE):
+            return ManyParams(params)
+        sql = self.statement.sql
+        limit = ReplyTimeout(link)
+        with Unsent(connection):
+            if link.is_bare:
+                sql = with_values(sql, params, None)
+            else:
+                connection.finalize(connection.prepare(sql, limit))  # so that errors show the user's own text
+                sql = with_values(sql, params, lambda query: connection.query(query, reply_timeout=limit).fetchall())
+        self.statement = Statement(sql)
+        self._has_values_in_text = True
+        self._is_repeated = False
+        return ()
+
+    def _prepare(self, connection: Connection, params: Params | BulkWork) -> Result | None:
+        """Make sure that the server survives the statement, and that we understand its answer. Returns a result if
+        nothing must be sent."""
+        state = self._state
+        if self._behind and state.link.kind.may(HANGS_ON_CUT_RESULTS):
+            self._behind = safe_to_send_ahead(self._behind, state.transaction.is_open)
+        with Unsent(connection):
+            self._keeper.idle.resume(connection, self.statement)
+            self._refuse_harm(connection)
+            try:
+                return self._prepare_database(connection, params)
+            except ConnectionLost as error:
+                if may_ask_another(error):
+                    raise
+                raise suspected("a request that prepares the statement", error) from None
+
+    def _refuse_harm(self, connection: Connection) -> None:
+        state, statement = self._state, self.statement
+        if statement.writes:
+            state.commits.check_node(connection)
+        if not state.unsafe:
+            check_statement(statement, state.link.kind)
+        if statement.pragma is not None:
+            state.foreign_keys.check_pragma(connection, *statement.pragma, state.transaction.is_open)
+
+    def _prepare_database(self, connection: Connection, params: Params | BulkWork) -> Result | None:
+        """Create the database if that is meant, and set up the work-arounds that depend on its schema."""
+        state, statement = self._state, self.statement
+        if state.link.is_bare or not self._creation.is_settled:
+            result = self._creation.check(connection, statement)
+            if result is not None:
+                return result
+        if not state.unsafe and spills(statement, state.link.kind):
+            connection.exec("PRAGMA temp_store=MEMORY")
+        is_open = state.transaction.is_open
+        self._behind = state.declared.prepare(connection, statement, self._behind, is_open)
+        if not statement.reads:
+            values = () if isinstance(params, BulkWork) else params
+            following = (each.text for each in self._creation.behind)
+            self._notice = state.foreign_keys.prepare(connection, statement, values, is_open, following)
+        return None
+
+    # What goes around the statement.
+
+    def _send_wrapped(self, connection: Connection, params: Params | BulkWork) -> Result:
+        state, statement = self._state, self.statement
+        transaction = state.transaction
+        would_commit = transaction.would_commit(statement)
+        # What cannot commit may arrive late. The end of the connection then follows it, and releases the lock.
+        connection.discard_at_end(would_commit or not transaction.is_open)
+        if isinstance(params, BulkWork):
+            assert transaction.is_open
+            return self._send(connection, params, Phase.HARMLESS)
+
+        # The COMMIT of a transaction that has written nothing leaves nothing in doubt.
+        leaves_doubt = would_commit and (transaction.may_have_written or not transaction.is_open)
+        send = partial(self._send, connection, params, Phase.COMMITTING if leaves_doubt else Phase.HARMLESS)
+        commit = partial(state.commits.commit_open, connection)
+        if statement.deletes_database:
+            result = delete_database(connection, send)
+            state.drop("the database was deleted", quietly=True)  # the node keeps it as long as a connection is open
+            return result
+        if self._once is not None and self._once.concerns(statement, transaction):
+            self.phase = Phase.HARMLESS  # `once` knows by itself that a COMMIT is in doubt
+            send = partial(self._send, connection, params, Phase.HARMLESS)
+            return self._once.run(connection, statement, params, transaction, send, commit)
+        if self._needs_own_transaction():
+            return in_own_transaction(connection, statement, send, commit)
+        if statement.verb == "VACUUM":
+            return state.commits.vacuum(connection, send)
+        try:
+            return send()
+        except NotSupportedError:
+            if statement.pragma is None or not holds_anyway(statement):
+                raise
+            name, value = statement.pragma
+            if statement.yields_rows:
+                return Result.of_value(connection.address, name, value)
+            return Result(connection.address)
+
+    def _needs_own_transaction(self) -> bool:
+        """Whether this server must not get the statement in autocommit mode. The reasons are in autocommit.py."""
+        state, statement = self._state, self.statement
+        if state.transaction.is_open:
+            return False
+        if statement.changes_rows:
+            return not state.unsafe and state.link.kind.may(KEEPS_LOCK_AFTER_FAIL)
+        return statement.verb in _CHANGES_SCHEMA and statement.lasts and state.commits.are_dangerous
+
+    # The request.
+
+    def _send(
+        self,
+        connection: Connection,
+        params: Params | BulkWork,
+        phase: Phase,
+        before: str = "",
+        then_commit: bool = False,
+    ) -> Result:
+        """Send the statement in one request, with the SQL `before` it, and perhaps a COMMIT after it."""
+        state, statement = self._state, self.statement
+        is_confirmed = statement.reads and state.confirm_leader(self._begun)
+        # An interrupt waits a moment for the answer to a commit, so that its outcome is usually known.
+        moment = MOMENT if state.transaction.would_commit(statement) else 0.0
+        limit = ReplyTimeout(state.link, moment=moment)
+        self._enter(phase, connection)
+        state.transaction.sent(statement)
+        if statement.returning or (self._once is not None and statement.lasts and not before):
+            state.transaction.may_hold_lock = True  # a transaction was begun for it
+        if isinstance(params, BulkWork):
+            params.send(connection, statement, partial(ReplyTimeout, state.link))
+            return Result(connection.address)
+        if statement.yields_rows:
+            result = self._query(connection, params, limit, is_confirmed)
+        else:
+            answer = self._execute(connection, params, limit, before, then_commit)
+            result = self._executed(connection, answer)
+        if statement.is_local and statement.pragma is not None:
+            state.link.keep(statement, statement.pragma[0], state.transaction.is_open)
+        return result
+
+    def _execute(
+        self, connection: Connection, params: Params, limit: ReplyTimeout, before: str, then_commit: bool
+    ) -> messages.Result:
+        """Send a statement that returns no rows. Whatever commits goes through large_commits.py."""
+        state, statement = self._state, self.statement
+        transaction = state.transaction
+        execute = partial(connection.exec, meanwhile=self._meanwhile, reply_timeout=limit)
+        if then_commit:
+            first = before + terminated(statement.sql)
+            if statement.deletes_database:  # nothing may read the database after that
+                return execute(first + COMMIT, params)
+            return state.commits.commit(connection, execute, first, COMMIT, params)
+        if transaction.is_open and transaction.may_have_written and transaction.would_commit(statement):
+            return state.commits.commit(connection, execute, before, statement.sql, params)
+        if self._is_repeated and not before:
+            return connection.exec_again(statement.sql, params, self._meanwhile, limit)
+        return execute(before + statement.sql, params)
+
+    def _executed(self, connection: Connection, answer: messages.Result) -> Result:
+        """Take note of a statement without rows that has succeeded."""
+        state, statement = self._state, self.statement
+        state.transaction.succeeded(statement)
+        if statement.writes and not state.has_written:
+            state.wrote(connection)
+        result = Result(connection.address)
+        if statement.changes_rows:  # after other statements, the server repeats the numbers of an earlier one
+            result.rows_affected = answer.rows_affected
+            result.last_insert_id = answer.last_insert_id
+            state.commits.count(answer.rows_affected)
+        return result
+
+    def _query(self, connection: Connection, params: Params, limit: ReplyTimeout, is_confirmed: bool) -> Result:
+        """Send a statement that returns rows, unless that was done in advance, and read the first ones."""
+        state, statement = self._state, self.statement
+        limit.has_rows = True
+        try:
+            rows = state.declared.query(connection, statement, params, self._behind, limit)
+        except RowsExpected:  # a PRAGMA that the server does not know, or that returns nothing
+            connection.exec(statement.sql, params, reply_timeout=limit)
+            return Result(connection.address)
+        except RowsYielded:  # 1.18 answers like this; WAL is the only mode, and setting it changes nothing
+            if statement.pragma is None or statement.pragma[0] != "journal_mode" or statement.verb != "PRAGMA":
+                raise
+            return Result.of_value(connection.address, "journal_mode", "wal")
+        except ProgrammingError as error:
+            if error.reason != _NOT_BEGUN:
+                raise
+            raise Busy("database is locked", code=5, node=error.node) from None
+        state.has_read(is_confirmed, connection.last_used - limit.begun)
+        result = Result(connection.address)
+        result.columns = rows.columns
+        if rows.complete:
+            result.pages = iter(rows)
+            return result
+        state.rows = rows
+        if statement.reads:
+            self.unread_rows = rows
+        else:  # a statement that may write is applied only when its last row has arrived
+            result.pages = iter(list(rows))
+        return result

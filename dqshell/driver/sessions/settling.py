@@ -1,0 +1,190 @@
+"""Decide the outcome of a statement that has failed or was interrupted, and bring the session's state up to date."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ...errors import (
+    Abandoned,
+    Busy,
+    DatabaseError,
+    Effect,
+    Error,
+    IntegrityError,
+    NotApplied,
+    OperationalError,
+    Outcome,
+    TransactionLost,
+    interrupted,
+    unforeseen,
+)
+from ...sqltext.statement import COMMIT, ROLLBACK
+from ..node.connection import Connection
+from ..quirks import partial_effects
+from ..routing.reply import Result
+from .outcome import judge
+from .sending import Phase, Sender
+from .state import RUN_AGAIN, State
+
+if TYPE_CHECKING:
+    from .exactly_once.writes import ExactlyOnce
+
+
+_STOPPED_WAITING = "interrupted while waiting for the answer"
+
+
+class Settlement:
+    """Settles the statement that `sender` sends. Create it before the first attempt."""
+
+    def __init__(self, state: State, once: ExactlyOnce | None, sender: Sender) -> None:
+        self._state = state
+        self._once = once
+        self._sender = sender
+        self._had_only_read = state.transaction.only_reads
+        self._was_run_again = False  # after a doubt was settled
+
+    # Errors of the server or the connection.
+
+    def after_error(self, error: DatabaseError, is_taken_back: bool = False) -> DatabaseError:
+        """The error to report for a statement that gets no further attempt.
+
+        `is_taken_back`: the caller rolls back whatever remains of it.
+        """
+        state, statement = self._state, self._sender.statement
+        # These three describe the transaction as the statement found it.
+        verdict = judge(error, statement, state.transaction, self._sender.is_committing)
+        would_commit = state.transaction.would_commit(statement)
+        was_open = state.transaction.is_open
+
+        state.drop_if_closed(error)
+        if isinstance(verdict, Busy):
+            verdict = self._after_busy(verdict, is_taken_back)
+        if was_open:
+            self._follow_transaction(verdict, would_commit, is_taken_back)
+        elif state.link.connection is not None:
+            state.commits.finish(state.link.connection)  # rows that stay after FAIL were committed
+
+        # Under FAIL, a statement keeps the rows that it changed before the error. But they end with a transaction that
+        # was rolled back, and so with the one that `once` puts around a single statement.
+        may_stay = state.transaction.is_open if was_open else self._once is None
+        if may_stay and isinstance(verdict, IntegrityError) and statement.changes_rows and not is_taken_back:
+            verdict = partial_effects.tell(verdict, statement, state.ready(), was_open)
+            state.drop_if_closed(error)
+        return verdict
+
+    def _after_busy(self, verdict: Busy, is_taken_back: bool) -> Busy:
+        link = self._state.link
+        if not is_taken_back:
+            self._state.transaction.only_reads = self._had_only_read  # the statement did not get the lock
+        if type(verdict) is not Busy:
+            return verdict
+        return link.network.lost_locks.explained(verdict, link.address, link.database) or verdict
+
+    def _follow_transaction(self, verdict: DatabaseError, would_commit: bool, is_taken_back: bool) -> None:
+        """Find out whether the error has ended the open transaction."""
+        link = self._state.link
+        if link.connection is not None and not link.is_bare:
+            # After COMMIT or OR ROLLBACK, nothing more is meant for the transaction. A full disk comes as a surprise.
+            is_expected = would_commit or isinstance(verdict, IntegrityError)
+            surprise = "" if is_expected else verdict.message
+            self._check_still_open(link.connection, surprise, quietly=is_taken_back)
+        elif would_commit:  # the error of the COMMIT tells the user, who need not roll back
+            self._state.transaction.ended(connected=False)
+
+    def _check_still_open(self, connection: Connection, surprise: str, quietly: bool) -> None:
+        """Ask the server. After a `surprise`, refuse what follows, because it was meant for the transaction."""
+        state = self._state
+        try:
+            if partial_effects.is_open(connection):
+                return
+        except DatabaseError as error:
+            state.drop(f"{connection.address}: {error.message}")
+            return
+        if surprise:
+            state.transaction.was_undone(surprise)
+        else:
+            state.transaction.ended()
+        if not quietly:
+            state.link.listener.notice("the error ended the transaction; all of it was rolled back")
+
+    def in_lost_transaction(self) -> Result:
+        """Answer a statement that comes after its transaction was lost. Only ROLLBACK succeeds; it and COMMIT end that
+        state."""
+        state, statement = self._state, self._sender.statement
+        refusal = state.transaction.refusal(statement, state.link.lost)
+        state.link.is_told = statement.control != ROLLBACK
+        if statement.control in (ROLLBACK, COMMIT):
+            state.transaction.ended(connected=state.link.is_open)
+        if statement.control == ROLLBACK:
+            return Result(state.link.address)
+        raise refusal
+
+    # A commit with a token that had no answer.
+
+    @property
+    def is_in_doubt(self) -> bool:
+        return self._once is not None and self._once.in_doubt is not None
+
+    def resolve_doubt(self, error: DatabaseError) -> Result | None:
+        """Look for the token. Returns the result if it was applied, and None if it was not, and can be run again.
+
+        Raises an error if it cannot. The outcome is unknown only if no leader could be asked in time.
+        """
+        assert self._once is not None
+        state, sender = self._state, self._sender
+        sender.phase = Phase.COMMITTING  # an interrupt now leaves the outcome unknown
+        verdict = judge(error, sender.statement, state.transaction, commits=True)
+        was_open = state.transaction.is_open
+        state.drop(f"{error.node}: {error.message}")
+        if was_open:
+            state.transaction.ended(connected=False)
+        result = self._once.settle(verdict, lambda: state.ready("; what became of the statement is being settled"))
+        if result is not None:
+            return result
+
+        # Only the program knows the earlier statements of a transaction. A single statement gets one more attempt.
+        if was_open:
+            raise error.converted(TransactionLost, RUN_AGAIN).amended(Effect.SETTLED_AS_NOT_APPLIED)
+        if self._was_run_again:
+            raise error.converted(NotApplied).amended(Effect.SETTLED_AS_NOT_APPLIED_TWICE)
+        state.link.listener.notice(
+            f"{sender.statement.verb} was in doubt, and was settled: it was not applied, and is run again"
+        )
+        self._was_run_again = True
+        sender.phase = Phase.UNSENT
+        return None
+
+    # Interrupts, and exceptions that nobody expected.
+
+    def if_abandoned(self) -> Error:
+        """The outcome if nobody waits for the answer any longer. This changes nothing, so a signal handler may ask."""
+        if self._sender.is_committing or self.is_in_doubt:
+            return Abandoned(_STOPPED_WAITING, node=self._state.link.address)
+        return interrupted("")
+
+    def after_interrupt(self, phase: Phase) -> Error:
+        """The outcome after Ctrl-C in this phase."""
+        state, sql = self._state, self._sender.statement.sql
+        node = state.link.address
+        advice = self._once.postpone() if self._once is not None else None
+        if advice is not None:  # a commit with a token is in doubt
+            phase = Phase.COMMITTING
+        # The answer is still to come, and would be taken for that of the next statement.
+        if phase is not Phase.UNSENT or not state.link.is_open:
+            state.drop("interrupted", quietly=True)
+        if phase is Phase.COMMITTING:
+            if state.transaction.is_lost:  # it was not lost, but may have been committed
+                state.transaction.ended(connected=False)
+            return Abandoned(_STOPPED_WAITING, node=node, statement=sql, advice=advice)
+        is_running = self._sender.phase is not Phase.UNSENT
+        return interrupted(state.transaction.loss, node=node, statement=sql, runs=is_running)
+
+    def after_unexpected(self, error: Exception) -> Error:
+        """The outcome after an unexpected exception, for example an answer that does not fit into memory."""
+        phase = self._sender.phase if self._sender.may_have_left else Phase.UNSENT
+        verdict = self.after_interrupt(phase)
+        what = unforeseen(error).message
+        if verdict.outcome is Outcome.UNKNOWN:
+            return verdict.amended(reason=f"{what}, while the answer was awaited")
+        failure = OperationalError(what, node=verdict.node, statement=verdict.statement, advice=verdict.advice)
+        return failure.amended(Effect.TRANSACTION_LOST) if self._state.transaction.is_lost else failure

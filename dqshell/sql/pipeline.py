@@ -1,0 +1,95 @@
+"""Send a script's next queries along with the present one, so that they do not each wait for a round trip."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Sequence
+from itertools import chain, groupby
+from operator import itemgetter
+from time import sleep
+
+from ..driver import Session
+from ..errors import Error
+from ..output.recent import KEPT, Recent, RecentStatement
+from ..render.renderer import Renderer
+from ..sqltext.parameters import parameter_names
+from ..sqltext.statement import Statement
+from .script import DotCommand, Item
+
+# Queries that are sent along with another one, and their characters. The kernel accepts this much without waiting.
+_MOST_QUERIES = 400
+_MOST_CHARACTERS = 1 << 14
+# While more than _MANY answers are still to come, let them gather. Waking up for each costs more than showing it.
+_MANY = 30
+_GATHER = 0.001  # seconds
+
+
+class Pipeline:
+    """The queries that were sent in advance, and whose turn has not come yet.
+
+    `renderer` shows all their results. One is enough, because no command can change the format in between.
+    """
+
+    def __init__(self) -> None:
+        self.renderer: Renderer | None = None
+        self._sent: deque[tuple[str, Statement]] = deque()  # each with the text of its item
+
+    def take(self, sql: str) -> Statement | None:
+        """The statement, if this item is the next one that was sent. Otherwise, forget all that were."""
+        if self._sent and self._sent[0][0] is sql:  # the same item, not an equal one that follows later
+            return self._sent.popleft()[1]
+        self._sent.clear()
+        self.renderer = None
+        return None
+
+    def fill(self, statement: Statement, behind: Sequence[Item]) -> Sequence[Statement]:
+        """Choose the items to send along with this statement: those up to the first that is not a plain query."""
+        if not _is_plain_query(statement):
+            return ()
+        size = 0
+        for item in behind[:_MOST_QUERIES]:
+            size += len(item.text)
+            if isinstance(item, DotCommand) or size > _MOST_CHARACTERS or "\0" in item.text:
+                break
+            try:
+                following = Statement(item.text)
+            except Error:  # it is reported when its turn comes
+                break
+            if not _is_plain_query(following):
+                break
+            self._sent.append((item.text, following))
+        return [following for _, following in self._sent]
+
+    def show_arrived(self, session: Session, recent: Recent) -> int:
+        """Show the results that have arrived whole. Returns their number.
+
+        This skips the work for each statement, none of which concerns a whole answer to a plain query. The last query
+        is left to be run in the usual way, so that an interrupt always meets a statement.
+        """
+        renderer = self.renderer
+        if renderer is None:
+            return 0
+        statements = [statement for _, statement in self._sent][:-1]
+        results = list(session.arrived(statements))
+        for columns, alike in groupby(results, key=itemgetter(0)):
+            pages = [page for _, page in alike]
+            if renderer.is_seamless:  # the format does not show where one result ends
+                pages = [list(chain.from_iterable(pages))]
+            for page in pages:
+                renderer.columns(columns)
+                renderer.rows(page)
+                renderer.finish()
+        for _, page in results:
+            statement = self._sent.popleft()[1]
+            if len(self._sent) < KEPT:  # the later ones would push it out of `.last` at once
+                done = RecentStatement(statement)
+                done.node = session.node
+                done.rows = len(page)
+                recent.add(done, session.transaction)
+        if len(self._sent) > _MANY:
+            sleep(_GATHER)
+        return len(results)
+
+
+def _is_plain_query(statement: Statement) -> bool:
+    return statement.reads and statement.verb in ("SELECT", "VALUES") and not parameter_names(statement.sql)

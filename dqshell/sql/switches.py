@@ -1,0 +1,42 @@
+"""Hold sqlite3's switches that tell more about each statement, or change what follows an error."""
+
+from __future__ import annotations
+
+from ..output.console import Console
+from ..output.recent import RecentStatement
+
+
+class RunOptions:
+    """The switches of the dot-commands, and the number of changed rows that `.changes` shows.
+
+    echo, timer, changes  as the dot-commands of these names
+    plans                 show the plan of each statement before it runs (.eqp)
+    keeps_going           go on after errors (.bail off)
+    is_behind             some changes were not counted, because they ran as a batch
+    """
+
+    def __init__(self, keeps_going: bool) -> None:
+        self.echo = self.timer = self.changes = self.plans = False
+        self.keeps_going = keeps_going
+        self.is_behind = False
+        self._last = self._total = 0
+
+    @property
+    def reports_each_statement(self) -> bool:
+        return self.echo or self.timer or self.changes or self.plans
+
+    def count(self, changed: int, total: int) -> None:
+        """Set the counts that the server has for this connection."""
+        self._last = changed
+        self._total = total
+        self.is_behind = False
+
+    def after(self, console: Console, done: RecentStatement) -> None:
+        """Called after a statement was applied."""
+        if done.changed is not None:
+            self._last = done.changed
+            self._total += done.changed
+        if self.changes:
+            console.line(f"changes: {self._last}   total_changes: {self._total}")
+        if self.timer:
+            console.say(f"Run Time: real {done.lasted():.3f}")
