@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import suppress
-from difflib import get_close_matches
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cache
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -23,13 +22,6 @@ Decorator = Callable[[Callable[..., Any]], Callable[..., Any]]
 
 ORDER = "order"  # among the values: the name of each option that was given, in the order of the command line
 OVERRIDDEN = "overridden"  # in a context's `meta`: a notice for each option of which only the last value is used
-
-
-class _Given(NamedTuple):
-    """An option where it was typed. `text`: its value; None if it takes none."""
-
-    name: str
-    text: str | None
 
 
 class Kind(click.ParamType):  # type: ignore[type-arg]
@@ -74,7 +66,8 @@ class Command(click.Command):
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Raises InterfaceError."""
-        given, name = list(args), ctx.command_path.rstrip()
+        words = list(args)  # click empties its list
+        name = ctx.command_path.rstrip()
         try:
             rest = super().parse_args(ctx, args)
         except click.NoSuchOption as error:
@@ -86,16 +79,18 @@ class Command(click.Command):
         except click.UsageError:
             usage = f"{name} [OPTIONS] {self.arguments}".rstrip()
             raise InterfaceError(f"usage: {usage}", advice=f"{name} --help explains it.") from None
-        order = list(_in_order(self.params, given, ctx.allow_interspersed_args))
-        ctx.meta[ORDER] = [one.name for one in order]
-        ctx.meta[OVERRIDDEN] = list(_overridden(self.options, order))
+        typed = list(_in_order(self.params, words, ctx.allow_interspersed_args))
+        ctx.meta[ORDER] = [option.name for option, _ in typed]
+        ctx.meta[OVERRIDDEN] = list(_overridden(self.options, typed))
         return rest
 
     def _unknown(self, flag: str, command: str) -> InterfaceError:
+        from difflib import get_close_matches  # only a mistake needs it
+
         known = [flag for option in self.options for flag in option.opts]
-        near = get_close_matches(flag, known, 3, 0.75) or [
-            one for one in known if len(flag) > 2 and one.startswith(flag)
-        ]
+        near = get_close_matches(flag, known, 3, 0.75)
+        if not near and len(flag) > 2:  # it may be an abbreviation
+            near = [one for one in known if one.startswith(flag)]
         if near:
             advice = f"Did you mean {' or '.join(near)}?"
         elif command.startswith("."):
@@ -109,18 +104,23 @@ class Command(click.Command):
         return {str(option.name): ctx.params.get(str(option.name)) for option in self.options}
 
     def invoke(self, ctx: click.Context) -> object:
-        words = [ctx.params[str(one.name)] for one in self.positional]
-        words = [word for one in words for word in (one if isinstance(one, tuple) else [one]) if word is not None]
+        words: list[str] = []
+        for argument in self.positional:
+            value = ctx.params[str(argument.name)]
+            if isinstance(value, tuple):  # of an argument that can be repeated
+                words += value
+            elif value is not None:
+                words.append(value)
         return self.run(ctx.obj.call(self, ctx), words)
 
     def run(self, call: Any, words: Sequence[str]) -> object:
         """Call the function. It may return an exit code. Raises Error."""
         assert self.callback is not None
         keywords = inspect.getfullargspec(self.callback).kwonlyargs
-        kinds = [one.type.name for one in self.positional]
-        words = [
-            call.database_named(word) if kinds[at : at + 1] == ["DATABASE"] else word for at, word in enumerate(words)
-        ]
+        words = list(words)
+        for place, argument in enumerate(self.positional[: len(words)]):
+            if argument.type.name == "DATABASE":
+                words[place] = call.database_named(words[place])
         try:
             return self.callback(call, *words, **{name: call.values[name] for name in keywords})
         except (Error, Cancelled):
@@ -128,54 +128,70 @@ class Command(click.Command):
             raise
 
 
-def _in_order(params: Sequence[click.Parameter], words: Sequence[str], goes_on: bool) -> Iterator[_Given]:
-    """The options among the words. Click keeps no order between different options, so it reads them one by one here.
+def _in_order(
+    params: Sequence[click.Parameter], words: Sequence[str], allow_interspersed: bool
+) -> Iterator[tuple[click.Option, str | None]]:
+    """Each use of an option among the words, with its value as it was typed; None if it has none.
 
-    `goes_on`: options may follow an argument.
+    Click tells only the final value of each option. That is not enough to run `-e A --read B -e C` in this order, or to
+    notice that `-f csv -f json` drops a value. Mistakes are skipped here, because click reports them.
     """
-    options = [one for one in params if isinstance(one, click.Option)]
-    rest = list(reversed(words))
-    while rest and (word := rest.pop()) != "--":
-        if not word.startswith("-") or word == "-":
-            if not goes_on:
+    by_flag = {flag: one for one in params if isinstance(one, click.Option) for flag in one.opts}
+    rest = deque(words)
+    while rest:
+        word = rest.popleft()
+        if word == "--" or not (allow_interspersed or _looks_like_option(word)):
+            return
+        for option, value in _options_in(word, by_flag):
+            if not takes_value(option):
+                # Some flags stand for a value, as -csv does for --format csv.
+                yield option, option.flag_value if isinstance(option.flag_value, str) else None
+            elif value is not None:
+                yield option, value
+            elif _may_lack_value(option) and (not rest or _looks_like_option(rest[0])):
+                yield option, None
+            elif rest:
+                yield option, rest.popleft()
+
+
+def _options_in(word: str, by_flag: Mapping[str, click.Option]) -> Iterator[tuple[click.Option, str | None]]:
+    """The options in one word, such as --format=csv or -Hqfcsv, each with the value that is attached to it."""
+    if not _looks_like_option(word):
+        return
+    flag, equals, value = word.partition("=")
+    if flag in by_flag and len(flag) > 2:  # a long option, with two dashes or with one
+        yield by_flag[flag], value if equals else None
+    elif not word.startswith("--"):
+        for end, letter in enumerate(word[1:], 2):
+            option = by_flag.get(f"-{letter}")
+            if option is not None and takes_value(option):
+                yield option, word[end:] or None
                 return
-            continue
-        possible = [one for one in options if any(flag.lstrip("-") in word for flag in one.opts)]
-        try:
-            yield from _as_typed(possible, [word])
-        except click.BadOptionUsage:  # its value is the next word, or missing
-            with suppress(click.BadOptionUsage):
-                yield from _as_typed(possible, [word, *rest[-1:]])
-            del rest[-1:]
+            if option is not None:
+                yield option, None
 
 
-def _as_typed(options: Sequence[click.Option], words: list[str]) -> list[_Given]:
-    """The options in one word, such as -vvf, which the next word may complete. Raises click.BadOptionUsage."""
-    params: list[click.Parameter] = [
-        click.Option([*one.opts, f"number_{number}"], count=not takes_value(one)) for number, one in enumerate(options)
-    ]
-    command = click.Command("", params=params, add_help_option=False)
-    ctx = command.make_context("", words, ignore_unknown_options=True, allow_extra_args=True)
-    found = []
-    for name, value in ctx.params.items():
-        option = options[int(name.removeprefix("number_"))]
-        if takes_value(option):
-            found += [_Given(str(option.name), value)] if value is not None else []
-        else:
-            fixed = option.flag_value if isinstance(option.flag_value, str) else None  # as -csv has
-            found += [_Given(str(option.name), fixed)] * value
-    return found
+def _looks_like_option(word: str) -> bool:
+    return word.startswith("-") and word != "-"
 
 
-def _overridden(options: Iterable[click.Option], order: Sequence[_Given]) -> Iterator[str]:
+def _may_lack_value(option: click.Option) -> bool:
+    """Whether its value is optional, as in `--watch [SECONDS]`."""
+    return option.type.name.startswith("[")
+
+
+def _overridden(options: Iterable[click.Option], typed: Sequence[tuple[click.Option, str | None]]) -> Iterator[str]:
     """A notice for each option that takes one value, but was given several."""
     for option in options:
-        if not option.multiple and len({one.text for one in order if one.name == option.name}) > 1:
+        values = {value for one, value in typed if one.name == option.name}
+        if len(values) > 1 and not option.multiple:
             yield f"{option.opts[-1]} was given more than once; only its last value is used"
 
 
 def _metavar(argument: click.Argument) -> str:
-    name = argument.type.name + ("..." if argument.nargs == -1 else "")
+    name = argument.type.name
+    if argument.nargs == -1:
+        name += "..."
     return name if argument.required else f"[{name}]"
 
 
@@ -236,13 +252,17 @@ def given_options(
     one is how often it was given. `before`: no options follow the first word. `notice` hears of overridden values.
     """
     flags = {flag for option in options for flag in option.opts}
-    changed = [f"-{word}" if word[:1] == "-" and f"-{word.partition('=')[0]}" in flags else word for word in words]
+    spelled_out = []
+    for word in words:
+        lacks_a_dash = word.startswith("-") and f"-{word.partition('=')[0]}" in flags
+        spelled_out.append(f"-{word}" if lacks_a_dash else word)
+    # Click takes a negative number for an unknown option. It leaves those among the arguments if it may ignore them.
     has_number = any(word[:1] == "-" and word[1:2].isdigit() for word in words)
-    ctx = read(options, changed, command, allow_interspersed_args=not before, ignore_unknown_options=has_number)
+    ctx = read(options, spelled_out, command, allow_interspersed_args=not before, ignore_unknown_options=has_number)
     for text in ctx.meta[OVERRIDDEN]:
         notice(text)
     given: Values = {}
     for name in ctx.meta[ORDER]:
-        earlier = given.pop(name, 0)
+        earlier = given.pop(name, 0)  # so that its last use decides its place
         given[name] = earlier + 1 if ctx.params[name] is True else ctx.params[name]
     return given, ctx.args
