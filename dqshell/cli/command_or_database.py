@@ -33,8 +33,10 @@ def is_database(name: str, arguments: Sequence[str], stdin: BinaryIO) -> bool:
         return True
     if words:
         return _is_sql(words[0]) and not os.path.exists(words[0])
-    was_used = Databases(settings.databases()).has_anywhere(name)
-    return _is_sql(_peek(stdin, None if was_used else _PATIENCE).decode("utf-8-sig", "replace"))
+    # If such a database is known, input is probably on its way, however long its generator takes.
+    is_known = Databases(settings.databases()).has_anywhere(name)
+    beginning = _peek(stdin, None if is_known else _PATIENCE)
+    return _is_sql(beginning.decode("utf-8-sig", "replace"))
 
 
 def _is_sql(text: str) -> bool:
@@ -58,6 +60,7 @@ def _peek(stdin: BinaryIO, seconds: float | None) -> bytes:
         return b""
     from ctypes import CDLL, c_size_t
 
+    # tee(2) copies from one pipe to another without consuming anything. Python has no function for it.
     reader, writer = os.pipe()
     CDLL(None).tee(file, writer, c_size_t(_BEGINNING), os.SPLICE_F_NONBLOCK)
     os.close(writer)

@@ -106,7 +106,9 @@ class Call:
     def chosen(self) -> ChosenSettings:
         """The settings of the selected cluster. If none was named, but one is known, ask whether to use it."""
         variables = self.environment.variables
-        file = settings.load(variables) if settings.named(self.values, variables) is not None else None
+        file = None
+        if settings.named(self.values, variables) is not None:  # with -s, the file is not even read
+            file = settings.load(variables)
         chosen = select(self.values, variables, file)
         if chosen["servers"] is None and file is None:
             file = settings.load(variables)
@@ -124,7 +126,9 @@ class Call:
         from ...products import survey
 
         here, denied = survey(self.environment.variables)
-        known = {name: f"{name!r} in the configuration file" for name in file.clusters} if file is not None else {}
+        known: dict[str, str] = {}  # a description for each name
+        if file is not None:
+            known = {name: f"{name!r} in the configuration file" for name in file.clusters}
         for profile in here:
             known.setdefault(profile.name, f"{profile.description} on this machine")
         if not known and denied:
@@ -156,8 +160,8 @@ class Call:
         tls = credentials(chosen, is_watched=self.environment.interactive)
         if tls is None:
             network = network_of(chosen, None, addresses)
-        else:  # most scripts do not import more
-            from .security import ask_passphrase, warnings
+        else:
+            from .security import ask_passphrase, warnings  # a script without TLS starts faster without it
 
             network = network_of(chosen, tls, addresses, None if quietly else ask_passphrase)
             notices = notices + warnings(tls, chosen)
@@ -226,9 +230,14 @@ class Call:
         A command that works on files finds the models there, because the cluster may be down.
         """
         values = self.values
+        # Not every command has these options.
         cluster = self.product if "cluster" in values else None
-        directory = values["directory"] if isinstance(values.get("directory"), str) else None
-        if not (cluster or directory) or is_to_be_run(word) or values.get("verify"):
+        directory = values.get("directory")
+        if not isinstance(directory, str):
+            directory = None
+        if not (cluster or directory):  # only these tell that it is a product with models
+            return word
+        if is_to_be_run(word) or values.get("verify"):  # the argument is SQL, or the file that `backup` verifies
             return word
         from . import models
 
@@ -255,7 +264,8 @@ class Call:
 
     def session(self, database: str | None, asks: bool = True) -> Session:
         """A session for these options. `asks`: ask before creating a table for commit tokens."""
-        cluster, console, values = self.target, self.console, self.values
+        cluster = self.target
+        console = self.console
         console.listed = cluster.listed
         console.must_be_fresh = self.must_be_fresh
         session = Session(
@@ -265,14 +275,14 @@ class Call:
                 step=cluster.network.timeout,
                 wait=cluster.wait,
                 busy=self.chosen.seconds("busy_timeout"),
-                statement=values.get("statement_timeout") or None,
+                statement=self.values.get("statement_timeout") or None,
                 silence=None if self.environment.interactive else SILENCE,
                 idle=idle_limit(self.chosen),
             ),
             network=cluster.network,
             listener=console,
             same_cluster_only=not self.environment.interactive,
-            unsafe=bool(values.get("unsafe")),
+            unsafe=bool(self.values.get("unsafe")),
             readonly=self.readonly,
             exactly_once=self.exactly_once,
             journal=self.journal,
@@ -349,30 +359,36 @@ def open_console(
 
     `kind`: a subclass for the prompt. `is_sql`: results are those of statements.
     """
-    result = Settings()
-    output = (kind or Console)(environment, result, assume_yes=bool(values.get("yes")), verbosity=verbosity(values))
-    output.lacks = {"yes", "statement_timeout"} - values.keys()
-    usual, mode = "list", values.get("format")
+    form = Settings()
+    console = (kind or Console)(environment, form, assume_yes=bool(values.get("yes")), verbosity=verbosity(values))
+    console.lacks = {"yes", "statement_timeout"} - values.keys()
+    mode = values.get("format")
     if environment.stdout_is_terminal:
-        result.for_terminal = True
-        result.nullvalue = "NULL"  # to distinguish it from an empty text
-        usual = "auto" if is_sql else "table"
-        try:
-            mode = mode or output.preferences.text("mode")
-        except ConfigurationError:
-            pass  # the code that needs the configuration reports it
-    result.set_mode(usual)
+        form.for_terminal = True
+        form.nullvalue = "NULL"  # to distinguish it from an empty text
+        form.set_mode("auto" if is_sql else "table")
+    if mode:
+        choose(form, mode)
+        form.always_json = True
+    elif environment.stdout_is_terminal:
+        mode = _choose_configured_mode(console, is_sql)
+    if values.get("headers"):
+        form.headers = True
+    if environment.stdout_is_terminal and "--wrap" not in (mode or ""):
+        form.wrap = 0  # sqlite3 wraps at 60 characters
+    return console
+
+
+def _choose_configured_mode(console: Console, is_sql: bool) -> str:
+    """Apply the mode of the configuration file, and return it; "" if there is none. A wrong one stops only SQL."""
+    try:
+        mode = console.preferences.text("mode")
+    except ConfigurationError:
+        return ""  # the code that needs the configuration reports it
     try:
         if mode:
-            choose(result, mode)
+            choose(console.settings, mode)
     except InterfaceError as error:
-        if values.get("format"):
-            raise
         if is_sql:
-            raise ConfigurationError(f"{output.preferences.origin('mode')}: {error.message}") from None
-    result.always_json = bool(values.get("format"))
-    if values.get("headers"):
-        result.headers = True
-    if environment.stdout_is_terminal and "--wrap" not in (mode or ""):
-        result.wrap = 0  # sqlite3 wraps at 60 characters
-    return output
+            raise ConfigurationError(f"{console.preferences.origin('mode')}: {error.message}") from None
+    return mode

@@ -29,8 +29,10 @@ def way(chosen: ChosenSettings) -> dict[str, str]:
     left_out = []
     for key in (*_KEPT, "insecure"):
         text = chosen.text(key)
+        if not chosen[key] or text is None:
+            continue
         is_override = chosen.origin(key).startswith(("--", "DQSHELL_"))
-        if not chosen[key] or text is None or not (chosen.name is None or is_override):
+        if chosen.name is not None and not is_override:  # the cluster's name brings it back
             continue
         if key in _KEPT and not is_text(text):
             kept[key] = os.path.abspath(text) if os.path.exists(text) else text

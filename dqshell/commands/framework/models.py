@@ -48,8 +48,12 @@ def of_cluster(product: Product, target: Target, console: Console) -> list[Model
 
 def keeper_of(name: str, cluster: str | None, directory: str | None) -> Product | None:
     """The product of which `name` may be a model, by the cluster's name, or else by the path of its directory."""
-    product = products.by_name(cluster) or (products.by_path(products.PLAIN, directory) if directory else None)
-    return product if product and product.model_tables and _may_be_model(name, product) else None
+    product = products.by_name(cluster)
+    if product is None and directory:
+        product = products.by_path(products.PLAIN, directory)
+    if product is not None and product.model_tables and _may_be_model(name, product):
+        return product
+    return None
 
 
 def in_cluster(name: str, product: Product, target: Target, console: Console) -> str:

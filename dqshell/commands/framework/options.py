@@ -39,19 +39,24 @@ def dot_option(usage: str) -> click.Option:
     flag, _, value = usage.partition(" ")
     if not value:
         return click.Option([flag], is_flag=True)
-    return click.Option(
-        [flag], type=one_of(value) if "|" in value else Kind(value, _NUMBER.parse if value == "N" else str)
-    )
+    if "|" in value:
+        return click.Option([flag], type=one_of(value))
+    if value == "N":
+        return click.Option([flag], type=Kind(value, _NUMBER.parse))
+    return click.Option([flag], type=Kind(value))
 
 
 def _setting(usage: str, read: Callable[[str], object] | None = None) -> Decorator:
     """The option of a setting in config/schema.py. It has no default, because its value may come from elsewhere."""
     *flags, value = usage.split() if " " in usage else (usage, "")
     key = _KEYS[flags[-1][2:].replace("-", "_")]
-    help = key.help + (f" ({key.variable})" if key.variable else "")
+    help = key.help
+    if key.variable:
+        help += f" ({key.variable})"
     if not value:
         return click.option(*flags, is_flag=True, help=help)
-    help += f"  [default: {key.default:g}]" if isinstance(key.default, float) else ""
+    if isinstance(key.default, float):
+        help += f"  [default: {key.default:g}]"
     return click.option(*flags, type=Kind(value, read or key.kind.parse), help=help)
 
 
@@ -71,6 +76,8 @@ def _sqlite3(flag: str, name: str = "ignored", **more: Any) -> Decorator:
 
 
 def _elsewhere(flag: str, ours: str) -> Decorator:
+    """An option of another shell that is refused, with the advice to use `ours`."""
+
     def refuse(ctx: click.Context, _: click.Parameter, is_given: bool) -> None:
         if is_given and not ctx.resilient_parsing:
             raise InterfaceError(f"{ctx.command_path.rstrip()} has no option {flag}", advice=f"Here it is {ours}.")
@@ -82,17 +89,30 @@ def parameter(text: str) -> tuple[str, str]:
     """The name and value of a parameter. The name may end with `:text` or `:null`."""
     name, equals, value = text.partition("=")
     plain, _, kind = name.rpartition(":")
-    is_null = plain != "" and kind == "null"
-    if not name or not (equals or is_null) or (plain and (kind not in ("text", "null") or (is_null and value))):
+    if not plain:  # a colon at the beginning belongs to the name
+        plain = name
+        is_complete = bool(name and equals)
+    elif kind == "null":
+        is_complete = not value
+    else:
+        is_complete = kind == "text" and bool(equals)
+    if not is_complete:
         raise ValueError("NAME=VALUE, NAME:text=VALUE or NAME:null")
-    plain = plain or name
-    bare = plain[plain[0] in ":@$?" :]
-    if plain[0] == "?" or (bare.isdecimal() and bare == plain):
-        if not (bare.isdecimal() and bare.isascii() and bare[0] != "0" and int(bare) <= MOST_PARAMETERS):
-            raise ValueError(f"a name, or a number from 1 to {MOST_PARAMETERS}")
-    elif not bare or any(char.isascii() and not (char.isalnum() or char in "_$") for char in bare):
-        raise ValueError("a name of letters, digits, _ and $")
+    _check_parameter_name(plain)
     return name, value
+
+
+def _check_parameter_name(name: str) -> None:
+    """Raise ValueError unless a statement can have a parameter of this name or number. Its prefix is optional."""
+    if name.startswith("?") or name.isdecimal():
+        number = name.removeprefix("?")
+        if not (number.isdecimal() and number.isascii() and number[0] != "0" and int(number) <= MOST_PARAMETERS):
+            raise ValueError(f"a name, or a number from 1 to {MOST_PARAMETERS}")
+        return
+    bare = name[1:] if name[0] in ":@$" else name
+    # SQLite allows every character beyond ASCII in a name.
+    if not bare or not all(char.isalnum() or char in "_$" or not char.isascii() for char in bare):
+        raise ValueError("a name of letters, digits, _ and $")
 
 
 def is_to_be_run(word: str) -> bool:
@@ -245,12 +265,16 @@ sql_options = together(
 )
 
 
-# The options of `.mode` and -f. In this order: for the cells of tables, as in sqlite3; for columns as wide as all of
-# their cells; for numbers aligned as in sqlite3 3.53; for NULL, like `.nullvalue`; for integers that readers round; for
-# blobs; for csv and tsv, to keep spreadsheets from evaluating texts; for csv with the line ends of Unix.
+# The options of `.mode` and -f.
 OF_MODES = (
-    *("--wrap N", "--wordwrap on|off", "--ww", "--quote", "--noquote", "--exact-widths", "--numbers left|right"),
-    *("--null TEXT", "--big-ints text|number", "--blobs hex|base64|text", "--formulas text|formula", "--lf"),
+    *("--wrap N", "--wordwrap on|off", "--ww", "--quote", "--noquote"),  # for the cells of tables, as in sqlite3
+    "--exact-widths",  # columns are as wide as all of their cells
+    "--numbers left|right",  # as in sqlite3 3.53
+    "--null TEXT",  # like `.nullvalue`
+    "--big-ints text|number",  # for integers that readers round
+    "--blobs hex|base64|text",
+    "--formulas text|formula",  # keeps spreadsheets from evaluating the texts of csv and tsv
+    "--lf",  # csv with the line ends of Unix
 )
 
 
@@ -259,5 +283,6 @@ def choose(settings: Settings, text: str) -> None:
     options, arguments = given_options(split_words(text, "mode"), list(map(dot_option, OF_MODES)), ".mode")
     if len(arguments) > 2:
         raise InterfaceError(f"{arguments[2]!r}: a mode is one word, and a table's name follows only in insert mode")
-    name, table = [*arguments, *(settings.mode, "table")[len(arguments) :]]
+    name = arguments[0] if arguments else settings.mode
+    table = arguments[1] if len(arguments) == 2 else "table"
     settings.set_mode(name, table, options)

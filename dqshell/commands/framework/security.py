@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import stat
 import termios
 from io import BufferedReader
 
@@ -17,10 +18,12 @@ def warnings(tls: Tls, chosen: ChosenSettings) -> list[str]:
     found = []
     if tls.key and certificate.is_text(tls.key) and chosen.origin("key").startswith("--"):
         found.append("other users can read the private key on the command line: use DQSHELL_KEY")
-    if tls.pin and os.path.exists(tls.pin) and not (pinned := certificate.read(tls.pin)[0]).is_current:
-        found.append(f"the pinned certificate has expired or is not valid yet, which --pin ignores: {pinned}")
+    if tls.pin and os.path.exists(tls.pin):  # otherwise it is a fingerprint, or the certificate as text
+        pinned = certificate.read(tls.pin)[0]
+        if not pinned.is_current:
+            found.append(f"the pinned certificate has expired or is not valid yet, which --pin ignores: {pinned}")
     key = tls.key or tls.cert
-    if key and os.path.exists(key) and os.stat(key).st_mode & 0o004:
+    if key and os.path.exists(key) and os.stat(key).st_mode & stat.S_IROTH:
         found.append(f"all users of this machine can read the private key in {key} (use chmod o-r)")
     return found
 
@@ -37,7 +40,7 @@ def ask_passphrase(key: str) -> str:
     with terminal:
         before = termios.tcgetattr(terminal)
         silent = list(before)
-        silent[3] &= ~termios.ECHO
+        silent[3] &= ~termios.ECHO  # in the local modes
         try:
             termios.tcsetattr(terminal, termios.TCSAFLUSH, silent)
             terminal.write(f"Passphrase of {key}: ".encode())

@@ -34,7 +34,9 @@ _NODE = ("address", "candidate", "id", "member", "node", "to")
 
 def repaired(command: Command, words: Sequence[str], mistakes: int = _MOST_MISTAKES) -> list[str] | None:
     """The words with their mistakes mended; None if there is no good guess."""
-    for guess in _guesses(command, list(words)) if mistakes else ():
+    if not mistakes:
+        return None
+    for guess in _guesses(command, list(words)):
         try:
             command.make_context(command.name, list(guess))
         except InterfaceError:
@@ -46,43 +48,60 @@ def repaired(command: Command, words: Sequence[str], mistakes: int = _MOST_MISTA
 
 
 def _guesses(command: Command, words: list[str]) -> Iterator[list[str]]:
-    """The words with the first unknown option, or else the last argument, written in another way."""
+    """The words with the first unknown option, or else a surplus argument, written in another way."""
+    if "--" in words:
+        return
     left = peek([one for one in command.params if isinstance(one, click.Option)], words).args
-    wrong = next((word for word in left if word.startswith("-")), left[-1] if left else "")
-    if wrong not in words or "--" in words:
-        return
-    place = len(words) - 1 - words[::-1].index(wrong)
+    unknown = [word for word in left if word.startswith("-")]
+    has_room = _has_room(command, left)
+    if not unknown:
+        if not has_room:
+            yield from _argument_as_option(command, words, left[-2:])
+    elif unknown[0] in words:  # of letters that stand together, as in -Hz, click leaves only the unknown ones
+        yield from _option_replaced(command, words, unknown[0], has_room)
+
+
+def _option_replaced(command: Command, words: list[str], wrong: str, has_room: bool) -> Iterator[list[str]]:
+    """The words with something else for the unknown option `wrong`. `has_room`: one more argument would fit."""
+    place = _last_place(words, wrong)
     before, behind = words[:place], words[place + 1 :]
-    if not wrong.startswith("-"):
-        if not _has_room(command, left):
-            yield from _as_option(command, words, left[-2:])
-        return
     name, equals, value = wrong.lstrip("-").partition("=")
-    if any(f"-{name}" in one.opts and len(name) > 1 for one in command.params) and name not in MODE_NAMES:
-        yield [*before, wrong[1:], *behind]  # as sqlite3 spells it
-    if name in MODE_NAMES:
-        behind = [name, *behind]
-    elif equals:
-        behind = [value, *behind]
-    if not behind or behind[0].startswith("-"):
+    if name in MODE_NAMES:  # --json
+        yield from ([*before, flag, name, *behind] for flag in _flags(command, ["format"]))
         return
-    value, *behind = behind
-    if _has_room(command, left) and name not in MODE_NAMES:
-        if name in _DATABASE and "DATABASE" in command.arguments.partition(" ")[0]:
-            yield [value, *before, *behind]
-        is_file = "FILE" in command.arguments and (_is_file(value) or name in _ALIASES["output"])
-        if is_file or (name in _NODE and _takes_a_node(command)):
-            yield [*before, value, *behind]
-    if value in MODE_NAMES:
-        names = ["format"]
-    elif _are_servers(value) and (name in _ALIASES["servers"] or not _takes_a_node(command)):
-        names, value = ["servers"], re.sub(r"https?://", "", value)
-    else:
-        names = [ours for ours, theirs in _ALIASES.items() if name in theirs and ours != "servers"]
+    if len(name) > 1 and any(f"-{name}" in one.opts for one in command.params):
+        yield [*before, wrong[1:], *behind]  # sqlite3 spells it with one dash
+    if not equals:
+        if not behind:
+            return
+        value, *behind = behind
+    if value.startswith("-"):
+        return
+    if has_room and name in _DATABASE and _begins_with_database(command):
+        yield [value, *before, *behind]
+    if has_room and _is_an_argument(command, name, value):
+        yield [*before, value, *behind]
+    names, value = _our_options(command, name, value)
     yield from ([*before, flag, value, *behind] for flag in _flags(command, names))
 
 
-def _as_option(command: Command, words: list[str], last: Sequence[str]) -> Iterator[list[str]]:
+def _is_an_argument(command: Command, name: str, value: str) -> bool:
+    """Whether the command takes as an argument the file or node that other tools take as the option `name`."""
+    if "FILE" in command.arguments and (_is_file(value) or name in _ALIASES["output"]):
+        return True
+    return name in _NODE and _takes_a_node(command)
+
+
+def _our_options(command: Command, name: str, value: str) -> tuple[list[str], str]:
+    """The names of our options that another tool's option may stand for, and its value as they take it."""
+    if value in MODE_NAMES:
+        return ["format"], value
+    if _are_servers(value) and (name in _ALIASES["servers"] or not _takes_a_node(command)):
+        return ["servers"], re.sub(r"https?://", "", value)
+    return [ours for ours, theirs in _ALIASES.items() if name in theirs and ours != "servers"], value
+
+
+def _argument_as_option(command: Command, words: list[str], last: Sequence[str]) -> Iterator[list[str]]:
     """The words with one of the `last` arguments as the value of an option."""
     for value in reversed(last):
         if value in MODE_NAMES:
@@ -91,20 +110,31 @@ def _as_option(command: Command, words: list[str], last: Sequence[str]) -> Itera
             names = [] if _takes_a_node(command) else ["servers"]
         elif os.path.isdir(value):
             names = ["directory", "output"]
+        elif _is_file(value):
+            names = ["output"]
         else:
-            names = ["output"] if _is_file(value) else ["table"]
-        place = len(words) - 1 - words[::-1].index(value)
+            names = ["table"]
+        place = _last_place(words, value)
         yield from ([*words[:place], flag, *words[place:]] for flag in _flags(command, names))
+
+
+def _last_place(words: list[str], word: str) -> int:
+    return len(words) - 1 - words[::-1].index(word)
 
 
 def _has_room(command: Command, left: Sequence[str]) -> bool:
     """Whether the command can take all these words as arguments, without the options among them."""
     is_endless = any(one.nargs == -1 for one in command.positional)
-    return is_endless or sum(not word.startswith("-") for word in left) <= len(command.positional)
+    arguments = [word for word in left if not word.startswith("-")]
+    return is_endless or len(arguments) <= len(command.positional)
 
 
 def _flags(command: Command, names: Sequence[str]) -> list[str]:
     return [one.opts[0] for one in command.options if one.name in names and takes_value(one)]
+
+
+def _begins_with_database(command: Command) -> bool:
+    return "DATABASE" in command.arguments.partition(" ")[0]
 
 
 def _takes_a_node(command: Command) -> bool:

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Collection, Sequence
-from difflib import get_close_matches
+from collections.abc import Collection, Iterable, Sequence
 
 from ...errors import ConfigurationError, InterfaceError
 from ...output.report import shortened
@@ -38,7 +37,14 @@ _HINTS = {
 
 def probable_command(word: str) -> str:
     """The command of the command line that an unknown word probably means, or ""."""
-    return _COMMANDS.get(word.lower()) or next(iter(get_close_matches(word.lower(), COMMANDS, 1, 0.75)), "")
+    return _COMMANDS.get(word.lower()) or _closest(word.lower(), COMMANDS)
+
+
+def _closest(word: str, known: Iterable[str], similarity: float = 0.75) -> str:
+    """The known word that this one is probably a misspelling of, or ""."""
+    from difflib import get_close_matches  # only a mistake needs it
+
+    return next(iter(get_close_matches(word, known, 1, similarity)), "")
 
 
 def mistaken_words(words: Sequence[str], typed: Sequence[str]) -> ConfigurationError | None:
@@ -46,27 +52,16 @@ def mistaken_words(words: Sequence[str], typed: Sequence[str]) -> ConfigurationE
 
     `typed`: the whole command line, whose options stay in the line that is suggested.
     """
-    first, second, *rest = words
+    first, second = words[:2]
     is_word = re.fullmatch(r"(?!--)[\w./~:\[\]-]+", second) and not is_to_be_run(f"{second} x")
     if not is_word or second.upper() == "END":
         return None
-    meant, command = probable_command(first), COMMANDS.get(second)
-    if first == "help":
-        better = [*(word for word in probable_command(second).split()[:1] if word in COMMANDS), "--help"]
-    elif first in ("completion", "completions"):
+    if first in ("completion", "completions"):
         return ConfigurationError(f"{first!r} is not a command", advice=_how_to_complete(second))
-    elif command is not None:
-        kinds = [one.type.name for one in command.load().positional]
-        if not meant and first != "get" and "DATABASE" in kinds:
-            rest.insert(kinds.index("DATABASE"), first)
-        better = [second, *rest]
-    elif second.endswith(".sql") or os.path.isfile(second):
-        better = [first, *(word for file in (second, *rest) for word in ("--read", file))]
-    elif meant in COMMANDS:
-        better = [meant, *((second, *rest) if COMMANDS[meant].load().positional else ())]
-    else:
+    better = _meant_words(*words)
+    if not better:
         return None
-    options = list(reversed(typed))
+    options = list(reversed(typed))  # from the end, because an option before a word may have the same value
     for word in words:
         options.remove(word)
     return ConfigurationError(
@@ -75,13 +70,33 @@ def mistaken_words(words: Sequence[str], typed: Sequence[str]) -> ConfigurationE
     )
 
 
+def _meant_words(first: str, second: str, *rest: str) -> list[str]:
+    """The command and arguments that these words probably stand for; empty if there is no good guess."""
+    meant = probable_command(first)
+    if first == "help":  # help recovery
+        topic = probable_command(second).partition(" ")[0]
+        return [topic, "--help"] if topic in COMMANDS else ["--help"]
+    if second in COMMANDS:  # shop backup copy.db; get nodes
+        arguments = list(rest)
+        kinds = [one.type.name for one in COMMANDS[second].load().positional]
+        if not meant and first != "get" and "DATABASE" in kinds:
+            arguments.insert(kinds.index("DATABASE"), first)
+        return [second, *arguments]
+    if second.endswith(".sql") or os.path.isfile(second):  # shop migration.sql
+        return [first, *(word for file in (second, *rest) for word in ("--read", file))]
+    if meant not in COMMANDS:
+        return []
+    if COMMANDS[meant].load().positional:  # cordon 2
+        return [meant, second, *rest]
+    return [meant]  # member list
+
+
 def _how_to_complete(shell: str) -> str:
     if shell not in ("bash", "zsh", "fish"):
         return "Tab works in bash, zsh and fish. For the line that sets it up, type: dqshell completion bash"
     command = f"_DQSHELL_COMPLETE={shell}_source dqshell"
-    return "Put this into your shell's start file: " + (
-        f"{command} | source" if shell == "fish" else f'eval "$({command})"'
-    )
+    line = f"{command} | source" if shell == "fish" else f'eval "$({command})"'
+    return f"Put this into your shell's start file: {line}"
 
 
 def mistaken_database(word: str, known: Sequence[str] = ()) -> ConfigurationError | None:
@@ -94,15 +109,22 @@ def mistaken_database(word: str, known: Sequence[str] = ()) -> ConfigurationErro
     if is_address(word):
         advice = f"Type: {shell_command('dqshell', '-s', word, 'DATABASE')}"
         return ConfigurationError(f"{word!r} is a server, not a database", advice=advice)
-    others = [name for name in known if name.rstrip(_DIGITS) != word.rstrip(_DIGITS)]  # shop2 is no mistake for shop
-    near = get_close_matches(word, others, 1, 0.8) or [one for one in others if _letters(one) == _letters(word)]
-    if meant := probable_command(word) or next(iter(near), ""):
+    if meant := probable_command(word) or _probable_database(word, known):
         create = shell_command("dqshell", "sql", "--", word)
         return ConfigurationError(
             f"{word!r} is neither a command nor a database",
             advice=f"Did you mean {meant}? For a new database of that name: {create}",
         )
     return None
+
+
+def _probable_database(word: str, known: Sequence[str]) -> str:
+    """The known database of which this word is probably a misspelling, or ""."""
+    others = [name for name in known if name.rstrip(_DIGITS) != word.rstrip(_DIGITS)]  # shop2 is no mistake for shop
+    if not others:
+        return ""
+    same_letters = (name for name in others if _letters(name) == _letters(word))
+    return _closest(word, others, 0.8) or next(same_letters, "")
 
 
 def _letters(name: str) -> list[str]:
@@ -112,15 +134,21 @@ def _letters(name: str) -> list[str]:
 
 def unknown_at_prompt(word: str, commands: Collection[str]) -> InterfaceError:
     """The error for input that begins with this word, and is neither a command nor SQL."""
+    advice = _advice_at_prompt(word, commands)
+    if word[0].isalpha() or word[0] in "/:":
+        return InterfaceError(f"unknown command {word!r}", advice=advice)
+    return InterfaceError(f"no SQL begins with {word!r}", advice=advice)
+
+
+def _advice_at_prompt(word: str, commands: Collection[str]) -> str:
     name = word.lower()
-    probable = name if name in commands else _COMMANDS.get(name, "")
     if name in _HINTS:
-        advice = _HINTS[name]
-    elif probable not in commands and (verbs := get_close_matches(word.upper(), sorted(VERBS), 1, 0.75)):
-        advice = f"Did you mean {verbs[0]}?"
-    elif near := [probable] if probable in commands else get_close_matches(name, commands, 1, 0.75):
-        advice = f"Did you mean .{near[0]}? .help lists all commands."
-    else:
-        advice = "Commands begin with a dot, and .help lists them. SQL ends with a semicolon."
-    is_word = word[0].isalpha() or word[0] in "/:"
-    return InterfaceError(f"unknown command {word!r}" if is_word else f"no SQL begins with {word!r}", advice=advice)
+        return _HINTS[name]
+    command = name if name in commands else _COMMANDS.get(name, "")
+    if command not in commands:
+        if verb := _closest(word.upper(), sorted(VERBS)):
+            return f"Did you mean {verb}?"
+        command = _closest(name, commands)
+    if command:
+        return f"Did you mean .{command}? .help lists all commands."
+    return "Commands begin with a dot, and .help lists them. SQL ends with a semicolon."

@@ -21,8 +21,11 @@ def split_words(line: str, command: str) -> list[str]:
         word = re.match(_WORD, line[position:], re.DOTALL)
         if word is None:
             raise InterfaceError(f".{command}: a quote is not closed")
-        single, double, plain = word.groups()
-        words.append(re.sub(_ESCAPE, _unescaped, double or plain or "", flags=re.DOTALL) if single is None else single)
+        single_quoted, double_quoted, plain = word.groups()
+        if single_quoted is not None:
+            words.append(single_quoted)
+        else:
+            words.append(re.sub(_ESCAPE, _unescaped, double_quoted or plain or "", flags=re.DOTALL))
         position += word.end()
     return words
 
