@@ -1,4 +1,4 @@
-"""Split a dot-command, or the value of -f, into words."""
+"""Split a dot-command, or the value of -f, into words; and write such words."""
 
 from __future__ import annotations
 
@@ -42,3 +42,7 @@ def quoted(word: str) -> str:
     if "'" not in word and "\n" not in word:
         return f"'{word}'"
     return '"' + re.sub(r'[\\"]', r"\\\g<0>", word).replace("\n", r"\n") + '"'
+
+
+def on_or_off(flag: bool) -> str:
+    return "on" if flag else "off"

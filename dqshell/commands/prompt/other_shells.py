@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 
 from ...errors import InterfaceError
 from ...render.literals import identifier
 from ...sql.schema import COLUMNS, Description, relations
 from ...sqltext.patterns import CLOSED_STRING
-from ...sqltext.quoting import text_literal
+from ...sqltext.quoting import text_literal, unquoted
+from ...sqltext.tokens import read_tokens
 from ...system.shell_command import shell_command
 from ..framework.dot_command import Shell
-from ..framework.words import quoted
+from ..framework.words import on_or_off, quoted
+from .queries import last_statement
 
 _COLUMNS = """SELECT name AS "column", type, CASE WHEN "notnull" THEN 'not null' END AS nullable,
     dflt_value AS "default", CASE WHEN pk THEN 'primary key' END AS key FROM pragma_table_info({table})"""
@@ -27,11 +30,22 @@ _NAMES = dict(
 )
 # The arguments of \copy. Other options do not match, because ignoring them would change the data.
 _COPY = rf"""(?isx)
-    (\(.*\) | (?![\w.]+\()\S+) \s+ (from|to) \s+ ({CLOSED_STRING} | \S+)
-    (?: [\s(),]+ (?: with | format | text | encoding\s+'?utf-?8'? | (csv)
-                   | header\s+(?:false|off|0) | (header)(?:\s+(?:true|on|1))?
-                   | delimiter\s+(?:as\s+)?e?'(.|\\t)' | quote\s+'"' )
+    (?P<source> \(.*\) | (?![\w.]+\()\S+ ) \s+ (?P<direction>from|to) \s+ (?P<file> {CLOSED_STRING} | \S+ )
+    (?: [\s(),]+ (?: with | format | text | encoding\s+'?utf-?8'? | (?P<csv>csv)
+                   | header\s+(?:false|off|0) | (?P<header>header)(?:\s+(?:true|on|1))?
+                   | delimiter\s+(?:as\s+)?e?'(?P<delimiter>.|\\t)' | quote\s+'"' )
     )* [\s)]*"""
+
+# MySQL's phrases, and our commands for them. NAME stands for any last word.
+_PHRASES = {
+    **dict.fromkeys(("show tables", "show full tables"), ".tables"),
+    **dict.fromkeys(("show tables like NAME", "show full tables like NAME"), ".tables"),
+    **dict.fromkeys(("show databases", "show schemas"), ".databases"),
+    "show create table NAME": ".schema",
+    **dict.fromkeys((f"show {word} from NAME" for word in ("index", "indexes", "indices", "keys")), ".indexes"),
+    "use NAME": ".use",
+    **dict.fromkeys(("desc NAME", "describe NAME", "show columns from NAME", "show full columns from NAME"), "\\d"),
+}
 
 
 def command_for(text: str) -> str:
@@ -53,43 +67,52 @@ def from_psql(shell: Shell, line: str) -> str:
     """
     name, _, rest = line.strip().removeprefix("\\").partition(" ")
     rest = rest.strip().rstrip(";").strip()
-    name = name.rstrip(";+S") or name
-    if name == "d" and rest:
-        return _describe(shell, _relation(rest))
-    if name == "dv":
-        pattern = text_literal(_relation(rest or "*").replace("*", "%"))
-        return f"SELECT name FROM sqlite_schema WHERE type = 'view' AND name LIKE {pattern} ORDER BY 1;"
+    name = name.rstrip(";+S") or name  # + and S ask psql for more details, and for its own tables
+    if name in _TRANSLATORS:
+        return _TRANSLATORS[name](shell, rest)
     if name in ("dt", "di", "l") and rest:
-        rest = quoted(_relation(rest).replace("*", "%"))
-    if name in ("d", "dp", "z"):
-        return ".tables"
-    if name in ("x", "gx", "g", "watch"):
-        return _again(shell, name, rest)
-    if name == "timing":
-        timer = rest or ("off" if shell.options.timer else "on")
-        _tell(shell, f"timing is {timer}")
-        return f".timer {timer}"
-    if name == "pset" and (found := re.fullmatch(r"(null|format)\s+(\S+)", rest)):
-        value = {"aligned": "table", "unaligned": "list"}.get(found[2], found[2])
-        return f"{'.nullvalue' if found[1] == 'null' else '.mode'} {value}"
+        rest = quoted(_like_pattern(rest))
     if name in ("set", "pset") and rest:
-        raise InterfaceError(f"\\{name} {rest} is unknown here", advice=".set and .show list the settings.")
-    if name == "copy":
-        return _copy(shell, rest)
+        return _setting(name, rest)
     if name in _NAMES:
         return f".{_NAMES[name]} {rest}".rstrip()
     raise InterfaceError(f"\\{name} is unknown here", advice="Commands begin with a dot; .help lists them.")
 
 
+def _setting(name: str, rest: str) -> str:
+    r"""Translate \set or \pset with arguments. Only two settings of psql have a counterpart here."""
+    match [name, *rest.split()]:
+        case ["pset", "null", text]:
+            return f".nullvalue {text}"
+        case ["pset", "format", mode]:
+            ours = {"aligned": "table", "unaligned": "list"}.get(mode, mode)
+            return f".mode {ours}"
+    raise InterfaceError(f"\\{name} {rest} is unknown here", advice=".set and .show list the settings.")
+
+
 def _relation(text: str) -> str:
     """The name or pattern in `orders`, `public.ord*` or `main."my orders"`."""
-    found = re.fullmatch(r'(?:\w+\.)?(?:"((?:[^"]|"")+)"|(.+))', text)
-    return (found[2] or found[1].replace('""', '"')) if found else text
+    found = re.fullmatch(r'(?:\w+\.)?(?:(?P<quoted>"(?:[^"]|"")+")|(?P<plain>.+))', text)
+    if found is None:
+        return text
+    return found["plain"] or unquoted(found["quoted"])
 
 
-def _describe(shell: Shell, pattern: str) -> str:
+def _like_pattern(text: str) -> str:
+    """A pattern of psql as one for LIKE."""
+    return _relation(text).replace("*", "%")
+
+
+def _views(_: Shell, rest: str) -> str:
+    pattern = text_literal(_like_pattern(rest or "*"))
+    return f"SELECT name FROM sqlite_schema WHERE type = 'view' AND name LIKE {pattern} ORDER BY 1;"
+
+
+def _describe(shell: Shell, rest: str) -> str:
     """Show people what psql shows them. Programs get the columns and the names of the indexes, as lines to run."""
-    found = relations(shell.session, pattern)
+    if not rest:
+        return ".tables"
+    found = relations(shell.session, _relation(rest))
     console = shell.console
     if not console.is_for_a_person:
         return "\n".join(f"{_columns_of(one.name)}\n.indexes {quoted(one.name)}" for one in found)
@@ -111,67 +134,120 @@ def _tell(shell: Shell, message: str) -> None:
         shell.console.notice(message)
 
 
-def _again(shell: Shell, name: str, rest: str) -> str:
-    """Translate commands about the last statement, or about the form of results."""
-    if name == "x":
-        is_on = {"on": True, "off": False, "auto": False}.get(rest, shell.console.settings.mode != "vertical")
-        _tell(shell, f"expanded display is {'on' if is_on else 'off'}")
-        return f".mode {'vertical' if is_on else 'auto' if shell.console.on_terminal else 'list'}"
-    last = shell.recent.last(1, shell.session.transaction)
-    if not last:
+def _timing(shell: Shell, rest: str) -> str:
+    """Without an argument, it toggles."""
+    timer = rest or on_or_off(not shell.options.timer)
+    _tell(shell, f"timing is {timer}")
+    return f".timer {timer}"
+
+
+def _expanded_display(shell: Shell, rest: str) -> str:
+    """Without an argument, it toggles."""
+    is_on = {"on": True, "off": False, "auto": False}.get(rest, shell.console.settings.mode != "vertical")
+    _tell(shell, f"expanded display is {on_or_off(is_on)}")
+    if is_on:
+        return ".mode vertical"
+    return ".mode auto" if shell.console.on_terminal else ".mode list"
+
+
+def _last_sql(shell: Shell) -> str:
+    sql = last_statement(shell)
+    if not sql:
         raise InterfaceError("there is no last statement")
-    sql = last[0].statement.sql
-    if name == "watch":
-        return f".watch {rest or 2} {' '.join(sql.split())}"
-    return f"{sql};" if name == "g" else f".mode vertical\n{sql};"
+    return sql
+
+
+def _watch(shell: Shell, seconds: str) -> str:
+    # A dot-command has one line. Joining the statement's lines would change its comments and texts, so run it here.
+    shell.commands["watch"].run(shell, [seconds or "2", _last_sql(shell)])
+    return ""
 
 
 def _copy(shell: Shell, rest: str) -> str:
     r"""\copy TABLE|(QUERY) from|to FILE [csv [delimiter 'CHAR']] [header]."""
-    from ...files.importing.table import TargetTable
-
-    found = re.fullmatch(_COPY, rest)
-    if found is None or not (found[4] or found[6] in (None, "\t", "\\t")):  # only csv has another delimiter
+    copy = re.fullmatch(_COPY, rest)
+    if copy is None or not (copy["csv"] or copy["delimiter"] in (None, "\t", "\\t")):  # only csv has another delimiter
         raise InterfaceError(
             r"usage: \copy TABLE from|to FILE [csv [delimiter 'CHAR']] [header]",
             advice="dqshell import and dqshell export have more options.",
         )
-    what, direction, file, is_csv, has_header, delimiter = found.groups()
-    delimiter = "\t" if delimiter == "\\t" else delimiter
-    mode = f".mode csv\n.separator {quoted(delimiter or ',')}\n.nullvalue ''\n" if is_csv else ".mode tsv\n"
-    if file[0] == "'":
-        file = file[1:-1].replace("''", "'")
-    path = quoted(file)
-    if direction.lower() == "from":
-        if not is_csv:
-            raise InterfaceError(
-                "only csv can be copied from here",
-                advice=shell_command("dqshell", "import", "--table", what, "--", shell.session.database, file),
-            )
-        table = _relation(what)
-        skips = has_header and TargetTable(shell.session, table).columns() is not None  # a new one takes its names
-        return f"{mode}.import {'' if delimiter else '--csv '}{'--skip 1 ' if skips else ''}{path} {quoted(table)}"
-    sql = f"SELECT * FROM {what}" if what[0] != "(" else what[1:-1]
-    return f"{mode}.headers {'on' if has_header else 'off'}\n.once {path}\n{sql};"
+    file = copy["file"]
+    if file.startswith("'"):
+        file = unquoted(file)
+    if copy["csv"]:
+        delimiter = (copy["delimiter"] or ",").replace("\\t", "\t")
+        lines = [".mode csv", f".separator {quoted(delimiter)}", ".nullvalue ''"]
+    else:
+        lines = [".mode tsv"]
+    if copy["direction"].lower() == "from":
+        lines.append(_copy_from(shell, copy, file))
+    else:
+        source = copy["source"]
+        sql = source[1:-1] if source.startswith("(") else f"SELECT * FROM {source}"
+        lines += [f".headers {on_or_off(bool(copy['header']))}", f".once {quoted(file)}", f"{sql};"]
+    return "\n".join(lines)
+
+
+def _copy_from(shell: Shell, copy: re.Match[str], file: str) -> str:
+    """The line that imports the file."""
+    from ...files.importing.table import TargetTable
+
+    if not copy["csv"]:
+        raise InterfaceError(
+            "only csv can be copied from here",
+            advice=shell_command("dqshell", "import", "--table", copy["source"], "--", shell.session.database, file),
+        )
+    table = _relation(copy["source"])
+    words = [".import"]
+    if not copy["delimiter"]:  # --csv would override the separator
+        words.append("--csv")
+    if copy["header"] and TargetTable(shell.session, table).columns() is not None:  # a new table takes its names
+        words += ["--skip", "1"]
+    return " ".join([*words, quoted(file), quoted(table)])
+
+
+# psql's commands that need more than another name. Each function gets the rest of the line.
+_TRANSLATORS: dict[str, Callable[[Shell, str], str]] = {
+    "copy": _copy,
+    "d": _describe,
+    "dp": lambda shell, rest: ".tables",
+    "dv": _views,
+    "g": lambda shell, rest: f"{_last_sql(shell)};",
+    "gx": lambda shell, rest: f".mode vertical\n{_last_sql(shell)};",
+    "timing": _timing,
+    "watch": _watch,
+    "x": _expanded_display,
+    "z": lambda shell, rest: ".tables",
+}
 
 
 def from_mysql(shell: Shell, sql: str) -> str:
     """Translate a MySQL phrase that is not valid in SQLite; "" if it is unknown."""
-    words = " ".join(sql.split()).rstrip("; ")
-    for pattern, line in (
-        (r"show (?:full )?tables(?: like '(.*)')?", ".tables {0}"),
-        (r"show (?:databases|schemas)", ".databases"),
-        (r"show create table (\S+)", ".schema {0}"),
-        (r"show (?:index|indexes|indices|keys) (?:from|in) (\S+)", ".indexes {0}"),
-        (r"use (\S+)", ".use {0}"),
-        (r"(?:desc|describe|show (?:full )?columns (?:from|in)) (\S+)", ""),
-    ):
-        if found := re.fullmatch(pattern, words, re.IGNORECASE):
-            name = ((found.groups() or ("",))[0] or "").strip("`\"'")
-            if line:
-                return line.format(quoted(name) if name else "").rstrip()
-            return f"\\d {identifier(name)}" if shell.console.is_for_a_person else _columns_of(name)
-    return ""
+    words = _words(sql)
+    keywords = ["from" if word.lower() == "in" else word.lower() for word in words]  # MySQL allows either
+    if command := _PHRASES.get(" ".join(keywords)):
+        return command
+    command = _PHRASES.get(" ".join([*keywords[:-1], "NAME"]))
+    if command is None:
+        return ""
+    name = unquoted(words[-1])
+    if command == "\\d":
+        return f"\\d {identifier(name)}" if shell.console.is_for_a_person else _columns_of(name)
+    return f"{command} {quoted(name)}" if name else command
+
+
+def _words(sql: str) -> list[str]:
+    """The parts of a statement between blanks and comments. A database's name, like shop-1.db, is several tokens."""
+    tokens = read_tokens(sql)
+    while tokens and tokens[-1] == ";":
+        tokens.pop()
+    words: list[str] = []
+    for token in tokens:
+        if words and not token.is_apart:
+            words[-1] += token
+        else:
+            words.append(token)
+    return words
 
 
 def _columns_of(table: str) -> str:

@@ -12,7 +12,7 @@ from ...system.interrupts import look, sleep, wait_for_end
 from ..framework.call import Quit
 from ..framework.dot_command import Shell, dot_command, named, on_off
 from ..framework.help import dot_explanation, dot_overview
-from .session import last_statement
+from .queries import last_statement
 
 _TO_END = 0.25  # seconds for a shell command to end after Ctrl-C
 
@@ -28,9 +28,11 @@ def _help(shell: Shell, name: str | None = None) -> None:
       .help mode
     """
     width = shell.console.environment.width
-    lines = dot_overview(shell.commands, width)
-    if name is not None:
-        lines = dot_explanation(named(shell.commands, name), width)
+    if name is None:
+        lines = dot_overview(shell.commands, width)
+    else:
+        command = named(shell.commands, name)
+        lines = dot_explanation(command, width)
     for line in lines:
         shell.console.line(line)
 
@@ -79,13 +81,15 @@ def _edit(shell: Shell, statement: str = "") -> bool | None:
     import subprocess
     from tempfile import NamedTemporaryFile
 
-    last = last_statement(shell)
-    text = statement or (f"{last};\n" if last else "")
+    text = statement
+    if not text and (last := last_statement(shell)):
+        text = f"{last};\n"
     variables = shell.console.environment.variables
     editor = variables.get("VISUAL") or variables.get("EDITOR") or "vi"
     with NamedTemporaryFile("w", suffix=".sql", encoding="utf-8", errors="surrogateescape") as file:
         file.write(text)
         file.flush()
+        # The variable may have options, so a shell reads it. An editor may replace the file, so it is opened again.
         code = wait_for_end(subprocess.Popen(["/bin/sh", "-c", f'{editor} "$1"', editor, file.name]))
         with open(file.name, encoding="utf-8", errors="surrogateescape") as changed:
             new = changed.read()

@@ -1,21 +1,26 @@
-"""Find and save named queries: from the configuration, and from `.save`, which writes each to its own editable file."""
+"""Find SQL to run again: the last statement, and named queries.
+
+Those come from the configuration, and from `.save`, which writes each to its own editable file.
+"""
 
 from __future__ import annotations
 
 import os
 import re
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from ...config.settings import Preferences
 from ...errors import InterfaceError, reason_of
 from ...system import directories, small_files
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
+from ..framework.dot_command import Shell
 
 _NAME = re.compile(r"[\w-]+")
+
+
+def last_statement(shell: Shell) -> str:
+    """The SQL of the last statement; "" if there is none."""
+    last = shell.recent.last(1, shell.session.transaction)
+    return last[0].statement.sql if last else ""
 
 
 def directory() -> Path:

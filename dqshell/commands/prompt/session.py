@@ -8,6 +8,7 @@ from time import localtime, strftime
 from ...cluster.target import Target
 from ...config import servers
 from ...config.schema import CLUSTER, SHELL, Setting
+from ...driver import Session
 from ...errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted
 from ...output.report import shortened
 from ...sql.parameters import argument
@@ -17,6 +18,7 @@ from ...wording import counted
 from ..framework.call import run_at_prompt
 from ..framework.dot_command import Shell, check_free, dot_command
 from ..framework.options import choose
+from ..framework.words import on_or_off
 from . import queries
 
 _command = partial(dot_command, "Session")
@@ -31,10 +33,10 @@ def _show(shell: Shell) -> None:
         "node": session.node or "not connected",
         "servers": ", ".join(session.addresses),
         "transaction": session.transaction.state.value,
-        "read-only": _on_off(session.readonly),
-        "exactly-once": _on_off(session.exactly_once),
-        "bail": _on_off(not shell.options.keeps_going),
-        "headers": _on_off(settings.headers),
+        "read-only": on_or_off(session.readonly),
+        "exactly-once": on_or_off(session.exactly_once),
+        "bail": on_or_off(not shell.options.keeps_going),
+        "headers": on_or_off(settings.headers),
         "mode": str(settings.mode),
         "nullvalue": _quoted(settings.nullvalue),
         "separator": f"{_quoted(settings.separator)} {_quoted(settings.row_separator)}",
@@ -42,10 +44,6 @@ def _show(shell: Shell) -> None:
     }
     for name, value in facts.items():
         shell.console.line(f"{name:>12}: {value}")
-
-
-def _on_off(flag: bool) -> str:
-    return "on" if flag else "off"
 
 
 def _quoted(text: str) -> str:
@@ -70,7 +68,9 @@ def _last(shell: Shell, number: str = "10") -> None:
     if not number.isdecimal():
         raise InterfaceError(f"{number!r}: expected a number")
     console = shell.console
-    width = max(console.environment.width - 70, 20) if console.is_for_a_person else 100
+    width = 100  # of the statement
+    if console.is_for_a_person:
+        width = max(console.environment.width - 70, 20)  # leave room for the other columns
     rows = [
         (
             strftime("%H:%M:%S", localtime(done.began)),
@@ -123,19 +123,29 @@ def _connect(shell: Shell, where: str | None = None, database: str | None = None
     """
     if where is not None:
         check_free(shell)
-        given = servers.read_dsn(where, ".connect") if where.startswith(servers.SCHEME) else {"servers": where}
-        if others := given.keys() - {"servers", "database"}:
-            raise InterfaceError(
-                f".connect uses this cluster's settings, which {', '.join(sorted(others))} might change",
-                advice="Start another dqshell with -s instead.",
-            )
-        database = str(given.get("database", shell.session.database)) if database is None else database
-        session = shell.session.elsewhere(database, servers.read(str(given["servers"])).addresses)
+        session = _session_at(shell, where, database)
         if not shell.reads_script:  # if a failure went unnoticed, the following statements would go to the old cluster
             session.connect()
         shell.use(session)
-        shell.console.cluster, shell.console.prompt_color = "", "none"  # belong to the old cluster
+        # The name and the colour in the prompt belong to the old cluster.
+        shell.console.cluster = ""
+        shell.console.prompt_color = "none"
     shell.session.connect()
+
+
+def _session_at(shell: Shell, where: str, database: str | None) -> Session:
+    """A session like the present one on other servers, which may be a DSN. It is not connected yet."""
+    given: dict[str, Setting] = {"servers": where}
+    if where.startswith(servers.SCHEME):
+        given = servers.read_dsn(where, ".connect")
+    if others := given.keys() - {"servers", "database"}:
+        raise InterfaceError(
+            f".connect uses this cluster's settings, which {', '.join(sorted(others))} might change",
+            advice="Start another dqshell with -s instead.",
+        )
+    if database is None:
+        database = str(given.get("database", shell.session.database))
+    return shell.session.elsewhere(database, servers.read(str(given["servers"])).addresses)
 
 
 @_command("timeout MS", offline=True, sets=True)
@@ -184,7 +194,7 @@ def _set(shell: Shell, name: str | None = None, value: str | None = None) -> Non
     if name is None or value is None:
         for known, present in sorted(settings.items()):
             if name in (None, known):
-                shown = _on_off(present) if isinstance(present, bool) else present or ""
+                shown = on_or_off(present) if isinstance(present, bool) else present or ""
                 shell.console.line(f"{known:>12}: {shown}")
     elif name not in SHELL:
         _set_for_session(shell, name, value)
@@ -216,16 +226,10 @@ def _save(shell: Shell, name: str, statement: str = "") -> None:
       .save busy
       .save old SELECT * FROM jobs WHERE started < ?1
     """
-    sql = statement or last_statement(shell)
+    sql = statement or queries.last_statement(shell)
     if not sql:
         raise InterfaceError("there is no last statement to save")
     shell.console.notice(f"saved in {queries.save(name, sql)}")
-
-
-def last_statement(shell: Shell) -> str:
-    """The SQL of the last statement; "" if there is none."""
-    last = shell.recent.last(1, shell.session.transaction)
-    return last[0].statement.sql if last else ""
 
 
 @_command("run [QUERY] [ARGUMENT...]")
@@ -244,10 +248,11 @@ def _run(shell: Shell, query: str | None = None, *arguments: str) -> bool | None
             shell.console.line(f"{name:<16}  {' '.join(queries.find(name, shell.console.preferences).split())}")
         return None
     sql = queries.find(query, shell.console.preferences)
-    expected, given = len(parameter_names(sql)), len(arguments)
-    if expected != given and (given or not shell.parameters):
-        raise InterfaceError(f"{query} needs {counted(expected, 'argument')}, but got {given}")
-    if not given:
+    expected = len(parameter_names(sql))
+    uses_stored_values = not arguments and bool(shell.parameters)  # those of .parameter and --param
+    if len(arguments) != expected and not uses_stored_values:
+        raise InterfaceError(f"{query} needs {counted(expected, 'argument')}, but got {len(arguments)}")
+    if not arguments:
         return shell.run(sql)
     values = [None if text.upper() == "NULL" else argument(text) for text in arguments]
     shell.execute(sql, values)
@@ -279,6 +284,7 @@ def _watch(shell: Shell, seconds: str, sql: str) -> None:
                 shell.interrupted = True
                 return
             except Error as error:
+                # Only these two say that the statement was not applied, and that the next try may succeed.
                 if error.exit_code not in (ExitCode.NO_LEADER, ExitCode.NOT_APPLIED):
                     raise
                 shell.console.error(error)
