@@ -87,7 +87,7 @@ def test_a_backup_with_the_table_of_sessions(tmp_path: Path) -> None:
 
 def test_the_configuration() -> None:
     found = config_file.read(str(RELEASED / "config.toml"))
-    assert found.told() == []
+    assert found.messages() == []
     assert found.queries == {"big": "SELECT * FROM u WHERE id > ?1"}
 
 

@@ -51,15 +51,16 @@ class ConfigFile:
         if not self.problems:
             return
         raise ConfigurationError(
-            self.told()[0],
+            self.messages()[0],
             advice="An empty DQSHELL_CONFIG ignores the file; 'dqshell config check' shows all mistakes.",
         )
 
-    def told(self) -> list[str]:
+    def messages(self) -> list[str]:
         """All problems, in the order of their lines."""
-        found = [
-            (place if isinstance(place, int) else self._lines.get(place, 1), text) for text, place in self.problems
-        ]
+        found = []
+        for text, place in self.problems:
+            line = place if isinstance(place, int) else self._lines.get(place, 1)
+            found.append((line, text))
         return [f"{self.path}, line {line}: {text}" for line, text in sorted(found)]
 
     @cached_property
@@ -72,7 +73,8 @@ class ConfigFile:
         except tomllib.TOMLDecodeError as error:
             what, _, where = str(error).partition(" (at ")
             at = re.match(r"line (\d+)", where)
-            yield what[:1].lower() + what[1:], int(at[1]) if at else self._text.count("\n") + 1
+            line = int(at[1]) if at else self._text.count("\n") + 1  # otherwise it is "at end of document"
+            yield what[:1].lower() + what[1:], line
             return
         except RecursionError:
             yield "too deeply nested", 1
@@ -117,12 +119,18 @@ def read(path: str) -> ConfigFile:
 
 
 def lines(text: str) -> dict[tuple[str, ...], int]:
-    """The line, counted from 1, of everything that a valid TOML document names."""
+    """The line, counted from 1, of everything that a valid TOML document names.
+
+    tomllib tells no positions. So each header and setting is parsed by itself, which gives its names.
+    """
     found: dict[tuple[str, ...], int] = {}
     table: tuple[str, ...] = ()
     for number, piece in _pieces(text):
         look()  # a file may have very many lines
-        paths = list(_paths(tomllib.loads(piece), () if (is_header := piece.lstrip().startswith("[")) else table))
+        is_header = piece.lstrip().startswith("[")
+        if is_header:
+            table = ()
+        paths = list(_paths(tomllib.loads(piece), table))
         for path in paths:
             found.setdefault(path, number)
         if is_header:
@@ -134,8 +142,11 @@ def _pieces(text: str) -> Iterator[tuple[int, str]]:
     """The headers and settings of a valid TOML document, each with its first line. One may span several lines."""
     begin, line, depth = 0, 1, 0
     for mark in re.finditer(_MARK, text):
-        depth += (mark[0] in ("[", "{")) - (mark[0] in ("]", "}"))
-        if mark[0] == "\n" and not depth:
+        if mark[0] in ("[", "{"):
+            depth += 1
+        elif mark[0] in ("]", "}"):
+            depth -= 1
+        elif mark[0] == "\n" and not depth:
             piece = text[begin : mark.end()]
             yield line, piece
             begin = mark.end()
@@ -164,15 +175,18 @@ def _take_table(
 
 
 def _unknown(what: str, name: str, known: Mapping[str, object] | tuple[str, ...]) -> str:
-    close = get_close_matches(name, list(known), 1)
-    return f"unknown {what} {name!r}" + (
-        f": did you mean {close[0]}?" if close else f" (there are: {', '.join(known)})"
-    )
+    if close := get_close_matches(name, list(known), 1):
+        return f"unknown {what} {name!r}: did you mean {close[0]}?"
+    return f"unknown {what} {name!r} (there are: {', '.join(known)})"
 
 
 def _shown(value: object) -> str:
     """A value for a message. Long or structured values are shown only by their type."""
-    if isinstance(value, (dict, list)):
-        return "a section" if isinstance(value, dict) else "a list"
-    text = str(value).lower() if isinstance(value, bool) else repr(value)
+    if isinstance(value, dict):
+        return "a section"
+    if isinstance(value, list):
+        return "a list"
+    if isinstance(value, bool):
+        return str(value).lower()  # as TOML writes it
+    text = repr(value)
     return text if len(text) <= 40 else f"{text[:37]}..."

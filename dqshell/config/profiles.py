@@ -64,9 +64,10 @@ class _Sandbox:
             sandbox = record.read(record.default_directory())
         except SandboxError as error:
             raise Absent(error.message) from None
-        servers, transport = ",".join(sandbox.addresses), "tls" if sandbox.tls else "tcp"
-        found = {**self.static, "create": True, "servers": servers, "transport": transport}
-        return {**found, "cert": sandbox.cert, "key": sandbox.key} if sandbox.tls else found
+        found = {**self.static, "create": True, "servers": ",".join(sandbox.addresses), "transport": "tcp"}
+        if sandbox.tls:
+            found |= {"transport": "tls", "cert": sandbox.cert, "key": sandbox.key}
+        return found
 
     def data_directories(self, variables: Mapping[str, str]) -> list[str]:
         self.find(variables)

@@ -87,8 +87,10 @@ def default_directory() -> str:
 
 def sandbox_command(name: str, directory: str) -> str:
     """A command for the sandbox in this directory, to show to the user."""
-    is_usual = directory == os.path.realpath(default_directory())
-    return shell_command("dqshell", "sandbox", name, *(() if is_usual else ("--dir", directory)))
+    words = ["dqshell", "sandbox", name]
+    if directory != os.path.realpath(default_directory()):
+        words += ["--dir", directory]
+    return shell_command(*words)
 
 
 def read(directory: str | Path) -> SandboxRecord:

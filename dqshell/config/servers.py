@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from difflib import get_close_matches
 from typing import Any
 
 from ..errors import ConfigurationError, reason_of
@@ -11,6 +10,9 @@ from ..system import small_files
 from .schema import CLUSTER, Setting
 
 SCHEME = "dqlite://"
+
+# A DSN has other places for the servers and the database.
+_PARAMETERS = {name: key for name, key in CLUSTER.items() if name not in ("servers", "database")}
 
 
 class GivenServers:
@@ -35,15 +37,19 @@ def read(text: str) -> GivenServers:
             advice="Use -s host:port[,host:port...] or -s file:///path/cluster.yaml, or set DQSHELL_SERVERS. "
             "'dqshell sandbox' starts a cluster to play with.",
         )
-    for address in found:
-        if address.startswith("unix:") or not (";" in address or "|" in address or address.split() != [address]):
-            continue
+    if any(map(_has_other_separator, found)):
         meant = text.replace(";", " ").replace("|", " ").replace(",", " ").split()
         if all(one.rpartition(":")[2].isdecimal() for one in meant):  # otherwise it may be anything, such as a key
             raise ConfigurationError(
                 f"only commas separate servers, not as in {text!r}", advice=f"Did you mean {','.join(meant)}?"
             )
     return GivenServers(found)
+
+
+def _has_other_separator(address: str) -> bool:
+    if address.startswith("unix:"):  # a path may contain anything
+        return False
+    return ";" in address or "|" in address or len(address.split()) > 1
 
 
 def _stored(path: str) -> GivenServers:
@@ -68,7 +74,7 @@ def _entries(path: str) -> list[dict[str, Any]]:
 
     The info.yaml beside it is a single mapping, for its own node.
     """
-    import yaml
+    import yaml  # slow to import
 
     try:
         entries = yaml.safe_load(small_files.read(path, small_files.YAML))
@@ -110,13 +116,21 @@ def read_dsn(text: str, origin: str) -> dict[str, Setting]:
         raise ConfigurationError(f"{origin}: {database!r} is not a database; write a slash in its name as %2F")
     if database:
         found["database"] = unquote(database)
-    for pair in query.split("&") if query else []:
+    if query:
+        found |= _read_parameters(query, origin)
+    return found
+
+
+def _read_parameters(query: str, origin: str) -> dict[str, Setting]:
+    """The settings after the question mark of a DSN. A name without a value switches a flag on."""
+    from urllib.parse import unquote
+
+    found: dict[str, Setting] = {}
+    for pair in query.split("&"):
         name, equals, value = pair.partition("=")
-        key = CLUSTER.get(unquote(name).replace("-", "_"))
-        if key is None or key.name in ("servers", "database"):
-            close = get_close_matches(name, CLUSTER.keys() - {"servers", "database"}, 1)
-            hint = f"Did you mean {close[0]}?" if close else None
-            raise ConfigurationError(f"{origin}: unknown parameter {name!r}", advice=hint)
+        key = _PARAMETERS.get(unquote(name).replace("-", "_"))
+        if key is None:
+            raise _unknown_parameter(name, origin)
         if key.name == "via" and "via" in found:  # repeatable, like the option
             value = f"{found.pop('via')},{value}"
         if key.name in found:
@@ -127,3 +141,11 @@ def read_dsn(text: str, origin: str) -> dict[str, Setting]:
             given = "" if key.kind.is_path else f", not {unquote(value)!r}"  # the value may be a private key
             raise ConfigurationError(f"{origin}: {name}: expected {error}{given}") from None
     return found
+
+
+def _unknown_parameter(name: str, origin: str) -> ConfigurationError:
+    from difflib import get_close_matches  # only a mistake needs it
+
+    close = get_close_matches(name, _PARAMETERS, 1)
+    hint = f"Did you mean {close[0]}?" if close else None
+    return ConfigurationError(f"{origin}: unknown parameter {name!r}", advice=hint)

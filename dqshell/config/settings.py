@@ -10,7 +10,6 @@ from __future__ import annotations
 import os
 import stat
 from collections.abc import Callable, Mapping, Sequence
-from difflib import get_close_matches
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -38,8 +37,8 @@ class ChosenSettings:
         self.name = name
         self._keys = keys
         self._found: dict[str, tuple[Setting, Callable[[], str]]] = {}  # values, and where they come from
-        self._lasting: set[str] = set()
-        self._trust: set[str] = set()
+        self._lasting: set[str] = set()  # the keys that the file or the profile sets
+        self._trust: set[str] = set()  # the keys of _TRUST in the first source that has any
 
     def add(
         self, values: Mapping[str, Setting], origin: Callable[[str], str], is_lasting: bool = False, base: str = ""
@@ -49,16 +48,21 @@ class ChosenSettings:
         A DSN counts as everything that it sets. All settings about trust come from the first source that has any.
         `is_lasting`: the settings are stored for repeated use, in a file in the directory `base`.
         """
-        places = dict(zip(values, values, strict=True))
+        set_by = {key: key for key in values}  # for each setting, the key whose origin it has
         text = values.get("servers")
         if isinstance(text, str) and text.startswith(servers.SCHEME):
-            found = from_directory(base, servers.read_dsn(text, origin("servers")))
-            places = {**dict.fromkeys(found, "servers"), **places}
-            values = {**found, **{key: values[key] for key in values if key != "servers"}}
-        ignored = _TRUST - self._trust if self._trust else set()
-        self._trust = self._trust or {key for key in _TRUST if values.get(key)}
+            in_dsn = from_directory(base, servers.read_dsn(text, origin("servers")))
+            beside_dsn = {key: value for key, value in values.items() if key != "servers"}
+            set_by = dict.fromkeys(in_dsn, "servers") | set_by
+            values = {**in_dsn, **beside_dsn}
+        ignored: set[str] = set()
+        if self._trust:  # so a --pin, for example, replaces the `ca` of the file, and is not added to it
+            ignored = _TRUST - self._trust
+        else:
+            self._trust = {key for key in _TRUST if values.get(key)}
         for key in values.keys() - ignored:
-            self._found.setdefault(key, (values[key], partial(origin, places[key])))
+            # The origin is worked out only on request, because finding a line in the file parses it again.
+            self._found.setdefault(key, (values[key], partial(origin, set_by[key])))
             if is_lasting and values[key]:
                 self._lasting.add(key)
 
@@ -144,7 +148,9 @@ def named(options: Mapping[str, object], variables: Mapping[str, str]) -> str | 
     """The name of the chosen cluster, if it was chosen by name. Only then is the file needed."""
     if (by_option := options.get("cluster")) is not None:
         return str(by_option)
-    return None if options.get("servers") is not None else variables.get(NAME) or None
+    if options.get("servers") is not None:
+        return None
+    return variables.get(NAME) or None
 
 
 def cluster(
@@ -154,25 +160,10 @@ def cluster(
     profiles: Sequence[Profile] = (),
 ) -> ChosenSettings:
     """The settings for the chosen cluster. `profiles`: the names that need no file. Raises ConfigurationError."""
-    given: dict[str, Setting] = {}
-    exported: dict[str, Setting] = {}
-    for key in CLUSTER.values():
-        value = options.get(key.option)
-        if isinstance(value, tuple):  # of a repeatable option
-            value = ",".join(value) or None
-        if value is not None and value is not False:  # 0 is a valid value
-            given[key.name] = value  # type: ignore[assignment]
-        elif options.get(key.off):
-            given[key.name] = False
-        if text := variables.get(key.variable):
-            try:
-                exported[key.name] = key.kind.parse(text)
-            except ValueError as error:
-                raise ConfigurationError(f"{key.variable}: expected {error}, not {text!r}") from None
-    if not exported.get("read_only"):
-        exported.pop("read_only", None)
-    if options.get("cluster") is not None:
-        exported = {key: exported[key] for key in exported if key == "read_only"}
+    given = _from_options(options)
+    exported = _from_variables(variables)
+    if options.get("cluster") is not None:  # the other variables are about another cluster
+        exported = {key: value for key, value in exported.items() if key == "read_only"}
     chosen = ChosenSettings(CLUSTER, named(options, variables))
     chosen.add(given, lambda key: _option(key, given[key]))
     chosen.add(exported, lambda key: CLUSTER[key].variable)
@@ -182,6 +173,32 @@ def cluster(
         members = ",".join(pair.partition("=")[0] for pair in via.split(","))
         chosen.add({"servers": members}, lambda _: chosen.origin("via"))  # unless there are some
     return chosen
+
+
+def _from_options(options: Mapping[str, object]) -> dict[str, Setting]:
+    given: dict[str, Setting] = {}
+    for key in CLUSTER.values():
+        value = options.get(key.option)
+        if isinstance(value, tuple):  # of a repeatable option
+            value = ",".join(value) or None
+        if value is not None and value is not False:  # 0 is a valid value
+            given[key.name] = value  # type: ignore[assignment]
+        elif options.get(key.off):
+            given[key.name] = False
+    return given
+
+
+def _from_variables(variables: Mapping[str, str]) -> dict[str, Setting]:
+    exported: dict[str, Setting] = {}
+    for key in CLUSTER.values():
+        if text := variables.get(key.variable):
+            try:
+                exported[key.name] = key.kind.parse(text)
+            except ValueError as error:
+                raise ConfigurationError(f"{key.variable}: expected {error}, not {text!r}") from None
+    if not exported.get("read_only"):  # DQSHELL_READONLY=0 must not override the file
+        exported.pop("read_only", None)
+    return exported
 
 
 def _option(key: str, value: Setting) -> str:
@@ -197,30 +214,40 @@ def _add_named(
     profiles: Sequence[Profile],
 ) -> None:
     """Add the settings with this name in the file, and those of the product with this name."""
-    from .profiles import Absent, Denied
-
     clusters = file.clusters if file is not None else {}
     if file is not None and name in clusters:
-        chosen.add(clusters[name], lambda key: file.where("clusters", name, key), True, os.path.dirname(file.path))
+        origin = partial(file.where, "clusters", name)
+        chosen.add(clusters[name], origin, is_lasting=True, base=os.path.dirname(file.path))
     profile = next((profile for profile in profiles if profile.name == name), None)
     if profile is not None:
-        found = profile.static
-        try:
-            found = profile.find(variables)
-        except (Absent, Denied) as error:
-            if chosen["servers"] is None:  # otherwise, the product's cluster need not be on this machine
-                advice = "Try sudo." if isinstance(error, Denied) else error.advice or _SURVEY
-                message = f"{profile.description} is not reached from here: {error}"
-                raise ConfigurationError(message, advice=advice) from None
-        chosen.add(found, lambda _: f"profile {name}", True)
+        found = _of_profile(profile, variables, has_servers=chosen["servers"] is not None)
+        chosen.add(found, lambda _: f"profile {name}", is_lasting=True)
     elif name not in clusters:
-        known = [*sorted(clusters), *(profile.name for profile in profiles)]
-        close = get_close_matches(name, known, 1)
-        advice = f"Did you mean {close[0]}?" if close else f"There are: {', '.join(known)}."
-        raise ConfigurationError(f"there is no cluster {name!r}", advice=advice)
+        raise _no_such_cluster(name, [*sorted(clusters), *(profile.name for profile in profiles)])
 
 
-_SURVEY = "'dqshell profiles' shows what is on this machine."
+def _of_profile(profile: Profile, variables: Mapping[str, str], has_servers: bool) -> dict[str, Setting]:
+    """The settings of a product. `has_servers`: they were given, so its cluster need not be on this machine."""
+    from .profiles import Absent, Denied
+
+    try:
+        return profile.find(variables)
+    except (Absent, Denied) as error:
+        if has_servers:
+            return profile.static
+        if isinstance(error, Denied):
+            advice = "Try sudo."
+        else:
+            advice = error.advice or "'dqshell profiles' shows what is on this machine."
+        raise ConfigurationError(f"{profile.description} is not reached from here: {error}", advice=advice) from None
+
+
+def _no_such_cluster(name: str, known: Sequence[str]) -> ConfigurationError:
+    from difflib import get_close_matches  # only a mistake needs it
+
+    close = get_close_matches(name, known, 1)
+    advice = f"Did you mean {close[0]}?" if close else f"There are: {', '.join(known)}."
+    return ConfigurationError(f"there is no cluster {name!r}", advice=advice)
 
 
 class Preferences(ChosenSettings):

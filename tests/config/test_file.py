@@ -131,17 +131,17 @@ def test_lines_are_known_however_toml_is_written() -> None:
 )
 def test_what_is_wrong_is_said_with_its_line(text: str, problem: str) -> None:
     file = ConfigFile("config.toml", text)
-    assert [one[: len(problem) + 13] for one in file.told()] == [f"config.toml, {problem}"]
+    assert [one[: len(problem) + 13] for one in file.messages()] == [f"config.toml, {problem}"]
     with pytest.raises(ConfigurationError) as caught:
         file.check()
-    assert caught.value.message == file.told()[0]
+    assert caught.value.message == file.messages()[0]
     assert caught.value.exit_code is ExitCode.USAGE
     assert "DQSHELL_CONFIG" in caught.value.advice
 
 
 def test_of_many_problems_the_first_is_told_and_what_shows_the_others() -> None:
     file = ConfigFile("c", "[shell]\nmoed = 1\n[clusters.a]\nwait = ''\ntimeout = ''\n")
-    assert [text.partition(":")[0] for text in file.told()] == ["c, line 2", "c, line 4", "c, line 5"]
+    assert [text.partition(":")[0] for text in file.messages()] == ["c, line 2", "c, line 4", "c, line 5"]
     with pytest.raises(ConfigurationError, match="c, line 2: unknown key 'moed': did you mean mode") as caught:
         file.check()
     assert "'dqshell config check' shows all mistakes" in caught.value.advice
@@ -150,7 +150,7 @@ def test_of_many_problems_the_first_is_told_and_what_shows_the_others() -> None:
 def test_a_file_that_cannot_be_read_is_named_with_its_reason(tmp_path: Path) -> None:
     path = tmp_path / "config.toml"
     path.write_bytes(b"[shell]\n# caf\xe9\n")
-    assert read(str(path)).told() == [f"{path}, line 2: not UTF-8"]
+    assert read(str(path)).messages() == [f"{path}, line 2: not UTF-8"]
     for problem, where in (
         (f"cannot read {tmp_path}: is a directory", tmp_path),
         (f"cannot read {tmp_path}/none: no such file or directory", tmp_path / "none"),
@@ -163,6 +163,6 @@ def test_a_file_that_cannot_be_read_is_named_with_its_reason(tmp_path: Path) -> 
 def test_a_long_text_takes_no_longer_for_each_of_its_lines() -> None:
     text = "[queries]\nq = '''\n" + "SELECT [1]\n" * 50_000 + "'''\nx = 7\n"
     begun = monotonic()
-    [problem] = ConfigFile("f", text).told()
+    [problem] = ConfigFile("f", text).messages()
     assert problem.startswith("f, line 50004: query 'x'")
     assert monotonic() - begun < AT_ONCE

@@ -60,7 +60,8 @@ def errors(call: Call, code: str | None = None) -> None:
         console.line("Codes of server failures (`dqshell errors CODE` explains one):")
         for number in known_codes():
             first = next(iter(meanings_of(number)))
-            console.line(f"  {number:>5}  {name_of(number)}: {(getdoc(first) or '').partition(chr(10))[0]}")
+            summary = (getdoc(first) or "").partition("\n")[0]
+            console.line(f"  {number:>5}  {name_of(number)}: {summary}")
         return
     if not code.isdecimal():
         raise InterfaceError(f"{code!r} is not a code", advice="Codes are numbers; `dqshell errors` lists them.")
@@ -76,7 +77,10 @@ def _explained(code: int) -> Iterator[str]:
     if not name_of(code):
         return
     for kind, condition in meanings_of(code).items():
-        lines = [f"code {code} from a server ({name_of(code)})" + (f", {condition}:" if condition else ":")]
+        title = f"code {code} from a server ({name_of(code)})"
+        if condition:
+            title += f", {condition}"
+        lines = [f"{title}:"]
         lines += [f"  {line}" for line in (getdoc(kind) or "").splitlines() if line]
         lines.append(f"  statement: {kind.outcome.value}; exit code {int(kind.exit_code)}; class {kind.__name__}")
         if kind.advice:
@@ -88,7 +92,8 @@ def name_of(code: int) -> str:
     """SQLite's or dqlite's name of a code. For an unknown extended code, that of its primary code."""
     if code in _OTHERS:
         return _OTHERS[code]
-    primary = code & 0xFF
-    if not code < 1 << 16 or primary >= len(_PRIMARY):
+    primary = code & 0xFF  # the low byte of an extended code
+    if code >= 1 << 16 or primary >= len(_PRIMARY):
         return ""
-    return f"SQLITE_{_PRIMARY[primary]}" + (", extended" if code != primary else "")
+    name = f"SQLITE_{_PRIMARY[primary]}"
+    return name if code == primary else f"{name}, extended"

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import os
+import stat
 import sys
 from collections.abc import Iterator
 from pathlib import Path
+from typing import NamedTuple
 
 import click
 
@@ -27,8 +29,6 @@ from ..framework.call import Call
 from ..framework.options import choose, connection_options, format_option, output_options, show_options
 from ..framework.parsing import Command
 
-Finding = tuple[str, str, str]  # the state, the fact that was found, and advice if that is a problem
-
 
 @click.command(cls=Command)
 @show_options
@@ -45,8 +45,11 @@ def config(call: Call) -> None:
     chosen = select(call.values, variables, file)
     prompt = settings.Preferences(variables)
     where = settings.locate(variables) or "none"
-    names = f", with the clusters {', '.join(sorted(file.clusters))}" if file is not None and file.clusters else ""
-    console.notice(f"configuration file: {where}{names if file is not None else ' (not there)'}")
+    if file is None:
+        where += " (not there)"
+    elif file.clusters:
+        where += f", with the clusters {', '.join(sorted(file.clusters))}"
+    console.notice(f"configuration file: {where}")
     section = f"clusters.{chosen.name}" if chosen.name else "cluster"
     rows = [(section, key, _shown(chosen[key], one), chosen.origin(key) or None) for key, one in CLUSTER.items()]
     rows += [("shell", key, _shown(prompt[key], one), prompt.origin(key) or None) for key, one in SHELL.items()]
@@ -76,16 +79,17 @@ def check(call: Call) -> ExitCode:
     found = mistakes(call, path)
     for text in found:
         call.console.line(text)
-    if not found:
-        call.console.notice(f"{path}: no mistakes")
-    return ExitCode.FAILED if found else ExitCode.OK
+    if found:
+        return ExitCode.FAILED
+    call.console.notice(f"{path}: no mistakes")
+    return ExitCode.OK
 
 
 def mistakes(call: Call, path: str) -> list[str]:
     """The mistakes in the configuration file, with their lines. Raises ConfigurationError if there is no file."""
     file = read(path)
     file.problems += _of_values(call, file)
-    return file.told()
+    return file.messages()
 
 
 def _of_values(call: Call, file: ConfigFile) -> Iterator[Problem]:
@@ -100,21 +104,28 @@ def _of_values(call: Call, file: ConfigFile) -> Iterator[Problem]:
             call.prompt.check_theme(str(file.shell["theme"]))
         except ValueError as error:
             yield f"theme: {error}", ("shell", "theme")
-    for name, values in file.clusters.items():
-        missing = [
-            (f"{key}: cannot read {where_from(str(value))}", ("clusters", name, key))
-            for key, value in values.items()
-            if CLUSTER[key].kind.is_path
-            and not (is_fingerprint(str(value)) or is_pem(str(value)) or os.access(str(value), os.R_OK))
-        ]
-        yield from missing
-        if "servers" in values and not missing:
-            trial = Call(call.environment, {})
-            try:
-                trial.chosen = select({"cluster": name}, {}, file)
-                trial.reach(quietly=True)
-            except Error as error:
-                yield error.message, ("clusters", name, "servers")
+    for name in file.clusters:
+        yield from _of_cluster(call, file, name)
+
+
+def _of_cluster(call: Call, file: ConfigFile, name: str) -> Iterator[Problem]:
+    values = file.clusters[name]
+    unreadable = [key for key, value in values.items() if CLUSTER[key].kind.is_path and not _is_usable(str(value))]
+    for key in unreadable:
+        yield f"{key}: cannot read {where_from(str(values[key]))}", ("clusters", name, key)
+    if "servers" in values and not unreadable:
+        # Prepare the cluster as a command would. That reads its addresses and certificates, and connects to nothing.
+        trial = Call(call.environment, {})
+        try:
+            trial.chosen = select({"cluster": name}, {}, file)
+            trial.reach(quietly=True)
+        except Error as error:
+            yield error.message, ("clusters", name, "servers")
+
+
+def _is_usable(value: str) -> bool:
+    """Whether a certificate or key is given in place, or as a file that can be read."""
+    return is_fingerprint(value) or is_pem(value) or os.access(value, os.R_OK)
 
 
 @click.command(cls=Command)
@@ -139,6 +150,15 @@ def profiles(call: Call) -> None:
 
 
 OK, WARNING, BAD = "ok", "warning", "bad"
+
+
+class Finding(NamedTuple):
+    """The result of one check."""
+
+    state: str
+    found: str
+    advice: str = ""
+
 
 # The oldest and the newest Python that we test with.
 _OLDEST, _NEWEST = (3, 10), (3, 14)
@@ -166,50 +186,58 @@ def doctor(call: Call, *, cluster: str | None, servers: str | None) -> ExitCode:
         "configuration": _configuration,
         "profiles": _profiles,
     }
-    found = {name: check(call) for name, check in checks.items()}
+    findings = {name: check(call) for name, check in checks.items()}
     if cluster is not None or servers is not None:
-        found["cluster"] = _cluster(call)
-    call.console.show(("check", "state", "found"), [(name, state, fact) for name, (state, fact, _) in found.items()])
-    for name, (state, _, advice) in found.items():
-        if state != OK and advice:
-            call.console.notice(f"{name}: {advice}")
-    return ExitCode.NOT_HEALTHY if BAD in [state for state, _, _ in found.values()] else ExitCode.OK
+        findings["cluster"] = _cluster(call)
+    call.console.show(("check", "state", "found"), [(name, one.state, one.found) for name, one in findings.items()])
+    for name, finding in findings.items():
+        if finding.advice:
+            call.console.notice(f"{name}: {finding.advice}")
+    if any(finding.state == BAD for finding in findings.values()):
+        return ExitCode.NOT_HEALTHY
+    return ExitCode.OK
 
 
 def _python(call: Call) -> Finding:
     found = f"{'.'.join(map(str, sys.version_info[:3]))}, {sys.executable}"
-    is_tested = _OLDEST <= sys.version_info[:2] <= _NEWEST
-    return OK if is_tested else WARNING, found, "dqshell is tested with Python 3.10 to 3.14."
+    if _OLDEST <= sys.version_info[:2] <= _NEWEST:
+        return Finding(OK, found)
+    return Finding(WARNING, found, "dqshell is tested with Python 3.10 to 3.14.")
 
 
 def _terminal(call: Call) -> Finding:
     if not call.environment.stdout_is_terminal:
-        return OK, "standard output is not a terminal", ""
+        return Finding(OK, "standard output is not a terminal")
     found = f"{call.environment.variables.get('TERM') or 'TERM is not set'}, {call.environment.width} columns"
     if call.environment.variables.get("NO_COLOR"):
         found += ", no colours (NO_COLOR)"
-    return WARNING if call.environment.is_dumb else OK, found, "The prompt is plain on such a terminal."
+    if call.environment.is_dumb:
+        return Finding(WARNING, found, "The prompt is plain on such a terminal.")
+    return Finding(OK, found)
 
 
 def _encoding(call: Call) -> Finding:
     variables = call.environment.variables
     locale = variables.get("LC_ALL") or variables.get("LC_CTYPE") or variables.get("LANG") or "C"
-    is_other = call.environment.stdout_is_terminal and "utf" not in locale.lower()
-    advice = "dqshell writes UTF-8: if your terminal does not show it correctly, set LC_ALL=C.UTF-8."
-    return WARNING if is_other else OK, locale, advice
+    if call.environment.stdout_is_terminal and "utf" not in locale.lower():
+        advice = "dqshell writes UTF-8: if your terminal does not show it correctly, set LC_ALL=C.UTF-8."
+        return Finding(WARNING, locale, advice)
+    return Finding(OK, locale)
 
 
 def _library(call: Call) -> Finding:
     try:
-        return OK, f"calls itself {library_version()}", ""
+        return Finding(OK, f"calls itself {library_version()}")
     except NodeError as error:
         advice = "Only the sandbox needs it. On Debian and Ubuntu: apt-get install libdqlite0."
-        return WARNING, str(error), advice
+        return Finding(WARNING, str(error), advice)
 
 
 def _compiled(call: Call) -> Finding:
     """Whether the module that writes long results was built (see packages/hatch_build.py)."""
-    return OK, "compiled" if are_compiled() else "plain Python, slower: the compiled module is not installed", ""
+    if are_compiled():
+        return Finding(OK, "compiled")
+    return Finding(OK, "plain Python, slower: the compiled module is not installed")
 
 
 def _state_directory(call: Call) -> Finding:
@@ -217,30 +245,34 @@ def _state_directory(call: Call) -> Finding:
     path = Path(directories.state())
     nearest = next(parent for parent in (path, *path.parents) if parent.exists())
     if not os.access(nearest, os.W_OK):
-        return BAD, str(path), f"{nearest} cannot be written to: there is no history."
-    is_open = path.exists() and path.stat().st_mode & 0o022
-    return WARNING if is_open else OK, str(path), f"Others may write to it: chmod 700 {path}"
+        return Finding(BAD, str(path), f"{nearest} cannot be written to: there is no history.")
+    if path.exists() and path.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH):
+        return Finding(WARNING, str(path), f"Others may write to it: chmod 700 {path}")
+    return Finding(OK, str(path))
 
 
 def _configuration(call: Call) -> Finding:
     path = settings.locate(call.environment.variables)
     if path is None:
-        return OK, f"none: {settings.CONFIG} is empty", ""
+        return Finding(OK, f"none: {settings.CONFIG} is empty")
     if settings.CONFIG not in call.environment.variables and not os.path.exists(path):
-        return OK, f"{path} (not there)", ""
+        return Finding(OK, f"{path} (not there)")
     try:
         found = mistakes(call, path)
     except ConfigurationError as error:
         found = [error.message]
-    return BAD if found else OK, found[0] if found else path, "'dqshell config check' shows all mistakes in it."
+    if found:
+        return Finding(BAD, found[0], "'dqshell config check' shows all mistakes in it.")
+    return Finding(OK, path)
 
 
 def _profiles(call: Call) -> Finding:
     """The products whose clusters are on this machine."""
     here, denied = products.survey(call.environment.variables)
     names = [profile.name for profile in here] + [f"{profile.name} (permission denied)" for profile, _ in denied]
-    advice = "Try sudo; 'dqshell profiles' names the files."
-    return WARNING if denied else OK, ", ".join(names) or "none", advice
+    if denied:
+        return Finding(WARNING, ", ".join(names), "Try sudo; 'dqshell profiles' names the files.")
+    return Finding(OK, ", ".join(names) or "none")
 
 
 def _cluster(call: Call) -> Finding:
@@ -248,12 +280,13 @@ def _cluster(call: Call) -> Finding:
     try:
         target = call.target
     except Error as error:
-        return BAD, error.message, error.advice
+        return Finding(BAD, error.message, error.advice)
     view = look_at_all(call.console, target)
     health = Health(view, target.listed, None)
     if health.state == GREEN:
-        return OK, health.summary, ""
+        return Finding(OK, health.summary)
     more = "`dqshell health` tells more."
     if any(node.is_online for node in view.nodes):
-        return WARNING, str(health), more
-    return BAD, str(health), next((node.error.advice for node in view.nodes if node.error and node.error.advice), more)
+        return Finding(WARNING, str(health), more)
+    advice = next((node.error.advice for node in view.nodes if node.error and node.error.advice), more)
+    return Finding(BAD, str(health), advice)

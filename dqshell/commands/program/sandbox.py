@@ -153,10 +153,11 @@ def start(call: Call, number: str, *, address: str | None, dir: str | None) -> N
     Examples:
       dqshell sandbox start 1
     """
-    _do(call, "start", number, dir, *([address] if address else []))
+    _do(call, "start", number, dir, address or None)
 
 
-def _do(call: Call, name: str, number: str, directory: str | None, *more: str) -> None:
+def _do(call: Call, name: str, number: str, directory: str | None, *more: str | None) -> None:
+    """Call the sandbox's method `name` for a node."""
     if not number.isdecimal():
         raise InterfaceError(f"{number!r} is not the number of a node: .status shows them")
     sandbox, node = _open(directory), int(number)
@@ -165,15 +166,18 @@ def _do(call: Call, name: str, number: str, directory: str | None, *more: str) -
         call.console.notice(f"node {node} ({sandbox.addresses[node - 1]}) {_DONE[name]}")
 
 
-def _acting(name: str) -> Command:
+def _node_command(name: str) -> Command:
+    """The command that does this to node N. These differ only in their help."""
+
     @click.argument("n", type=Kind("N"))
     @_dir_option
     def act(call: Call, number: str, *, dir: str | None) -> None:
         _do(call, name, number, dir)
 
-    help, example = DECLARED[f"sandbox {name}"].help, shell_command("dqshell", "sandbox", name, "1")
+    help = DECLARED[f"sandbox {name}"].help
+    example = shell_command("dqshell", "sandbox", name, "1")
     text = f"{help[0].upper()}{help[1:]}. N counts from 1.\n\nExamples:\n  {example}"
     return click.command(name, cls=Command, help=text)(act)
 
 
-kill, pause, resume, stop, wipe = map(_acting, ("kill", "pause", "resume", "stop", "wipe"))
+kill, pause, resume, stop, wipe = map(_node_command, ("kill", "pause", "resume", "stop", "wipe"))

@@ -28,12 +28,17 @@ class ClusterCommand(DotCommandSpec):
     `fixed`: the values of options that cannot be given.
     """
 
-    offline, sets = True, False
+    offline = True  # it makes its own connections
+    sets = False
 
     def __init__(self, entry: CommandEntry, **fixed: object) -> None:
-        self._entry, self._fixed = entry, fixed
-        self.name, self.group, self.action = entry.name.rpartition(" ")[2], entry.group, self._call
+        self._entry = entry
+        self._fixed = fixed
+        self.name = entry.name.rpartition(" ")[2]  # "kill" for "sandbox kill"
+        self.group = entry.group
+        self.action = self._call
 
+    # These are properties, so that the list of all commands imports none of them.
     arguments = property(lambda self: self._entry.load().arguments)
     changes = property(lambda self: self._entry.load().changes)
     text = property(lambda self: self._entry.load().text.partition("\n\nExamples:")[0])
@@ -54,9 +59,7 @@ class ClusterCommand(DotCommandSpec):
         """Run the command. An exit code that is not 0 is an error here."""
         code = run_at_prompt(self._entry.load(), shell, *arguments, **self._fixed, **values)
         if isinstance(code, ExitCode) and code is not ExitCode.OK:
-            error = Error(EXIT_CODE_MEANINGS[code])
-            error.exit_code = code
-            raise error
+            raise Error(EXIT_CODE_MEANINGS[code]).amended(exit_code=code)
 
 
 _ALL = [*DECLARED.values(), *(ClusterCommand(entry) for entry in EVERYWHERE.values() if entry.at_prompt)]

@@ -18,6 +18,8 @@ from ..framework.call import run_at_prompt
 from ..framework.dot_command import Shell, check_free, dot_command, on_off
 from ..framework.options import OF_MODES
 
+_ONE_RESULT = 2  # items of the input for which a file stays open: the command that opens it, and the next one
+
 _database = partial(dot_command, "Database")
 _data = partial(dot_command, "Data")
 _output = partial(dot_command, "Output", offline=True, sets=True)
@@ -43,14 +45,17 @@ def _indexes(shell: Shell, table: str = "%") -> None:
 @_database("databases", offline=True)
 def _databases(shell: Shell) -> None:
     """The database that is open, and others that are known here."""
-    session, is_for_a_person = shell.session, shell.console.is_for_a_person
-    if session.database or not is_for_a_person:
-        shell.console.line(f"main: {session.database} {'r/o' if session.readonly else 'r/w'}")
-    others = [name for name in session.known_databases if name != session.database] if is_for_a_person else []
+    session, console = shell.session, shell.console
+    access = "r/o" if session.readonly else "r/w"
+    if session.database or not console.is_for_a_person:
+        console.line(f"main: {session.database} {access}")
+    if not console.is_for_a_person:
+        return
+    others = [name for name in session.known_databases if name != session.database]
     if others:
-        shell.console.notice(f"known here: {', '.join(others)}; .use DATABASE opens one")
-    elif is_for_a_person and not session.database:
-        shell.console.notice("no database is open, and none is known here; .use DATABASE opens one")
+        console.notice(f"known here: {', '.join(others)}; .use DATABASE opens one")
+    elif not session.database:
+        console.notice("no database is open, and none is known here; .use DATABASE opens one")
 
 
 @_database("schema [PATTERN...]", options=("--indent", "--nosys"))
@@ -118,32 +123,45 @@ def _import(shell: Shell, file: str, table: str, **options: Any) -> None:
       .import --csv people.csv people
       .import --csv --skip 1 people.csv people
     """
-    header, names = bool(options.pop("h", False)), options.pop("columns", "")
-    columns = [name.strip() for name in names.split(",") if name.strip()]
-    if options.keys() - {"csv", "skip"} and (header or columns):
+    header = bool(options.pop("h", False))
+    columns = [name.strip() for name in options.pop("columns", "").split(",") if name.strip()]
+    has_own_options = header or bool(columns)
+    has_sqlite3_options = bool(options.keys() - {"csv", "skip"})  # both ways have these two
+    if has_own_options and has_sqlite3_options:
         raise InterfaceError("-H and --columns do not work with --ascii, --schema or -v")
-    if not (header or columns) and (shell.reads_script or options.keys() - {"csv", "skip"}):
-        from ...files.importing.like_sqlite3 import DotImport
+    if has_sqlite3_options or (shell.reads_script and not has_own_options):
+        _import_like_sqlite3(shell, file, table, options)
+    else:
+        _import_detected(shell, file, table, options, header, columns)
 
-        importing = DotImport(shell.session, shell.console, file, table, options)
-        shell.if_interrupted = importing.interrupted
-        importing.run()
-        return
+
+def _import_like_sqlite3(shell: Shell, file: str, table: str, options: dict[str, Any]) -> None:
+    from ...files.importing.like_sqlite3 import DotImport
+
+    importing = DotImport(shell.session, shell.console, file, table, options)
+    shell.if_interrupted = importing.interrupted
+    importing.run()
+
+
+def _import_detected(
+    shell: Shell, file: str, table: str, options: dict[str, Any], header: bool, columns: list[str]
+) -> None:
+    """Import as `dqshell import` does, which detects the format."""
     from ...files.importing.reading import form_of
     from ...files.importing.run import Import, ImportPlan
     from ...files.importing.source import ImportSource
     from ...files.importing.table import TargetTable
 
-    skip = options.get("skip", 0)
-    is_new = TargetTable(shell.session, table).columns() is None  # then the first record behind them names the columns
+    skipped_lines, skipped_records = 0, options.get("skip", 0)
+    if TargetTable(shell.session, table).columns() is None:
+        # A new table takes its columns from the first record behind what is skipped.
+        skipped_lines, skipped_records = skipped_records, 0
+    name = "" if file.startswith("|") else file  # the end of a command does not tell the format
+    format = "csv" if "csv" in options else ""
     separator = shell.console.settings.separator
-    form = form_of(
-        file if not file.startswith("|") else "",
-        "csv" if "csv" in options else "",
-        delimiter=None if separator in "|,;\t" else separator,
-        skip_lines=skip if is_new else 0,
-    )
-    plan = ImportPlan(file, table, form=form, columns=columns, header=header, skip=0 if is_new else skip)
+    delimiter = None if separator in "|,;\t" else separator  # the usual ones are detected
+    form = form_of(name, format, delimiter=delimiter, skip_lines=skipped_lines)
+    plan = ImportPlan(file, table, form=form, columns=columns, header=header, skip=skipped_records)
     with ImportSource.open(file) as source:
         Import(shell.session, shell.console, plan).run(source)
 
@@ -164,10 +182,14 @@ def _dump(shell: Shell, *words: str, **options: object) -> None:
     from ..data.copies import dump_files, is_node_address
 
     if len(words) in (1, 2) and is_node_address(words[0]):
-        console, database = shell.console, _chosen(shell, *words[1:])
-        target, readonly = Target.of(shell.session), shell.session.readonly
-        files = dump_files(console, target, database, words[0], replace="force" in options, readonly=readonly)
-        for line in files if console.is_for_a_person else ["OK"]:
+        address, *name = words
+        session, console = shell.session, shell.console
+        database = _chosen(shell, *name)
+        files = dump_files(
+            console, Target.of(session), database, address, replace="force" in options, readonly=session.readonly
+        )
+        lines = files if console.is_for_a_person else ["OK"]  # go-dqlite's shell answers so
+        for line in lines:
             console.line(line)
         return
     from ...files.dumping import SqlDump
@@ -177,7 +199,8 @@ def _dump(shell: Shell, *words: str, **options: object) -> None:
 
 def _chosen(shell: Shell, name: str | None = None) -> str:
     """The database that was named, or that of the session. Raises InterfaceError if there is none."""
-    name = shell.session.database if name is None else name
+    if name is None:
+        name = shell.session.database
     if not name:
         raise InterfaceError("no database was chosen", advice="Choose one with .use DATABASE.")
     return name
@@ -234,7 +257,7 @@ def _once(shell: Shell, *words: str, bom: bool = False) -> None:
       .once people.csv
       .once |wc -l
     """
-    _send_results(shell, words, bom, 2)  # this command counts as the first of them
+    _send_results(shell, words, bom, _ONE_RESULT)
 
 
 def _send_results(shell: Shell, words: Sequence[str], bom: bool, lasts: int | None) -> None:
@@ -246,7 +269,8 @@ def _send_results(shell: Shell, words: Sequence[str], bom: bool, lasts: int | No
     shell.console.send_to(None)
     if path in ("", "stdout", "off"):
         return
-    adds = shell.was_run(0 if lasts is None else 1)  # when a script is resumed, the file already has earlier results
+    # When a script is resumed, the file already has the results of skipped items. `.once` is about the next item.
+    adds = shell.was_run(further=0 if lasts is None else 1)
     shell.console.send_to(OutputFile(path, lasts, adds))
     if bom and not adds:
         shell.console.write("\ufeff")
@@ -273,7 +297,7 @@ def _excel(shell: Shell, path: str = "") -> None:
     settings.headers = settings.formulas_as_text = settings.big_integers_as_text = settings.lossless = True
     if path.lower().endswith(".xlsx"):
         settings.mode = "xlsx"
-    shell.console.send_to(OutputFile(path, 2, settings=settings))  # this command counts as the first of them
+    shell.console.send_to(OutputFile(path, _ONE_RESULT, settings=settings))
     if settings.mode == "csv":
         shell.console.write("\ufeff")
 
@@ -331,10 +355,12 @@ def _mode(shell: Shell, name: str | None = None, table: str = "table", **options
       .mode insert people
     """
     settings = shell.console.settings
-    if name is not None or options:
-        settings.set_mode(settings.mode if name is None else name, table, options)
-    else:
+    if name is None and not options:
         shell.console.line(f"current output mode: {settings}")
+        return
+    if name is None:
+        name = settings.mode
+    settings.set_mode(name, table, options)
 
 
 @_output("width [NUMBER...]")
