@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
-import re
-from contextlib import nullcontext
+from collections.abc import Iterator
+from contextlib import nullcontext, suppress
 from typing import TYPE_CHECKING
 
 from prompt_toolkit.input import Input
 from prompt_toolkit.output import Output
 
 from ..commands.framework.call import Quit
-from ..commands.framework.dot_command import named
+from ..commands.framework.dot_command import DotCommandSpec, named
 from ..commands.framework.unknown_words import unknown_at_prompt
 from ..commands.prompt.other_shells import from_mysql
 from ..errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted
 from ..output.recent import RecentStatement
+from ..sql.script import DotCommand, Item, Script
+from ..sqltext.splitter import UnreadableScript
+from ..sqltext.tokens import tokens
 from ..system.interrupts import note
 from .appearance import prompt
 from .catalog import matching
@@ -28,7 +31,10 @@ if TYPE_CHECKING:
     from .background import Background
 
 
-_CHANGES_NAMES = r"(?i)\b(?:create|alter|drop)\b|\s*\.(?:read|import|restore)"
+# What may change the names that completion offers.
+_SCHEMA_VERBS = ("CREATE", "ALTER", "DROP")
+_SCHEMA_COMMANDS = ("edit", "import", "read", "restore")
+
 _GRACE = 0.2  # seconds that the first prompt waits for the cluster, to show its state
 _PATIENCE = 1.0  # the same if it names the databases of the cluster
 
@@ -73,13 +79,7 @@ class Prompt:
         has_database = bool(self._interpreter.session.database)
         self._background.wait(_GRACE if has_database else _PATIENCE)
         if not has_database:
-            view, databases = self._console.view, self._interpreter.session.databases
-            members = view.authority.members if view is not None and view.authority is not None else []
-            names = databases.names(members) if databases is not None else []
-            known = f"; known here: {', '.join(names)}" if names else ""
-            self._console.notice(
-                f"no database was chosen; .use DATABASE opens one, .nodes and .health need none{known}"
-            )
+            self._explain_missing_database()
         goes_on = True
         while goes_on and not self._console.environment.is_ending:
             self._console.show_news()
@@ -88,7 +88,17 @@ class Prompt:
                 goes_on = self._run_next()
             except Quit:
                 goes_on = False
-            goes_on = goes_on or not self._may_leave()
+            if not goes_on:
+                goes_on = not self._may_leave()
+
+    def _explain_missing_database(self) -> None:
+        message = "no database was chosen; .use DATABASE opens one, .nodes and .health need none"
+        view = self._console.view
+        members = view.authority.members if view is not None and view.authority is not None else []
+        databases = self._interpreter.session.databases
+        if databases is not None and (names := databases.names(members)):
+            message += f"; known here: {', '.join(names)}"
+        self._console.notice(message)
 
     def _may_leave(self) -> bool:
         """Ask what to do with an open transaction. Returns False if the user stays."""
@@ -137,7 +147,8 @@ class Prompt:
         if error := self._unknown_command(text):
             self._console.error(error)
         elif asks_for_help(text):
-            self._run(f".help {''.join(text.strip().rstrip(';').split()[1:])}")  # `help mode;`
+            _, *topic = text.strip().rstrip(";").split()  # `help mode;`
+            self._run(" ".join([".help", *topic]))
         elif text != "\\r":
             self._run(text)
         return True
@@ -148,7 +159,9 @@ class Prompt:
         is_first = text.lstrip().startswith(word) and not has_many_statements(text)
         if not word or not is_first or asks_for_help(text):
             return None
-        return None if from_mysql(self._interpreter, text) else unknown_at_prompt(word, self._interpreter.commands)
+        if from_mysql(self._interpreter, text):
+            return None
+        return unknown_at_prompt(word, self._interpreter.commands)
 
     def _is_command(self, word: str) -> bool:
         """Whether `.word` is a command rather than the end of a name like `t.word`."""
@@ -156,22 +169,33 @@ class Prompt:
         known = matching(catalog.relations, name, exact=True) or matching(catalog.columns, name, exact=True)
         return name in self._interpreter.commands and not known
 
-    def _is_offline(self, text: str) -> bool:
-        """Whether this command does not need the session, so that it need not wait."""
-        word = text.split(maxsplit=1)[:1]
-        if not word or not word[0].startswith("."):
-            return False
+    def _dot_command(self, line: str) -> DotCommandSpec | None:
+        """The command at the beginning of this line; None if there is no such command."""
         try:
-            return named(self._interpreter.commands, word[0]).offline
+            return named(self._interpreter.commands, line.split(maxsplit=1)[0])
         except Error:
-            return True
+            return None
+
+    def _is_offline(self, text: str) -> bool:
+        """Whether this is a command that does not need the session, so that it need not wait."""
+        if not text.lstrip().startswith("."):
+            return False
+        command = self._dot_command(text)
+        return command is None or command.offline  # an unknown one only gives an error
+
+    def _may_change_schema(self, item: Item) -> bool:
+        if isinstance(item, DotCommand):
+            command = self._dot_command(item.text)
+            return command is not None and command.name in _SCHEMA_COMMANDS
+        return next(tokens(item.text), "") in _SCHEMA_VERBS
 
     # Run it.
 
     def _run(self, text: str) -> None:
         interpreter = self._interpreter
         text, is_vertical = ended(text) or (text, False)
-        has_many = text.count(";") > 1
+        items = list(_items_of(text))
+        has_many = sum(not isinstance(item, DotCommand) for item in items) > 1
         interpreter.interrupted = False
         members = interpreter.session.members
         before = self._last_done()
@@ -189,19 +213,19 @@ class Prompt:
         except Cancelled:
             if self._last_done() == before:  # otherwise its outcome was reported
                 self._console.error(Interrupted("interrupted while looking for the leader"))
-        finally:  # input at a prompt does not affect the program's exit code
+        finally:
             self._is_working = False
             is_unknown = interpreter.exit_code is ExitCode.UNKNOWN
-            if is_unknown or self._last_done() != before:
+            if is_unknown or self._last_done() != before:  # the `?` stays until another statement has run
                 self._unknown = is_unknown
-            interpreter.exit_code = ExitCode.OK
+            interpreter.exit_code = ExitCode.OK  # input at a prompt does not affect the program's exit code
         if self._console.environment.is_ending:
             return
         if interpreter.interrupted:
             self._editor.discard_typed()
         if interpreter.session.node is None or interpreter.session.members != members:
             self._background.look_now()
-        self._background.read_names(anew=bool(re.search(_CHANGES_NAMES, text)))
+        self._background.read_names(anew=any(map(self._may_change_schema, items)))
 
     def _run_statements(self, text: str, is_vertical: bool, has_many: bool) -> None:
         """Run input. `is_vertical`: show one column per line. `has_many`: errors must say which statement they mean."""
@@ -232,5 +256,15 @@ class Prompt:
 
     def _prompt(self, columns: int) -> StyleAndTextTuples:
         view = self._console.view
-        leader = "(connecting)" if view is None else view.leader.address if view.leader is not None else ""
+        leader = ""
+        if view is None:
+            leader = "(connecting)"
+        elif view.leader is not None:
+            leader = view.leader.address
         return prompt(self._interpreter.session, leader, self._unknown, self._console.cluster, columns)
+
+
+def _items_of(text: str) -> Iterator[Item]:
+    """The statements and commands that the interpreter will find in this input."""
+    with suppress(UnreadableScript):  # the interpreter reports it, and runs nothing behind it
+        yield from Script().feed(f"{text}\n;")

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from ..driver import Session
 from ..driver.sessions.state import Transaction, TransactionState
 from ..output.console import safe
+from ..wording import plural
 
 if TYPE_CHECKING:
     from prompt_toolkit.formatted_text import StyleAndTextTuples
@@ -28,16 +29,16 @@ def prompt(
     typing.
     """
     mark = "?" if unknown else _MARKS.get(session.transaction.state, "")
-    marks = "[read-only]" * session.readonly + mark
+    marks = f"[read-only]{mark}" if session.readonly else mark
     where = session.node or leader or "(no leader)"
-    database = f"{cluster}/{session.database}" if cluster else session.database or "(no database)"
+    database = session.database or "(no database)"
+    if cluster:
+        database = f"{cluster}/{session.database}"
+    room = columns - min(20, columns // 2)
+    # From the longest form to the shortest, which is used even if it does not fit.
+    forms = [(database, f"@{where}", marks), (session.database, "", marks), ("", "", marks), ("", "", mark)]
     parts: StyleAndTextTuples = []
-    for name, node, state in (
-        (database, f"@{where}", marks),
-        (session.database, "", marks),
-        ("", "", marks),
-        ("", "", mark),
-    ):
+    for name, node, state in forms:
         parts = [
             ("class:prompt.database", safe(name)),
             ("class:prompt", node[:1]),
@@ -45,7 +46,7 @@ def prompt(
             ("class:prompt.mark", state),
             ("class:prompt", "> "),
         ]
-        if len(text_of(parts)) <= columns - min(20, columns // 2):
+        if len(text_of(parts)) <= room:
             break
     return parts
 
@@ -79,34 +80,48 @@ def toolbar(view: View | None, width: int, waiting: str = "", reminder: str = ""
         return [("", safe(f" {waiting}")[:width])]
     if reminder:
         text = f" {reminder} "[:width]
-        return [(_BAD, text), *(toolbar(view, width - len(text)) if width > len(text) + _LEAST else [])]
+        rest = width - len(text)
+        if rest <= _LEAST:
+            return [(_BAD, text)]
+        return [(_BAD, text), *toolbar(view, rest)]
     if view is None:
         return [("", " looking at the cluster ...")]
-    leader, unreached = view.leader, view.unreached_leader
-    parts: StyleAndTextTuples = [(_BAD, " no leader ")]
-    if leader is not None:
-        parts = [(f"{_BAR}.leader", f" leader {safe(leader.address)}{_latency(leader)} ")]
-    elif unreached is not None:
-        parts = [(_BAD, f" cannot reach leader {safe(unreached.address)} ")]
-    name = _names(view)
-    silent = [node for node in view.nodes if not node.is_online and node is not unreached]
-    cut_off = view.cut_off if leader or unreached else []
-    broken = [f"{safe(name(node))} {_role(node)}does not answer" for node in silent]
-    broken += [f"{safe(name(node))} voter is cut off" for node in cut_off]
-    if broken and len(parts[0][1]) + sum(len(text) + 3 for text in broken) >= width:
-        does, what = "does" if len(broken) == 1 else "do", "work" if cut_off else "answer"
-        broken = [f"{len(broken)} of {len(view.nodes)} nodes {does} not {what}"]
-    for text in broken:
+    parts = _leader_part(view)
+    # Without a leader, there is nobody from whom a voter could be cut off.
+    cut_off = view.cut_off if view.leader or view.unreached_leader else []
+    for text in _problems(view, cut_off, room=width - len(text_of(parts))):
         parts += [("", "│"), (_BAD, f" {text} ")]
+    name = _names(view)
     for node in view.nodes:
         if node.is_leader or not node.is_online or node in cut_off:
             continue
-        text = f" {safe(name(node))} {_role(node) or 'no member '}{_latency(node).lstrip()}".rstrip() + " "
-        if len(text_of(parts)) + len(text) + 2 > width:
+        text = f" {safe(name(node))} {node.role_name or 'no member'}{_latency(node)} "
+        if len(text_of(parts)) + len(text) + 2 > width:  # for its bar, and an ellipsis after it
             parts.append(("", "…"))
             break
         parts += [("", "│"), ("", text)]
     return parts
+
+
+def _leader_part(view: View) -> StyleAndTextTuples:
+    if view.leader is not None:
+        return [(f"{_BAR}.leader", f" leader {safe(view.leader.address)}{_latency(view.leader)} ")]
+    if view.unreached_leader is not None:
+        return [(_BAD, f" cannot reach leader {safe(view.unreached_leader.address)} ")]
+    return [(_BAD, " no leader ")]
+
+
+def _problems(view: View, cut_off: Sequence[Node], room: int) -> list[str]:
+    """A text for each node that does not answer or is cut off; or one for all, if they need more than `room`."""
+    name = _names(view)
+    unreached = view.unreached_leader  # it is already named
+    silent = [node for node in view.nodes if not node.is_online and node is not unreached]
+    texts = [f"{safe(name(node))} {_role(node)}does not answer" for node in silent]
+    texts += [f"{safe(name(node))} voter is cut off" for node in cut_off]
+    if not texts or sum(len(f"│ {text} ") for text in texts) < room:
+        return texts
+    verb = "work" if cut_off else "answer"
+    return [f"{len(texts)} of {len(view.nodes)} nodes {plural(len(texts), 'does', 'do')} not {verb}"]
 
 
 def _role(node: Node) -> str:
@@ -119,10 +134,11 @@ def _latency(node: Node) -> str:
 
 def _names(view: View) -> Callable[[Node], str]:
     """Shorten addresses to what distinguishes them: the ports, if all nodes are on one host, or the hosts."""
-    parts = [node.address.rpartition(":")[::2] for node in view.nodes]
-    hosts, ports = {host for host, _ in parts}, {port for _, port in parts}
-    if len(parts) > 1 and len(hosts) == 1 and "" not in hosts:
-        return lambda node: ":" + node.address.rpartition(":")[2]
-    if len(parts) == len(hosts) > 1 and len(ports) == 1 and "" not in hosts:
-        return lambda node: node.address.rpartition(":")[0]
+    hosts = {node.address.rpartition(":")[0] for node in view.nodes}
+    ports = {node.address.rpartition(":")[2] for node in view.nodes}
+    if len(view.nodes) > 1 and "" not in hosts:  # an address without a colon has neither part
+        if len(hosts) == 1:
+            return lambda node: ":" + node.address.rpartition(":")[2]
+        if len(hosts) == len(view.nodes) and len(ports) == 1:
+            return lambda node: node.address.rpartition(":")[0]
     return lambda node: node.address

@@ -145,7 +145,8 @@ class SessionKeeper:
             session = self._session()
             doubt = session.reads.take_lost()
             try:
-                check = None if doubt else session.look_back()
+                if not doubt:
+                    check = session.look_back()
             except DatabaseError as error:
                 doubt = error.message
         if check is not None:
@@ -196,7 +197,7 @@ class SessionKeeper:
         """Report a missing leader once, but not the moment between two leaders."""
         self._leaderless += 1
         nobody_there = not any(node.is_online for node in view.nodes)
-        if nobody_there or self._leaderless == 2:
+        if nobody_there or self._leaderless == 2:  # one look may fall into an election
             what = "no node answers" if nobody_there else "no node leads the cluster now"
             if unreached := view.out_of_reach():
                 what = unreached.message

@@ -71,7 +71,7 @@ def style(theme: str = DEFAULT, prompt_color: str = "none") -> BaseStyle:
     return merge_styles([Style.from_dict(around), chosen])
 
 
-_TURNS = re.compile("[\u202a-\u202e\u2066-\u2069]")  # prompt_toolkit handles control characters itself
+_BIDI_CONTROLS = re.compile("[\u202a-\u202e\u2066-\u2069]")  # prompt_toolkit handles control characters itself
 
 
 class InputLexer(Lexer):
@@ -92,7 +92,10 @@ class InputLexer(Lexer):
             first = tokens[place]
             if first.is_command:
                 return [("class:command", _visible(text))]
-            opening = "" if first.begin >= begin else first.text[: 2 if first.is_comment else 1]
+            if first.begin >= begin:
+                return _coloured("", text)
+            # The line begins inside a token of an earlier line: a comment, or something in quotes.
+            opening = first.text[:2] if first.is_comment else first.text[0]
             return _coloured(opening, text)
 
         return line
@@ -103,6 +106,7 @@ def _coloured(opening: str, line: str) -> StyleAndTextTuples:
     """The parts of a line. `opening`: the quote, or the beginning of the comment, that is open before it."""
     from .lexer import SqliteLexer  # only now, so that the first prompt does not wait for Pygments
 
+    # Pygments sees only this line. So it gets the opening in front, which is then cut off again.
     before = f"{opening} " if opening else ""
     parts: StyleAndTextTuples = []
     for begin, token, text in SqliteLexer().get_tokens_unprocessed(before + line):
@@ -113,4 +117,4 @@ def _coloured(opening: str, line: str) -> StyleAndTextTuples:
 
 def _visible(text: str) -> str:
     """Show characters that change the order of others as a sign, because pasted text may hide something."""
-    return _TURNS.sub("�", text)
+    return _BIDI_CONTROLS.sub("�", text)

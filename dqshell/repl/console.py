@@ -62,23 +62,22 @@ class PromptConsole(Console):
             self.say(self.news.pop(0))
 
     def write(self, text: str) -> None:
-        if (
-            self._pager is None
-            and self.on_terminal
-            and self.environment.interactive
-            and (command := self._pager_command)
-        ):
-            self._pager = Pager(self.environment, command)
+        if self._pager is None and self.on_terminal and self.environment.interactive:
+            command = self._pager_command()
+            if command:
+                self._pager = Pager(self.environment, command)
         if self._pager is not None:
             self.progress("")
             self._pager.write(text)
         else:
             super().write(text)
 
-    @property
     def _pager_command(self) -> str:
+        """The pager to use; "" for none."""
         chosen = self.preferences["pager"]
-        return str(chosen).strip() if chosen is not None else "" if self.environment.is_dumb else Pager.USUAL
+        if chosen is not None:
+            return str(chosen).strip()
+        return "" if self.environment.is_dumb else Pager.USUAL
 
     def pass_on(self) -> None:
         if self._pager is not None:
@@ -116,24 +115,33 @@ class PromptConsole(Console):
         self.warning(message)
 
     def tell(self, level: str, message: str, shown: bool) -> None:
-        is_news = shown and _in_background()
-        super().tell(level, message, shown and not is_news)
-        if is_news:
+        if shown and _in_background():
+            super().tell(level, message, shown=False)  # only for the log, because the editor has the terminal
             self.announce(f"{level}: {message}")
+        else:
+            super().tell(level, message, shown)
 
     def summary(self, done: RecentStatement, in_transaction: bool) -> None:
         if self.settings.mode in _FOR_EYES and self.on_terminal:
-            nodes = self.view.nodes if self.view is not None else ()
-            latency = next((node.latency for node in nodes if node.address == done.node), None)
-            done.ended()
-            text = safe(footer(done, in_transaction, latency))
-            plain = self.environment.variables.get("NO_COLOR") or self.environment.is_dumb
-            write = super().write if self._pager is None else self._pager.write
-            write(f"{text}\n" if plain else f"\x1b[90m{text}\x1b[0m\n")
+            self._write_footer(done, in_transaction)
         elif self._output_file is not None and not self.on_terminal:
-            rows = "the result" if done.rows is None else counted(done.rows, "row")
-            is_read = done.statement.reads
-            self._elsewhere = f"{rows} written to {self._output_file.path}" if is_read else _what(done, in_transaction)
+            if done.statement.reads:
+                rows = "the result" if done.rows is None else counted(done.rows, "row")
+                self._elsewhere = f"{rows} written to {self._output_file.path}"
+            else:
+                self._elsewhere = _what(done, in_transaction)
+
+    def _write_footer(self, done: RecentStatement, in_transaction: bool) -> None:
+        nodes = self.view.nodes if self.view is not None else ()
+        latency = next((node.latency for node in nodes if node.address == done.node), None)
+        done.ended()
+        text = safe(footer(done, in_transaction, latency))
+        if not (self.environment.variables.get("NO_COLOR") or self.environment.is_dumb):
+            text = f"\x1b[90m{text}\x1b[0m"  # grey
+        if self._pager is None:
+            super().write(f"{text}\n")  # a footer alone needs no pager
+        else:
+            self._pager.write(f"{text}\n")
 
     def end_pager(self) -> None:
         """End the pager without waiting for the user, because the program ends."""
@@ -141,8 +149,10 @@ class PromptConsole(Console):
             self._pager.terminate()
 
     def _finish_page(self) -> None:
+        if self._pager is None:
+            return
         try:
-            complaint = "" if self._pager is None else self._pager.finish()
+            complaint = self._pager.finish()
         finally:
             self._pager = None
         if complaint:
@@ -165,7 +175,9 @@ def footer(done: RecentStatement, in_transaction: bool, latency: float | None) -
     time = f"{milliseconds:.1f} ms" if milliseconds < 1000 else f"{done.seconds:.2f} s"
     if latency is not None and _NOTEWORTHY <= latency <= milliseconds < 1000:
         time += f", {latency:.1f} ms of it network"
-    return f"{_what(done, in_transaction)} ({'the first after ' * done.went_on}{time}, {done.node})"
+    if done.went_on:  # the time is only that until the first rows
+        time = f"the first after {time}"
+    return f"{_what(done, in_transaction)} ({time}, {done.node})"
 
 
 def _what(done: RecentStatement, in_transaction: bool) -> str:
@@ -174,6 +186,7 @@ def _what(done: RecentStatement, in_transaction: bool) -> str:
         return counted(done.rows, "row") if done.rows else "no rows"
     if control == BEGIN:
         return "transaction open"
+    # Releasing the outermost savepoint commits.
     if control == COMMIT or (control == RELEASE and not in_transaction):
         return "committed"
     if control == ROLLBACK:
@@ -181,13 +194,20 @@ def _what(done: RecentStatement, in_transaction: bool) -> str:
     what = "done" if done.changed is None else f"{counted(done.changed, 'row')} changed"
     if done.statement.reads or control:
         return what
-    return f"{what}, not committed yet" if in_transaction else f"applied, {what}" if what != "done" else "applied"
+    if in_transaction:
+        return f"{what}, not committed yet"
+    return "applied" if done.changed is None else f"applied, {what}"
 
 
 class Pager:
     """The output of one statement or command. After one screenful, or after a moment, it goes to the pager `command`.
 
-    If that cannot be run, the output goes to the screen, and nothing is lost.
+    If that cannot be run, the output goes to the screen, and nothing is lost. Text takes one of three ways:
+
+        held      there is no `_process` yet. If the output ends now, `finish` writes it to the screen
+        paged     it goes to `_input`. The beginning is also kept in `_sent`, because the shell tells only by its exit
+                  code that it could not run the command
+        direct    after that exit code (`_is_missing`), it goes to the screen
     """
 
     USUAL = "less -SRXF"
@@ -226,6 +246,7 @@ class Pager:
             self._begun = monotonic()
         self._held.append(text)
         width, height = self._environment.size
+        # The further lines of the screen that long lines take.
         folded = sum([(len(line) - 1) // width for line in text.split("\n") if line])
         if folded and self._command == self.USUAL:
             self._command = self._WRAPPING
@@ -285,5 +306,7 @@ class Pager:
         self._environment.stdout.flush()
         if is_incomplete:
             return "interrupted: the pager did not get the whole result"
+        if code <= 0:  # a negative code stands for a signal, such as that of `terminate`
+            return ""
         what = "cannot be run" if self._is_missing else f"ended with {code}"
-        return f"the pager {self._command!r} {what}; .set pager '' does without" if code > 0 else ""
+        return f"the pager {self._command!r} {what}; .set pager '' does without"

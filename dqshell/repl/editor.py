@@ -100,7 +100,7 @@ class Editor:
         self._ornaments = ornaments = Ornaments(console.announce)
         self._prompt = ornaments.guarded("the prompt's text", prompt, lambda _: [("", "(state unknown)> ")])
         self._completer: Completer | None = None  # created on first use
-        self._dress = ("", "")  # theme and cluster colour in use
+        self._theme_and_colour = ("", "")  # those in use; the colour is that of the cluster
         self._is_colourless = bool(console.environment.variables.get("NO_COLOR"))  # https://no-color.org
         continuation = Continuation()
         history = open_history(
@@ -186,19 +186,19 @@ class Editor:
             self._apply_theme()
         except ConfigurationError as error:
             self._console.error(error)
-            self._preferences.set("theme", self._dress[0])
+            self._preferences.set("theme", self._theme_and_colour[0])
 
     def _apply_theme(self) -> None:
         """Raises ConfigurationError."""
-        dress = (self._preferences.text("theme"), self._console.prompt_color)
-        if dress == self._dress:
+        wanted = (self._preferences.text("theme"), self._console.prompt_color)
+        if wanted == self._theme_and_colour:
             return
         try:
-            chosen = style(*dress)
+            chosen = style(*wanted)
         except ValueError as error:
             origin = self._preferences.origin("theme")
             raise ConfigurationError(f"{origin}: {error}" if origin else str(error)) from None
-        self._dress = dress
+        self._theme_and_colour = wanted
         if not self._is_colourless:
             self._session.style = chosen
 

@@ -86,8 +86,11 @@ class InputHistory(History):
 
     def rest_of(self, beginning: str) -> str:
         """The rest of the latest line that begins like this, or ""."""
-        place = self._text.rfind(f"\n{beginning}") + 1
-        return self._text[place:].partition("\n")[0][len(beginning) :] if place else ""
+        place = self._text.rfind(f"\n{beginning}")
+        if place < 0:
+            return ""
+        line = self._text[place + 1 :].partition("\n")[0]
+        return line[len(beginning) :]
 
     def speed_up(self, buffer: Buffer) -> None:
         """Let Ctrl-R look into single entries only if any of them has the text. It searches several times per key."""
@@ -105,7 +108,9 @@ class SuggestFromHistory(AutoSuggest):
 
     def get_suggestion(self, buffer: Buffer, document: Document) -> Suggestion | None:
         line = document.text.rpartition("\n")[2]
-        rest = buffer.history.rest_of(line) if line.strip() and isinstance(buffer.history, InputHistory) else ""
+        if not line.strip() or not isinstance(buffer.history, InputHistory):
+            return None
+        rest = buffer.history.rest_of(line)
         return Suggestion(rest) if rest else None
 
 

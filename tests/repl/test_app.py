@@ -158,6 +158,27 @@ def test_ctrl_c_just_behind_a_statement_does_not_end_the_session(
     assert type_keys(shell, "SELECT 1;\rSELECT 2;\r") == "1\n2\n"
 
 
+@pytest.mark.parametrize(
+    ("keys", "is_read_again"),
+    [("/* new */ create TABLE t (a);", True), (".read /dev/null", True), ("SELECT 'drop' /* alter */;", False)],
+)
+def test_names_are_read_again_only_after_what_may_change_them(
+    keys: str, is_read_again: bool, shell: Interpreter, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    calls = []
+    monkeypatch.setattr(Background, "read_names", lambda _, anew=False: calls.append(anew))
+    type_keys(shell, f"{keys}\r")
+    assert any(calls) == is_read_again
+
+
+@pytest.mark.parametrize(("keys", "names_line"), [("SELECT ';', x;", False), ("SELECT 1; SELECT x;", True)])
+def test_an_error_names_its_line_only_among_several_statements(keys: str, names_line: bool, shell: Interpreter) -> None:
+    type_keys(shell, f"{keys}\r")
+    errors = said(shell.console.environment.stderr)
+    assert "no such column: x" in errors
+    assert ("line 1" in errors) == names_line
+
+
 def test_ctrl_d_leaves_only_where_nothing_is_typed(shell: Interpreter) -> None:
     assert type_keys(shell, f"SELECT 1{CTRL_D};\r") == "1\n"
 
