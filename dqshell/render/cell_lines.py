@@ -40,10 +40,10 @@ def _line(data: bytes, start: int, width: int, word_wrap: bool) -> tuple[str, in
             after += 1
     follows = data[after : after + 3]
     if full and follows and follows[0] >= 0x20:
-        pass
+        pass  # the line ends only because it is full, so there is no control character to skip
     elif follows[:2] == b"\r\n":
         after = after + 2 if len(follows) > 2 else -1
-    elif len(follows) < 2:
+    elif len(follows) < 2:  # a control character at the very end begins no further line
         after = -1
     else:
         after += 1

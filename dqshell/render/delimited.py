@@ -38,7 +38,7 @@ class List(Renderer):
         return self._settings.lossless and len(self._names) == 1
 
     def rows(self, page: Page) -> None:
-        if self._is_first:
+        if self._is_first:  # the first row has stricter rules, so it is a page of its own
             super().rows(page[:1])
             page = page[1:]
         super().rows(page)
@@ -185,10 +185,12 @@ class Tsv(List):
         column = escaped(column, _TSV_ESCAPES)
         if self._is_first:
             column = [f"\\{text}" if text.startswith(_MISLEADING_TSV) else text for text in column]
-        if self._is_ambiguous and (text := next((text for text in column if not _OTHERS.isdisjoint(text)), "")):
-            place = column.index(text)
-            self._is_marked = True
-            return [*column[:place], text.translate(_ESCAPED_SEPARATORS), *column[place + 1 :]]
+        if self._is_ambiguous:
+            # One escaped separator is enough to show that a file with a single column is not csv.
+            for place, text in enumerate(column):
+                if not _OTHERS.isdisjoint(text):
+                    self._is_marked = True
+                    return [*column[:place], text.translate(_ESCAPED_SEPARATORS), *column[place + 1 :]]
         return column
 
     def _blobs(self, column: Sequence[bytes]) -> Sequence[str]:
@@ -211,7 +213,8 @@ class Html(Renderer):
     _shortens_blobs = False
 
     def _prepare(self) -> None:
-        self._row = "<TR>" + "<TD>%s</TD>\n" * len(self._names) + "</TR>\n"
+        cells = "".join("<TD>%s</TD>\n" for _ in self._names)
+        self._row = f"<TR>{cells}</TR>\n"
 
     def _head(self) -> str:
         if not self._settings.headers:

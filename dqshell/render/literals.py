@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Sequence
 from decimal import Decimal
-from itertools import chain, count
+from itertools import count
 from math import isfinite, ulp
 
-from ..sqltext.quoting import text_literal
+from ..sqltext.quoting import quoted, text_literal
 from .delimited import List
 from .renderer import Form, Page, Renderer
 from .values import Value, blob_literal, real_text
@@ -17,6 +17,7 @@ _SURROGATES = re.compile("[\ud800-\udfff]")  # invalid UTF-8
 _MOST_NULS = 100  # each makes an expression deeper by 2, and SQLite allows 1,000
 _TINY = 1e-288  # SQLite 3.40 misreads many smaller numbers, however many digits they have
 _SCALE = 2.0**-512
+_LINE_BREAK_MARKS = (("\n", ("\\n", "\\012")), ("\r", ("\\r", "\\015")))
 
 
 class Quote(List):
@@ -57,8 +58,10 @@ class Insert(Quote):
         self._start = f"INSERT INTO {identifier(self._settings.table)}{columns} VALUES("
 
     def form(self) -> Form | None:
+        if self._settings.for_terminal:
+            return None
         ends = (self._start.encode("utf-8", "surrogateescape"), *[b","] * (len(self._names) - 1), self._end.encode())
-        return None if self._settings.for_terminal else ("insert", ends, b"", b"NULL", 0, self._cell)
+        return "insert", ends, b"", b"NULL", 0, self._cell
 
     def _cell(self, value: str | float) -> str:
         return self._texts([value])[0] if isinstance(value, str) else _real_expression(value)
@@ -80,7 +83,9 @@ def expression(value: Value) -> str:
         return _exactly(value, _text_on_one_line)
     if isinstance(value, bytes):
         return blob_literal(value)
-    return "NULL" if value is None else _real_expression(value) if isinstance(value, float) else str(value)
+    if isinstance(value, float):
+        return _real_expression(value)
+    return "NULL" if value is None else str(value)
 
 
 def _real_literal(x: float) -> str:
@@ -93,12 +98,16 @@ def _real_literal(x: float) -> str:
     if not isfinite(x) or (abs(x) < 1e12 and "." in text[-4:]):
         return text
     is_near = abs(float(Decimal(text) - Decimal(x))) <= 0.485 * ulp(x)
-    return text if is_near else format(x, ".16e" if "e" in text else "#.17g")
+    if is_near:
+        return text
+    return format(x, ".16e" if "e" in text else "#.17g")
 
 
 def _real_expression(x: float) -> str:
     """A REAL as a literal, or a tiny one as a product that needs no rounding."""
-    return f"{_real_literal(x / _SCALE)}*{_real_literal(_SCALE)}" if 0 < abs(x) < _TINY else _real_literal(x)
+    if 0 < abs(x) < _TINY:
+        return f"{_real_literal(x / _SCALE)}*{_real_literal(_SCALE)}"
+    return _real_literal(x)
 
 
 def _exactly(text: str, literal: Callable[[str], str]) -> str:
@@ -111,21 +120,27 @@ def _exactly(text: str, literal: Callable[[str], str]) -> str:
 def _text_on_one_line(text: str) -> str:
     """A text as an expression without line breaks: `replace('a\\nb','\\n',char(10))`."""
     # Choose the marks, which must not occur in the text, before inserting any of them.
-    marks = [
-        (char, next(mark for mark in chain(usual, (f"({usual[0]}{number})" for number in count())) if mark not in text))
-        for char, usual in (("\n", ("\\n", "\\012")), ("\r", ("\\r", "\\015")))
-        if char in text
-    ]
+    marks = [(char, _unused_mark(text, *usual)) for char, usual in _LINE_BREAK_MARKS if char in text]
     literal = text_literal(text)
     for char, mark in reversed(marks):
         literal = f"replace({literal.replace(char, mark)},'{mark}',char({ord(char)}))"
     return literal
 
 
+def _unused_mark(text: str, usual: str, octal: str) -> str:
+    """The first of the marks that sqlite3 tries for a line break that does not occur in the text."""
+    if usual not in text:
+        return usual
+    if octal not in text:
+        return octal
+    numbered = (f"({usual}{number})" for number in count())
+    return next(mark for mark in numbered if mark not in text)
+
+
 def identifier(name: str) -> str:
     """A name, in double quotes if SQL requires them."""
     plain = name.isascii() and name.isidentifier() and name.upper() not in _KEYWORDS
-    return name if plain else '"' + name.replace('"', '""') + '"'
+    return name if plain else quoted(name)
 
 
 # SQLite's keywords (https://sqlite.org/lang_keywords.html), the most frequent first.

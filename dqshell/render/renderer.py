@@ -83,6 +83,7 @@ class Renderer:
             return
         page = self._safe(page)
         text = self._page(page)
+        # A NUL is rare, so one search in the finished text is cheaper than one in each cell.
         if self._nul and self._nul in text and not (self._settings.lossless and self.keeps_nul):
             text = self._page(without_nul(page))
         self.text(text)
@@ -132,6 +133,7 @@ class Renderer:
         kinds = set(map(type, column))
         if len(kinds) == 1:
             return self._convert[kinds.pop()](column)
+        # Convert the values of each type together, and then put the texts back into the order of the rows.
         converted = {kind: iter(self._convert[kind]([one for one in column if type(one) is kind])) for kind in kinds}
         return [next(converted[type(value)]) for value in column]
 
@@ -151,9 +153,12 @@ class Renderer:
 
     def _blob(self, blob: bytes) -> str:
         settings = self._settings
-        is_safe = not (settings.for_terminal and self._sanitizes)
-        text = blob_text(blob, settings.blobs or ("" if is_safe and not settings.lossless else "exact"))
-        if not is_safe and not text.isprintable():
+        needs_sanitizing = settings.for_terminal and self._sanitizes
+        form = settings.blobs
+        if not form and (needs_sanitizing or settings.lossless):
+            form = "exact"
+        text = blob_text(blob, form)
+        if needs_sanitizing and not text.isprintable():
             text = sanitize(text, keep="\n\t")
         return text
 
@@ -166,10 +171,15 @@ def open_renderer(settings: Settings, write: Write) -> Renderer:
     `write`."""
     renderer = _found.get(settings.mode)
     if renderer is None:
-        path = "sheet.Sheet" if settings.mode == "xlsx" else MODES.get(settings.mode, ("tabulated.Tabulated",))[0]
-        module, name = path.split(".")
+        module, name = _class_of(settings.mode).split(".")
         renderer = _found[settings.mode] = getattr(import_module(f"{__package__}.{module}"), name)
     return renderer(settings, write)
+
+
+def _class_of(mode: str) -> str:
+    if mode in MODES:
+        return MODES[mode][0]
+    return "sheet.Sheet" if mode == "xlsx" else "tabulated.Tabulated"
 
 
 _found: dict[str, type[Renderer]] = {}

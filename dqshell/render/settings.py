@@ -97,29 +97,16 @@ class Settings:
         blobs = options.get("blobs", "")
         if name in ("insert", "quote") and blobs in ("base64", "text"):
             raise InterfaceError(f"{name} writes blobs as SQL, so it has no --blobs {blobs}")
-        _, column, row = MODES.get(name, ("", None, None))
-        if column is not None:
-            self.separator = column
-        if row is not None:
-            self.row_separator = row
+        self.mode = _SAME.get(name, name)
+        self._set_separators(name)
         if name == "column" and not self._headers_chosen:
             self._headers = True
         if name == "insert":
             self.table = table
-        self.mode = _SAME.get(name, name)
-        is_table = self.mode in _TABLES
-        quote, word_wrap = name == "qbox", False
-        for option, value in options.items():
-            if option in ("quote", "noquote"):
-                quote = option == "quote"
-            elif option in ("wordwrap", "ww"):
-                word_wrap = value != "off"
-        self.quote = quote and is_table
-        if is_table:
-            self.wrap = options.get("wrap", 60)
-            self.word_wrap = word_wrap
-            self.exact_widths = "exact_widths" in options
-            self.numbers_right = options.get("numbers") == "right"
+        self.quote = False
+        if self.mode in _TABLES:
+            self._set_table_options(options, quote=name == "qbox")
+        # These options last only until the next `.mode`, and only in the modes that have a use for them.
         self.big_integers_as_text = options.get("big_ints") == "text" and self.mode in ("json", "jsonl", "csv", "tsv")
         self.blobs = "" if self.mode in ("insert", "quote") else blobs  # these write them as SQL
         self.formulas_as_text = options.get("formulas") == "text" and self.mode in ("csv", "tsv")
@@ -127,18 +114,45 @@ class Settings:
             self.row_separator = "\n"
         self.nullvalue = options.get("null", self.nullvalue)
 
+    def _set_separators(self, name: str) -> None:
+        if name not in MODES:  # one of tabulate's
+            return
+        _, column, row = MODES[name]
+        if column is not None:
+            self.separator = column
+        if row is not None:
+            self.row_separator = row
+
+    def _set_table_options(self, options: Mapping[str, Any], quote: bool) -> None:
+        self.quote = quote
+        self.word_wrap = False
+        for option, value in options.items():  # in their order, because they may contradict each other
+            if option in ("quote", "noquote"):
+                self.quote = option == "quote"
+            elif option in ("wordwrap", "ww"):
+                self.word_wrap = value != "off"
+        self.wrap = options.get("wrap", 60)
+        self.exact_widths = "exact_widths" in options
+        self.numbers_right = options.get("numbers") == "right"
+
     def __str__(self) -> str:
         """The mode, the options that sqlite3's `.mode` shows, and other options that differ from their defaults."""
         words = [self.mode]
         if self.mode in _TABLES:
             words += ["--wrap", str(self.wrap), "--wordwrap", "on" if self.word_wrap else "off"]
             words += ["--quote" if self.quote else "--noquote"]
-            words += ["--exact-widths"] * self.exact_widths
-            words += ["--numbers", "right"] * self.numbers_right
-        words += ["--big-ints", "text"] * self.big_integers_as_text
-        words += ["--blobs", self.blobs] * bool(self.blobs)
-        words += ["--formulas", "text"] * self.formulas_as_text
-        words += ["--lf"] * (self.mode == "csv" and self.row_separator == "\n")
+            if self.exact_widths:
+                words += ["--exact-widths"]
+            if self.numbers_right:
+                words += ["--numbers", "right"]
+        if self.big_integers_as_text:
+            words += ["--big-ints", "text"]
+        if self.blobs:
+            words += ["--blobs", self.blobs]
+        if self.formulas_as_text:
+            words += ["--formulas", "text"]
+        if self.mode == "csv" and self.row_separator == "\n":
+            words += ["--lf"]
         return " ".join(words)
 
 

@@ -31,7 +31,9 @@ class Sheet(Renderer):
     _last = "</sheetData></worksheet>"
 
     def _prepare(self) -> None:
-        self._room = _MOST_ROWS - self._settings.headers
+        self._room = _MOST_ROWS
+        if self._settings.headers:
+            self._room -= 1
         if len(self._names) > _MOST_COLUMNS:
             raise InterfaceError(f"a spreadsheet has at most {_MOST_COLUMNS:,} columns", advice="Write csv.")
 

@@ -17,7 +17,7 @@ from ..sqltext.quoting import text_literal
 from .cell_lines import lines
 from .renderer import Page, Renderer, Write
 from .settings import Settings
-from .values import is_narrow, markdown_cell
+from .values import are_numbers, is_narrow, markdown_cell
 
 Row = Sequence[str]
 
@@ -27,7 +27,6 @@ SAMPLE_SECONDS = 0.1
 # The least width to which a column is reduced to fit the screen.
 _LEAST_WIDTH = 4
 
-_NUMBERS = {int, float}
 _CONTROLS = re.compile("[\x00-\x1f]")
 
 
@@ -35,6 +34,12 @@ class ColumnRenderer(Renderer):
     """column: blanks between columns, dashes under the names; also the base of the other three formats.
 
     `rows` without rows only checks the clock, so that a caller who waits for more rows can have the sample written.
+
+    Rows take one of three ways:
+
+        sampled    `_sample` is a list: they wait there, until `_release` chooses the widths and writes them
+        streamed   `_sample` is None: they are written at once, in those widths
+        spooled    with exact widths, all of them are measured and wait in `_spool`, until `finish`
     """
 
     _nul = ""  # a cell ends at its first NUL
@@ -48,7 +53,7 @@ class ColumnRenderer(Renderer):
         self._sample: list[Row] | None = []  # None after the widths were chosen
         self._kinds: list[set[type]] = []  # of the values in each column, if numbers are aligned to the right
         self._ruled = False  # whether rules separate the rows, because some have several lines
-        self._rule_due = False
+        self._rule_due = False  # whether the last line that was written ended a row
         self._spool: IO[bytes] | None = None  # stores all rows if exact widths are wanted
 
     def rows(self, page: Page) -> None:
@@ -147,23 +152,15 @@ class ColumnRenderer(Renderer):
         self._sample = None
         self._widths = self._fitted(self._widths)
         for place, kinds in enumerate(self._kinds):
-            if kinds & _NUMBERS and kinds <= {*_NUMBERS, type(None)}:
+            if are_numbers(kinds):
                 self._widths[place] = -abs(self._widths[place])
+        # For %, a negative width aligns to the left. For us, it aligns to the right.
         cells = [f"%{-width}s" for width in self._widths]
         self._template = self._start + self._separator.join(cells) + self._end
 
     def _broken(self, rows: Sequence[Row]) -> tuple[Sequence[Row], list[bool]]:
         """The rows as lines of the screen, and for each line whether it is the last of its row."""
-        whole = list(map("".join, rows))
-        least = min(filter(None, self._wraps), default=0)
-        if not _CONTROLS.search("".join(whole)) and (
-            not least
-            or max(map(len, whole), default=0) < least
-            or all(
-                not wrap or max(map(len, column)) < wrap
-                for wrap, column in zip(self._wraps, zip(*rows, strict=True), strict=True)
-            )
-        ):
+        if not self._must_break(rows):
             return rows, [True] * len(rows)
         broken: list[Row] = []
         ends: list[bool] = []
@@ -176,19 +173,31 @@ class ColumnRenderer(Renderer):
             ends.extend([False] * (height - 1) + [True])
         return broken, ends
 
+    def _must_break(self, rows: Sequence[Row]) -> bool:
+        """Whether a cell may need several lines. Usually none does, so the cheapest tests come first."""
+        whole_rows = list(map("".join, rows))
+        if _CONTROLS.search("".join(whole_rows)):
+            return True
+        narrowest = min([wrap for wrap in self._wraps if wrap], default=0)
+        if not narrowest or max(map(len, whole_rows), default=0) < narrowest:
+            return False
+        columns = zip(*rows, strict=True)
+        return any(wrap and max(map(len, column)) >= wrap for wrap, column in zip(self._wraps, columns, strict=True))
+
     def _lines(self, rows: Sequence[Row], ends: list[bool]) -> str:
         """The lines of the screen as text, with the rules between rows."""
         texts = self._formatted(rows)
         if self._ruled:
             rule = self._rule()
             for place, end in enumerate(ends):
-                texts[place] = rule + texts[place] if self._rule_due else texts[place]
+                if self._rule_due:
+                    texts[place] = rule + texts[place]
                 self._rule_due = end
         return "".join(texts)
 
     def _formatted(self, rows: Sequence[Row]) -> list[str]:
         text = "".join(map("".join, rows))
-        if not is_narrow(text):
+        if not is_narrow(text):  # the template pads by characters, not by cells of the screen
             return [self._line(row) for row in rows]
         found = list(map(self._template.__mod__, map(tuple, rows)))
         most = self._settings.max_width

@@ -10,7 +10,7 @@ from typing import Any
 from ..errors import InterfaceError
 from .renderer import Page, Renderer, Write
 from .settings import Settings
-from .values import markdown_cell, without_nul
+from .values import are_numbers, markdown_cell, without_nul
 
 _OF_MARKDOWN = ("github", "pipe")
 
@@ -63,15 +63,15 @@ class Tabulated(Renderer):
             keeps_blanks["preserve_whitespace"] = True
         else:
             tabulate.PRESERVE_WHITESPACE = True
-        numbers = {int, float}
+        names = self._names
+        if self._settings.mode in _OF_MARKDOWN:
+            names = tuple(map(markdown_cell, names))
         text = tabulate.tabulate(
             self._rows,
-            headers=list(map(markdown_cell, self._names)) if self._settings.mode in _OF_MARKDOWN else self._names,
+            headers=names,
             tablefmt=self._settings.mode,
             disable_numparse=True,
-            colalign=[
-                "right" if kinds & numbers and kinds <= {*numbers, type(None)} else "left" for kinds in self._kinds
-            ],
+            colalign=["right" if are_numbers(kinds) else "left" for kinds in self._kinds],
             **keeps_blanks,
         )
         self._write(text + "\n")

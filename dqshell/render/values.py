@@ -17,7 +17,7 @@ def real_text(x: float) -> str:
     This is also valid in JSON, where 1e999 is infinity. SQLite may need more digits: see literals.py.
     """
     text = repr(x)
-    if "n" in text:
+    if "n" in text:  # "nan", "inf" or "-inf"
         return "null" if text == "nan" else text.replace("inf", "1e999")
     return text.replace("e", ".0e") if "e" in text and "." not in text else text
 
@@ -26,6 +26,12 @@ def reals(column: Sequence[float]) -> list[str]:
     texts = list(map(repr, column))
     together = "".join(texts)
     return list(map(real_text, column)) if "e" in together or "n" in together else texts
+
+
+def are_numbers(kinds: set[type]) -> bool:
+    """Whether a column with values of these types has numbers, and otherwise only NULL."""
+    present = kinds - {type(None)}
+    return bool(present) and present <= {int, float}
 
 
 def blob_literal(blob: bytes) -> str:
@@ -106,7 +112,9 @@ def sanitize(text: str, keep: str = "", form: str = "") -> str:
             return char
         if form:
             return form % ord(char)
-        code = ord(char) - 0xDC00 if 0xDC80 <= ord(char) <= 0xDCFF else ord(char)
+        code = ord(char)
+        if 0xDC80 <= code <= 0xDCFF:  # it stands for a byte that is not UTF-8 (PEP 383), so show that byte
+            code -= 0xDC00
         return f"\\x{code:02x}" if code < 0x100 else f"\\u{code:04x}"
 
     return re.sub(_UNSAFE, visible, text)
@@ -120,8 +128,9 @@ def safe_rows(page: Iterable[Sequence[Value]], replace_blobs: bool) -> list[tupl
             return cell if cell.isprintable() else sanitize(cell.replace("\r\n", "\n"), keep="\n\t")
         if not replace_blobs or type(cell) is not bytes:
             return cell
-        is_long = len(cell) > _BLOB_SHOWN
-        return f"x'{cell[:_BLOB_SHOWN].hex()}…' ({len(cell)} bytes)" if is_long else f"x'{cell.hex()}'"
+        if len(cell) > _BLOB_SHOWN:
+            return f"x'{cell[:_BLOB_SHOWN].hex()}…' ({len(cell)} bytes)"
+        return f"x'{cell.hex()}'"
 
     return [tuple(map(safe, row)) for row in page]
 
