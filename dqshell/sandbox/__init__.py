@@ -2,6 +2,7 @@
 
     local      the sandbox as a whole; config/sandbox.py has the file that describes it
     forming    prepares a new one: ports, a certificate, one cluster of the nodes
+    starting   starts nodes, and waits until they are ready
     processes  starts, finds and ends the nodes' processes, and cleans up after an owner that was killed
     node       runs one node in its own process, because a failed assertion in libdqlite ends the process
     gate       puts TLS in front of a node

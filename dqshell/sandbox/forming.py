@@ -60,7 +60,8 @@ def make_certificate(sandbox: SandboxRecord) -> None:
             "the program openssl, which makes the certificates, is missing", advice="apt-get install openssl"
         ) from None
     if done.returncode:
-        raise SandboxError(f"openssl could not make a certificate: {done.stderr.strip().rpartition(chr(10))[2]}")
+        last_line = done.stderr.strip().rpartition("\n")[2]
+        raise SandboxError(f"openssl could not make a certificate: {last_line}")
 
 
 def form(members: Mapping[int, str], network: Network, spares: Collection[int] = ()) -> None:
@@ -94,5 +95,5 @@ def _admit(members: Mapping[int, str], wanted: Mapping[int, int], leader: str, n
         for id, address in members.items():
             if id not in roles:
                 connection.add(id, address)
-            if wanted[id] == VOTER != roles.get(id):
+            if wanted[id] == VOTER and roles.get(id) != VOTER:
                 connection.assign(id, VOTER)

@@ -29,10 +29,10 @@ class Gate:
 
     def __init__(self, inside: str, cert: str, key: str) -> None:
         self._inside = inside
-        self._ours = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        self._theirs = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        self._theirs.check_hostname = False  # all nodes have the same certificate
-        for context in (self._ours, self._theirs):
+        self._server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        self._client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        self._client.check_hostname = False  # all nodes have the same certificate
+        for context in (self._server, self._client):
             context.load_cert_chain(cert, key)
             context.load_verify_locations(cert)
             context.verify_mode = ssl.CERT_REQUIRED
@@ -48,7 +48,7 @@ class Gate:
         wire = socket.create_connection((host, int(port)), _CONNECT)
         inner, outer = socket.socketpair()
         # The node must not wait for the handshake, because its few threads also write to its disk.
-        _begin(_join, wire, self._theirs.wrap_socket, outer)
+        _begin(_join, wire, self._client.wrap_socket, outer)
         return inner.detach()
 
     def _let_in(self, listener: socket.socket) -> None:
@@ -58,7 +58,7 @@ class Gate:
             _begin(_join, wire, partial(self._enter, inner), inner)
 
     def _enter(self, inner: socket.socket, wire: socket.socket) -> ssl.SSLSocket:
-        secured = self._ours.wrap_socket(wire, server_side=True)
+        secured = self._server.wrap_socket(wire, server_side=True)
         inner.connect(f"\0{self._inside}")
         return secured
 
@@ -94,9 +94,17 @@ def _pass_on(secured: ssl.SSLSocket, inner: socket.socket) -> None:
                 waiting[source] = waiting[source][sent:]
                 moved = moved or sent > 0
         if not moved:
-            # Leave out sockets without a wanted event, because their end would be reported constantly.
-            poll = select.poll()
-            for end, other in ((secured, inner), (inner, secured)):
-                if events := (0 if waiting[end] else select.POLLIN) | (select.POLLOUT if waiting[other] else 0):
-                    poll.register(end, events)
-            poll.poll()
+            _wait_until_movable(secured, inner, waiting)
+
+
+def _wait_until_movable(one: socket.socket, two: socket.socket, waiting: dict[socket.socket, bytes]) -> None:
+    poll = select.poll()
+    for end, other in ((one, two), (two, one)):
+        events = 0
+        if not waiting[end]:
+            events |= select.POLLIN
+        if waiting[other]:
+            events |= select.POLLOUT
+        if events:  # without a wanted event, the end of this socket would be reported constantly
+            poll.register(end, events)
+    poll.poll()

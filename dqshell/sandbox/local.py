@@ -15,8 +15,7 @@ import shlex
 import shutil
 import signal
 import tempfile
-import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -27,10 +26,10 @@ from ..config.sandbox import STATE_FILE, SandboxNode, SandboxRecord, read, sandb
 from ..driver import Network
 from ..driver.transport import Tls, dialer
 from ..errors import SandboxError, reason_of
-from ..system.interrupts import sleep, wait
-from . import node as node_script
+from ..system.interrupts import wait
 from . import processes
 from .forming import HOST, PortTaken, check_ports, form, make_certificate
+from .starting import log_of, start_nodes, wait_for_port, wait_until
 
 FIRST_PORT = 9001
 
@@ -41,11 +40,7 @@ BOOTSTRAP_ID = 1
 # The default launcher of sandboxes. The tests use it to run the nodes on another libdqlite.
 LAUNCHER_VARIABLE = "DQSHELL_TEST_LAUNCHER"
 
-# Seconds; a limit for a machine in trouble. A node starts in 0.1 s, and stops as quickly if it is idle.
-START_LIMIT = 30.0
-STOP_LIMIT = 30.0
-_POLL = 0.003
-_DYING = 2.0  # seconds
+STOP_LIMIT = 30.0  # seconds; a limit for a machine in trouble. An idle node stops in 0.1 s
 
 
 @dataclass(frozen=True)
@@ -100,19 +95,21 @@ class Sandbox(SandboxRecord):
         home = os.path.realpath(directory)
         if os.path.exists(os.path.join(home, STATE_FILE)):  # checked first, because its ports are taken, too
             raise _there_is_one(home)
-        last = 65536 - nodes - spares
+        count = nodes + spares
+        last = 65536 - count
         if nodes < 1:
             raise SandboxError(f"a cluster has at least one node, not {nodes}")
         if port is not None and not 0 < port <= last:
             raise SandboxError(f"port {port} is not possible for {nodes} nodes", advice=f"Choose one from 1 to {last}.")
-        for first in range(FIRST_PORT, last + 1) if port is None else [port]:
+        first_ports = range(FIRST_PORT, last + 1) if port is None else [port]
+        for first in first_ports:
             try:
-                check_ports(range(first, first + nodes + spares))
-                return cls._create(home, first, nodes + spares, latency_ms, launcher, spares, tls)
-            except PortTaken:
+                check_ports(range(first, first + count))
+                return cls._create(home, first, count, latency_ms, launcher, spares, tls)
+            except PortTaken:  # also from a node, if another program has taken its port since the check
                 if port is not None:
                     raise
-        raise SandboxError(f"no {nodes + spares} consecutive ports of {HOST} are free")
+        raise SandboxError(f"no {count} consecutive ports of {HOST} are free")
 
     @classmethod
     def private(cls, nodes: int = 3, **options: Any) -> Sandbox:
@@ -143,8 +140,7 @@ class Sandbox(SandboxRecord):
         nodes = [
             SandboxNode(
                 number=number,
-                # Real ids are 64 random bits. New ids each time distinguish one sandbox from the next.
-                id=BOOTSTRAP_ID if number == 1 else secrets.randbelow(2**64 - 2) + 2,
+                id=BOOTSTRAP_ID if number == 1 else _random_id(),
                 address=f"{HOST}:{port + number - 1}",
                 home=os.path.join(directory, f"node{number}"),
             )
@@ -157,7 +153,7 @@ class Sandbox(SandboxRecord):
                 make_certificate(sandbox)
             for node in nodes:
                 os.mkdir(node.home)
-            sandbox._start(nodes)
+            start_nodes(sandbox, nodes)
             members = {node.id: node.address for node in nodes}
             form(members, sandbox.network, [*members][count - spares :])
         except BaseException as error:
@@ -213,7 +209,7 @@ class Sandbox(SandboxRecord):
         """Freeze a node with SIGSTOP. It never answers, although the kernel still accepts connections."""
         node, pid = self._running(number)
         processes.send(pid, node.home, signal.SIGSTOP)
-        _wait(lambda: processes.is_paused(pid), f"node {number} could not be paused")
+        wait_until(lambda: processes.is_paused(pid), f"node {number} could not be paused")
 
     def resume(self, number: int) -> None:
         """Resume a paused node with SIGCONT."""
@@ -221,7 +217,7 @@ class Sandbox(SandboxRecord):
         if not processes.is_paused(pid):
             raise SandboxError(f"node {number} is not paused")
         processes.send(pid, node.home, signal.SIGCONT)
-        _wait(lambda: not processes.is_paused(pid), f"node {number} could not be resumed")
+        wait_until(lambda: not processes.is_paused(pid), f"node {number} could not be resumed")
 
     def wipe(self, number: int) -> None:
         """Kill a node and delete its data, as if its disk was lost.
@@ -232,7 +228,7 @@ class Sandbox(SandboxRecord):
         node = self._node(number)
         if node.home in processes.find(self.directory):
             self.kill(number)
-        node.id = secrets.randbelow(2**64 - 2) + 2
+        node.id = _random_id()
         self.rewrite()
         try:
             shutil.rmtree(node.home)
@@ -248,20 +244,18 @@ class Sandbox(SandboxRecord):
         node = self._node(number)
         pid = processes.find(self.directory).get(node.home)
         if pid is not None:
-            paused = processes.is_paused(pid)
-            raise SandboxError(
-                f"node {number} is {'paused' if paused else 'running already'}",
-                advice=f"`resume {number}` resumes it." if paused else None,
-            )
+            if processes.is_paused(pid):
+                raise SandboxError(f"node {number} is paused", advice=f"`resume {number}` resumes it.")
+            raise SandboxError(f"node {number} is running already")
         if address is not None:
             port = address.removeprefix(f"{HOST}:")
             if not (port.isdecimal() and port != address and 0 < int(port) < 1 << 16):
                 raise SandboxError(f"a node of a sandbox has an address like {HOST}:{FIRST_PORT}, not {address!r}")
             node.address = address
             self.rewrite()
-        _wait_for_port(int(node.address.rpartition(":")[2]))
+        wait_for_port(int(node.address.rpartition(":")[2]))
         try:
-            self._start([node])
+            start_nodes(self, [node])
         except OSError as error:
             raise SandboxError(f"node {number} cannot be started: {error}") from error
 
@@ -295,33 +289,6 @@ class Sandbox(SandboxRecord):
         except OSError as error:
             raise _no_sandbox_in(self.directory, error) from error
 
-    def _start(self, nodes: Iterable[SandboxNode]) -> None:
-        """Start nodes in parallel, and wait until all accept connections."""
-        for node, pid, offset in [(node, *self._spawn(node)) for node in nodes]:
-
-            def is_ready(node: SandboxNode = node, pid: int = pid, offset: int = offset) -> bool:
-                said = _said(node, offset)
-                if "ready\n" not in said and (code := processes.exit_code(pid)) is not None:
-                    raise _did_not_start(node, code, _said(node, offset))
-                return "ready\n" in said
-
-            _wait(is_ready, f"node {node.number} did not start within {START_LIMIT:g} s; its log is {node.log}")
-
-    def _spawn(self, node: SandboxNode) -> tuple[int, int]:
-        """Start a node's process. Returns its pid, and the offset in its log at which its output begins."""
-        offset = node.log.stat().st_size if node.log.exists() else 0
-        words = [
-            *self.launcher,
-            *processes.interpreter(processes.SCRIPT),
-            str(node.id),
-            node.address,
-            node.home,
-            str(self.latency_ms),
-            str(node.number),
-            *((self.cert, self.key) if self.tls else ()),
-        ]
-        return processes.spawn(words, str(node.log)), offset
-
     def _node(self, number: int) -> SandboxNode:
         if not 1 <= number <= len(self.nodes):
             raise SandboxError(f"there is no node {number}", advice=f"The nodes are 1 to {len(self.nodes)}.")
@@ -343,57 +310,15 @@ class Sandbox(SandboxRecord):
             )
 
 
-def _wait(condition: Callable[[], object], problem: str) -> None:
-    deadline = time.monotonic() + START_LIMIT
-    while not condition():
-        if time.monotonic() > deadline:
-            raise SandboxError(problem)
-        sleep(_POLL)
-
-
-def _wait_for_port(port: int) -> None:
-    """Wait for a port that a node which just ended may still hold. Raises PortTaken."""
-    deadline = time.monotonic() + _DYING
-    while True:
-        try:
-            return check_ports([port])
-        except PortTaken:
-            if time.monotonic() > deadline:
-                raise
-            sleep(_POLL)
+def _random_id() -> int:
+    """Real ids are 64 random bits. New ids each time distinguish one sandbox from the next."""
+    return secrets.randbelow(2**64 - 2) + 2  # neither 0 nor BOOTSTRAP_ID
 
 
 def _state(node: SandboxNode, pid: int | None) -> str:
     if pid is None:
-        return "stopped" if _said(node).endswith("stopped\n") else "killed"
+        return "stopped" if log_of(node).endswith("stopped\n") else "killed"
     return "paused" if processes.is_paused(pid) else "running"
-
-
-def _said(node: SandboxNode, offset: int = 0) -> str:
-    """What a node has written to its log since a byte offset."""
-    try:
-        with open(node.log, "rb") as file:
-            file.seek(offset)
-            return file.read().decode(errors="replace")
-    except FileNotFoundError:
-        return ""
-
-
-def _did_not_start(node: SandboxNode, code: int, said: str) -> SandboxError:
-    """The error for a node that ended with `code` before it was ready."""
-    if code == node_script.NO_LIBRARY:
-        variable = node_script.LIBRARY_VARIABLE
-        if named := os.environ.get(variable):
-            return SandboxError(
-                f"libdqlite cannot be loaded from {named}, which {variable} names",
-                advice=f"Correct the variable, or unset it to use {node_script.LIBRARY}.",
-            )
-        return SandboxError("libdqlite is not installed", advice="Install it: apt-get install libdqlite0")
-    if code == node_script.PORT_TAKEN:
-        return PortTaken(int(node.address.rpartition(":")[2]))
-    lines = said.strip().splitlines()
-    reason = lines[-1].removeprefix("error: ") if lines else f"it ended with code {code}"
-    return SandboxError(f"node {node.number} did not start: {reason}")
 
 
 def _there_is_one(directory: str) -> SandboxError:

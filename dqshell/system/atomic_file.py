@@ -86,7 +86,8 @@ def _give_access(descriptor: int, path: str) -> None:
     try:
         there = os.stat(path)
     except FileNotFoundError:
-        os.umask(mask := os.umask(0o077))
+        mask = os.umask(0o077)  # it can be read only by setting it
+        os.umask(mask)
         os.fchmod(descriptor, 0o666 & ~mask)
         return
     mode = there.st_mode & 0o777
@@ -119,7 +120,8 @@ def cannot(do: str, path: str, error: OSError, sudo: bool = False) -> Error:
     """Turn a system error about a file into one of ours. `sudo`: advise it if permission was denied."""
     is_denied = isinstance(error, PermissionError)
     if is_denied and str(error.filename).startswith(os.path.join(path, "")):  # one file of a directory
-        path, sudo = error.filename, True
+        path = error.filename
+        sudo = True
     advice = "Try sudo." if sudo and is_denied else None
     return Error(f"cannot {do} {path}: {reason_of(error)}", advice=advice)
 
@@ -137,7 +139,9 @@ def scratch_directory() -> str:
     """The directory for temporary files, which may be large. TMPDIR chooses another one."""
     from tempfile import gettempdir
 
-    return _LARGE_DISK if os.access(_LARGE_DISK, os.W_OK) and "TMPDIR" not in os.environ else gettempdir()
+    if "TMPDIR" not in os.environ and os.access(_LARGE_DISK, os.W_OK):
+        return _LARGE_DISK
+    return gettempdir()
 
 
 def scratch_file() -> BinaryIO:

@@ -85,7 +85,7 @@ def on_signal(_number: int = 0, _frame: FrameType | None = None) -> None:
     if now - _ear.pressed < ONCE:
         return
     _ear.pressed = now
-    if _ear.noted:
+    if _ear.noted:  # the first one is still not handled, so the main thread may be stuck
         Thread(target=_end_if_ignored, args=(_ear.noted,), daemon=True).start()
     else:
         note()
@@ -113,22 +113,16 @@ def wait(file: int | None, events: int, seconds: float | None = None, moment: fl
 
     Raises Cancelled when an interrupt arrives, or `moment` seconds later.
     """
-    if file is not None and file < 0:  # another thread has closed it
-        raise OSError(errno.EBADF, os.strerror(errno.EBADF))
-    poll = select.poll()
-    if file is not None:
-        poll.register(file, events)
-    hears = get_ident() == _ear.thread
-    if hears:
-        poll.register(_ear.woken, select.POLLIN)
+    hears = get_ident() == _ear.thread  # other threads leave interrupts alone
+    poll = _poll_for(file, events, hears)
     end = None if seconds is None else monotonic() + seconds
     while True:
         left = _LONGEST if end is None else min(end - monotonic(), _LONGEST)
         if hears and _ear.noted:
-            put_off = _ear.noted + moment - monotonic()
-            if put_off <= 0:
+            grace = _ear.noted + moment - monotonic()
+            if grace <= 0:
                 look()
-            left = min(left, put_off)
+            left = min(left, grace)
         found = [ready for ready, _ in poll.poll(max(left, 0.0) * 1000)]
         if hears and _ear.woken in found:
             os.read(_ear.woken, 1024)  # a signal, perhaps an interrupt
@@ -138,6 +132,17 @@ def wait(file: int | None, events: int, seconds: float | None = None, moment: fl
             return True
         elif end is not None and monotonic() >= end:
             return False
+
+
+def _poll_for(file: int | None, events: int, with_signals: bool) -> select.poll:
+    poll = select.poll()
+    if file is not None:
+        if file < 0:  # another thread has closed it
+            raise OSError(errno.EBADF, os.strerror(errno.EBADF))
+        poll.register(file, events)
+    if with_signals:
+        poll.register(_ear.woken, select.POLLIN)
+    return poll
 
 
 def sleep(seconds: float) -> None:

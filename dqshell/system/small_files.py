@@ -35,7 +35,7 @@ def read(path: str | os.PathLike[str], limit: int = LIMIT) -> bytes:
                 data += piece
             elif data or not stat.S_ISFIFO(os.fstat(descriptor).st_mode):
                 return bytes(data)
-            elif monotonic() - begun < _NO_WRITER:
+            elif monotonic() - begun < _NO_WRITER:  # a pipe reads as empty until its writer has opened it
                 sleep(0.01)
             else:
                 raise OSError(errno.ETIMEDOUT, "this pipe has no writer")
@@ -60,7 +60,9 @@ def append(path: str, data: bytes, anew: bool = False) -> None:
     One write is not mixed with those of other programs. Raises OSError, also for anything but a file.
     """
     os.makedirs(os.path.dirname(path), exist_ok=True)
-    flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_NONBLOCK | (os.O_TRUNC if anew else 0)
+    flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_NONBLOCK
+    if anew:
+        flags |= os.O_TRUNC
     descriptor = os.open(path, flags, 0o600)
     try:
         if not stat.S_ISREG(os.fstat(descriptor).st_mode):

@@ -1,0 +1,96 @@
+"""Start the nodes of a sandbox, wait until they are ready, and explain why one is not."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Callable, Iterable
+from functools import partial
+
+from ..config.sandbox import SandboxNode, SandboxRecord
+from ..errors import SandboxError
+from ..system.interrupts import sleep
+from . import node as node_script
+from . import processes
+from .forming import PortTaken, check_ports
+
+START_LIMIT = 30.0  # seconds; a limit for a machine in trouble. A node starts in 0.1 s
+_POLL = 0.003
+_DYING = 2.0  # seconds
+
+
+def start_nodes(sandbox: SandboxRecord, nodes: Iterable[SandboxNode]) -> None:
+    """Start nodes in parallel, and wait until all accept connections. Raises SandboxError, OSError."""
+    started = []
+    for node in nodes:
+        offset = node.log.stat().st_size if node.log.exists() else 0  # the log has the "ready" of earlier starts
+        pid = processes.spawn(_command(sandbox, node), str(node.log))
+        started.append((node, pid, offset))
+    for node, pid, offset in started:
+        problem = f"node {node.number} did not start within {START_LIMIT:g} s; its log is {node.log}"
+        wait_until(partial(_is_ready, node, pid, offset), problem)
+
+
+def _command(sandbox: SandboxRecord, node: SandboxNode) -> list[str]:
+    words = [*sandbox.launcher, *processes.interpreter(processes.SCRIPT)]
+    words += [str(node.id), node.address, node.home, str(sandbox.latency_ms), str(node.number)]
+    if sandbox.tls:
+        words += [sandbox.cert, sandbox.key]
+    return words
+
+
+def _is_ready(node: SandboxNode, pid: int, offset: int) -> bool:
+    """Raises SandboxError if the node has ended instead."""
+    if "ready\n" in log_of(node, offset):
+        return True
+    code = processes.exit_code(pid)
+    if code is not None:
+        raise _did_not_start(node, code, log_of(node, offset))  # read again, because it may have written more
+    return False
+
+
+def wait_until(condition: Callable[[], object], problem: str) -> None:
+    deadline = time.monotonic() + START_LIMIT
+    while not condition():
+        if time.monotonic() > deadline:
+            raise SandboxError(problem)
+        sleep(_POLL)
+
+
+def wait_for_port(port: int) -> None:
+    """Wait for a port that a node which just ended may still hold. Raises PortTaken."""
+    deadline = time.monotonic() + _DYING
+    while True:
+        try:
+            return check_ports([port])
+        except PortTaken:
+            if time.monotonic() > deadline:
+                raise
+            sleep(_POLL)
+
+
+def log_of(node: SandboxNode, offset: int = 0) -> str:
+    """What a node has written to its log since a byte offset."""
+    try:
+        with open(node.log, "rb") as file:
+            file.seek(offset)
+            return file.read().decode(errors="replace")
+    except FileNotFoundError:
+        return ""
+
+
+def _did_not_start(node: SandboxNode, code: int, said: str) -> SandboxError:
+    """The error for a node that ended with `code` before it was ready."""
+    if code == node_script.NO_LIBRARY:
+        variable = node_script.LIBRARY_VARIABLE
+        if named := os.environ.get(variable):
+            return SandboxError(
+                f"libdqlite cannot be loaded from {named}, which {variable} names",
+                advice=f"Correct the variable, or unset it to use {node_script.LIBRARY}.",
+            )
+        return SandboxError("libdqlite is not installed", advice="Install it: apt-get install libdqlite0")
+    if code == node_script.PORT_TAKEN:
+        return PortTaken(int(node.address.rpartition(":")[2]))
+    lines = said.strip().splitlines()
+    reason = lines[-1].removeprefix("error: ") if lines else f"it ended with code {code}"
+    return SandboxError(f"node {node.number} did not start: {reason}")
