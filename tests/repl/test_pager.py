@@ -9,7 +9,7 @@ from unittest.mock import Mock
 import pytest
 
 from dqshell.output.console import SeenEnough
-from dqshell.repl.console import Pager
+from dqshell.repl.pager import Pager
 from tests.driver.nodes import leader_of
 from tests.facts import Facts
 from tests.repl.terminal import CTRL_C, ENTER, Terminal

@@ -82,7 +82,7 @@ _ENTRIES = (
     ),
     CommandEntry("Program", "config", "program.config", "show all settings, and where each comes from"),
     CommandEntry("Program", "config check", "program.config", "look for mistakes in the file"),
-    CommandEntry("Program", "doctor", "program.config", "check this installation"),
+    CommandEntry("Program", "doctor", "program.doctor", "check this installation"),
     CommandEntry("Program", "errors", "program.codes", "explain exit codes, and the codes of failures"),
     CommandEntry("Also", "plan", "cluster.membership", "show what a command would do", at_prompt=True),
     CommandEntry("Also", "describe", "cluster.membership", "show a node's failure domain and weight", at_prompt=True),

@@ -1,33 +1,20 @@
-"""Show and check the configuration and this installation, and find the clusters of other products."""
+"""Show and check the configuration, and find the clusters of other products."""
 
 from __future__ import annotations
-
-import os
-import stat
-import sys
-from collections.abc import Iterator
-from pathlib import Path
-from typing import NamedTuple
 
 import click
 
 from ... import products
-from ...cluster.health import GREEN, Health
 from ...config import settings
-from ...config.file import ConfigFile, Problem, read
 from ...config.profiles import Absent, Denied
-from ...config.schema import CLUSTER, SHELL, Key, Setting, is_fingerprint
+from ...config.schema import CLUSTER, SHELL, Key, Setting
 from ...driver.routing.from_settings import select
-from ...driver.routing.reply import are_compiled
-from ...driver.transport.certificate import described, is_pem, where_from
-from ...errors import ConfigurationError, Error, ExitCode, InterfaceError
-from ...render.settings import Settings as Format
-from ...sandbox.node import NodeError, library_version
-from ...system import directories
-from ..cluster.nodes import look_at_all
+from ...driver.transport.certificate import described
+from ...errors import ConfigurationError, ExitCode
 from ..framework.call import Call
-from ..framework.options import choose, connection_options, format_option, output_options, show_options
+from ..framework.options import output_options, show_options
 from ..framework.parsing import Command
+from .config_mistakes import mistakes
 
 
 @click.command(cls=Command)
@@ -85,49 +72,6 @@ def check(call: Call) -> ExitCode:
     return ExitCode.OK
 
 
-def mistakes(call: Call, path: str) -> list[str]:
-    """The mistakes in the configuration file, with their lines. Raises ConfigurationError if there is no file."""
-    file = read(path)
-    file.problems += _of_values(call, file)
-    return file.messages()
-
-
-def _of_values(call: Call, file: ConfigFile) -> Iterator[Problem]:
-    """Mistakes that appear only when a setting is used."""
-    if "mode" in file.shell:
-        try:
-            choose(Format(), str(file.shell["mode"]))
-        except InterfaceError as error:
-            yield f"mode: {error.message}", ("shell", "mode")
-    if "theme" in file.shell:
-        try:
-            call.prompt.check_theme(str(file.shell["theme"]))
-        except ValueError as error:
-            yield f"theme: {error}", ("shell", "theme")
-    for name in file.clusters:
-        yield from _of_cluster(call, file, name)
-
-
-def _of_cluster(call: Call, file: ConfigFile, name: str) -> Iterator[Problem]:
-    values = file.clusters[name]
-    unreadable = [key for key, value in values.items() if CLUSTER[key].kind.is_path and not _is_usable(str(value))]
-    for key in unreadable:
-        yield f"{key}: cannot read {where_from(str(values[key]))}", ("clusters", name, key)
-    if "servers" in values and not unreadable:
-        # Prepare the cluster as a command would. That reads its addresses and certificates, and connects to nothing.
-        trial = Call(call.environment, {})
-        try:
-            trial.chosen = select({"cluster": name}, {}, file)
-            trial.reach(quietly=True)
-        except Error as error:
-            yield error.message, ("clusters", name, "servers")
-
-
-def _is_usable(value: str) -> bool:
-    """Whether a certificate or key is given in place, or as a file that can be read."""
-    return is_fingerprint(value) or is_pem(value) or os.access(value, os.R_OK)
-
-
 @click.command(cls=Command)
 @output_options
 def profiles(call: Call) -> None:
@@ -147,146 +91,3 @@ def profiles(call: Call) -> None:
             state, reason = "permission denied", f"{error} (try sudo)"
         rows.append((profile.name, state, *map(values.get, ("servers", "transport", "database")), reason))
     call.console.show(("name", "state", "servers", "transport", "database", "reason"), rows)
-
-
-OK, WARNING, BAD = "ok", "warning", "bad"
-
-
-class Finding(NamedTuple):
-    """The result of one check."""
-
-    state: str
-    found: str
-    advice: str = ""
-
-
-# The oldest and the newest Python that we test with.
-_OLDEST, _NEWEST = (3, 10), (3, 14)
-
-
-@click.command(cls=Command)
-@format_option
-@connection_options
-def doctor(call: Call, *, cluster: str | None, servers: str | None) -> ExitCode:
-    """Check this installation: Python, the terminal, libdqlite, files, profiles. With -C or -s, also check whether that
-    cluster can be reached. Exits with 6 if there is a problem.
-
-    Examples:
-      dqshell doctor
-      dqshell doctor -C lxd
-      dqshell doctor -f json
-    """
-    checks = {
-        "python": _python,
-        "terminal": _terminal,
-        "encoding": _encoding,
-        "libdqlite": _library,
-        "long results": _compiled,
-        "state directory": _state_directory,
-        "configuration": _configuration,
-        "profiles": _profiles,
-    }
-    findings = {name: check(call) for name, check in checks.items()}
-    if cluster is not None or servers is not None:
-        findings["cluster"] = _cluster(call)
-    call.console.show(("check", "state", "found"), [(name, one.state, one.found) for name, one in findings.items()])
-    for name, finding in findings.items():
-        if finding.advice:
-            call.console.notice(f"{name}: {finding.advice}")
-    if any(finding.state == BAD for finding in findings.values()):
-        return ExitCode.NOT_HEALTHY
-    return ExitCode.OK
-
-
-def _python(call: Call) -> Finding:
-    found = f"{'.'.join(map(str, sys.version_info[:3]))}, {sys.executable}"
-    if _OLDEST <= sys.version_info[:2] <= _NEWEST:
-        return Finding(OK, found)
-    return Finding(WARNING, found, "dqshell is tested with Python 3.10 to 3.14.")
-
-
-def _terminal(call: Call) -> Finding:
-    if not call.environment.stdout_is_terminal:
-        return Finding(OK, "standard output is not a terminal")
-    found = f"{call.environment.variables.get('TERM') or 'TERM is not set'}, {call.environment.width} columns"
-    if call.environment.variables.get("NO_COLOR"):
-        found += ", no colours (NO_COLOR)"
-    if call.environment.is_dumb:
-        return Finding(WARNING, found, "The prompt is plain on such a terminal.")
-    return Finding(OK, found)
-
-
-def _encoding(call: Call) -> Finding:
-    variables = call.environment.variables
-    locale = variables.get("LC_ALL") or variables.get("LC_CTYPE") or variables.get("LANG") or "C"
-    if call.environment.stdout_is_terminal and "utf" not in locale.lower():
-        advice = "dqshell writes UTF-8: if your terminal does not show it correctly, set LC_ALL=C.UTF-8."
-        return Finding(WARNING, locale, advice)
-    return Finding(OK, locale)
-
-
-def _library(call: Call) -> Finding:
-    try:
-        return Finding(OK, f"calls itself {library_version()}")
-    except NodeError as error:
-        advice = "Only the sandbox needs it. On Debian and Ubuntu: apt-get install libdqlite0."
-        return Finding(WARNING, str(error), advice)
-
-
-def _compiled(call: Call) -> Finding:
-    """Whether the module that writes long results was built (see packages/hatch_build.py)."""
-    if are_compiled():
-        return Finding(OK, "compiled")
-    return Finding(OK, "plain Python, slower: the compiled module is not installed")
-
-
-def _state_directory(call: Call) -> Finding:
-    """Check the directory of the history and the sandbox."""
-    path = Path(directories.state())
-    nearest = next(parent for parent in (path, *path.parents) if parent.exists())
-    if not os.access(nearest, os.W_OK):
-        return Finding(BAD, str(path), f"{nearest} cannot be written to: there is no history.")
-    if path.exists() and path.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH):
-        return Finding(WARNING, str(path), f"Others may write to it: chmod 700 {path}")
-    return Finding(OK, str(path))
-
-
-def _configuration(call: Call) -> Finding:
-    path = settings.locate(call.environment.variables)
-    if path is None:
-        return Finding(OK, f"none: {settings.CONFIG} is empty")
-    if settings.CONFIG not in call.environment.variables and not os.path.exists(path):
-        return Finding(OK, f"{path} (not there)")
-    try:
-        found = mistakes(call, path)
-    except ConfigurationError as error:
-        found = [error.message]
-    if found:
-        return Finding(BAD, found[0], "'dqshell config check' shows all mistakes in it.")
-    return Finding(OK, path)
-
-
-def _profiles(call: Call) -> Finding:
-    """The products whose clusters are on this machine."""
-    here, denied = products.survey(call.environment.variables)
-    names = [profile.name for profile in here] + [f"{profile.name} (permission denied)" for profile, _ in denied]
-    if denied:
-        return Finding(WARNING, ", ".join(names), "Try sudo; 'dqshell profiles' names the files.")
-    return Finding(OK, ", ".join(names) or "none")
-
-
-def _cluster(call: Call) -> Finding:
-    """Whether the cluster can be reached, and its health."""
-    try:
-        target = call.target
-    except Error as error:
-        return Finding(BAD, error.message, error.advice)
-    view = look_at_all(call.console, target)
-    health = Health(view, target.listed, None)
-    if health.state == GREEN:
-        return Finding(OK, health.summary)
-    more = "`dqshell health` tells more."
-    if any(node.is_online for node in view.nodes):
-        return Finding(WARNING, str(health), more)
-    advice = next((node.error.advice for node in view.nodes if node.error and node.error.advice), more)
-    return Finding(BAD, str(health), advice)

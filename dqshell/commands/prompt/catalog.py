@@ -13,7 +13,7 @@ from ..framework.catalog import CommandEntry, split
 from ..framework.dot_command import DECLARED, DotCommandSpec, Shell
 from ..framework.options import connection_options, output_options, yes_option
 from ..framework.parsing import options_of, together
-from . import data, program, session  # noqa: F401  they declare commands
+from . import data, database, output, program, session  # noqa: F401  they declare commands
 
 # In the order of help.
 _GROUPS = ("Database", "Look", "Maintain", "Data", "Output", "Session", "Products", "Program", "Also")

@@ -1,4 +1,4 @@
-"""Dot-commands about data: what the database contains, imports and exports, and the form of results."""
+"""Dot-commands about data: imports, dumps and backups, where results go, and what is said about statements."""
 
 from __future__ import annotations
 
@@ -9,100 +9,14 @@ from typing import Any
 
 from ...cluster.target import Target
 from ...errors import InterfaceError
-from ...output.console import Cell
 from ...output.output_file import OutputFile
 from ...render.settings import Settings
-from ...sql.references import references
-from ...sql.schema import create_statements, indented, index_lines, table_lines
 from ..framework.call import run_at_prompt
 from ..framework.dot_command import Shell, check_free, dot_command, on_off
-from ..framework.options import OF_MODES
 
 _ONE_RESULT = 2  # items of the input for which a file stays open: the command that opens it, and the next one
 
-_database = partial(dot_command, "Database")
 _data = partial(dot_command, "Data")
-_output = partial(dot_command, "Output", offline=True, sets=True)
-
-
-@_database("tables [PATTERN]")
-def _tables(shell: Shell, pattern: str = "%") -> None:
-    """The names of tables and views."""
-    lines = list(table_lines(shell.session, pattern))
-    for line in lines:
-        shell.console.line(line)
-    if not lines and shell.session.is_new():
-        shell.console.notice(shell.console.no_such_database(shell.session.database))
-
-
-@_database("indexes [TABLE]")
-def _indexes(shell: Shell, table: str = "%") -> None:
-    """The names of indexes, of one table or all."""
-    for line in index_lines(shell.session, table):
-        shell.console.line(line)
-
-
-@_database("databases", offline=True)
-def _databases(shell: Shell) -> None:
-    """The database that is open, and others that are known here."""
-    session, console = shell.session, shell.console
-    access = "r/o" if session.readonly else "r/w"
-    if session.database or not console.is_for_a_person:
-        console.line(f"main: {session.database} {access}")
-    if not console.is_for_a_person:
-        return
-    others = [name for name in session.known_databases if name != session.database]
-    if others:
-        console.notice(f"known here: {', '.join(others)}; .use DATABASE opens one")
-    elif not session.database:
-        console.notice("no database is open, and none is known here; .use DATABASE opens one")
-
-
-@_database("schema [PATTERN...]", options=("--indent", "--nosys"))
-def _schema(shell: Shell, *patterns: str, indent: bool = False, nosys: bool = False) -> None:
-    """The CREATE statements.
-
-    --indent lays long ones out in lines, and --nosys leaves SQLite's own tables out.
-
-    Examples:
-      .schema
-      .schema --indent people
-    """
-    for pattern in patterns or [None]:
-        for statement in create_statements(shell.session, pattern and pattern.removeprefix("main."), own=not nosys):
-            shell.console.line(indented(statement) if indent else statement)
-
-
-@_database("size")
-def _size(shell: Shell) -> None:
-    """What fills the database.
-
-    The rows and pages of each table and index, the free pages, and an estimate of what VACUUM would give back.
-    """
-    from ..data.measuring import show_size
-
-    show_size(shell.session, shell.console)
-
-
-@_database("references TABLE KEY...")
-def _references(shell: Shell, table: str, *key: str) -> None:
-    """Which rows refer to this one.
-
-    KEY is the value of the primary key (several, if it has several columns), or COLUMN=VALUE. The rows are counted by
-    table and foreign key. Rows that refer to those are counted, too, unless a DELETE would leave those in place.
-
-    Examples:
-      .references people 7
-      .references people name=Ada
-    """
-    found = references(shell.session, table, key)
-    if not found:
-        shell.console.notice("no row refers to it by a foreign key")
-    rows: list[list[Cell]] = [
-        [one.key.table, ", ".join(one.key.columns), one.key.parent, one.is_direct, one.rows, one.key.on_delete]
-        for one in found
-    ]
-    shell.console.show(("table", "columns", "refers_to", "direct", "rows", "on_delete"), rows)
 
 
 @_data(
@@ -337,63 +251,3 @@ def _changes(shell: Shell, flag: str) -> None:
 def _log(shell: Shell, file: str) -> None:
     """Add all that is said beside results to a file."""
     shell.console.log_to("" if file == "off" else file)
-
-
-@_output("mode [MODE] [TABLE]", options=OF_MODES)
-def _mode(shell: Shell, name: str | None = None, table: str = "table", **options: object) -> None:
-    """How results look: table, list, csv, json, and others.
-
-    TABLE is for insert mode. Options are --wrap N, --wordwrap on|off, --ww, --quote, --noquote and --exact-widths and
-    --numbers right for tables, --big-ints text for JSON, csv and tsv, --blobs hex|base64|text, --formulas text for csv
-    and tsv, --lf for csv without carriage returns, and --null TEXT. On the command line, -f takes all of it as one
-    argument.
-
-    Examples:
-      .mode box --wrap 20
-      .mode json --big-ints text
-      .mode csv --null NULL
-      .mode insert people
-    """
-    settings = shell.console.settings
-    if name is None and not options:
-        shell.console.line(f"current output mode: {settings}")
-        return
-    if name is None:
-        name = settings.mode
-    settings.set_mode(name, table, options)
-
-
-@_output("width [NUMBER...]")
-def _width(shell: Shell, *widths: str) -> None:
-    """Widths of a table's columns, in characters.
-
-    0 stands for as wide as needed, a negative width aligns to the right; without numbers, all are forgotten.
-
-    Examples:
-      .width 10 -5 0
-    """
-    for text in widths:
-        digits = text.removeprefix("-")
-        if not (digits.isascii() and digits.isdigit()) or len(digits) > 6:
-            raise InterfaceError(f"{text!r}: expected a number")
-    shell.console.settings.widths = list(map(int, widths))
-
-
-@_output("headers on|off")
-def _headers(shell: Shell, flag: str) -> None:
-    """Show column names, or not."""
-    shell.console.settings.headers = on_off(flag)
-
-
-@_output("nullvalue TEXT")
-def _nullvalue(shell: Shell, text: str) -> None:
-    """What to show for NULL."""
-    shell.console.settings.nullvalue = text
-
-
-@_output("separator COLUMN [ROW]")
-def _separator(shell: Shell, column: str, row: str | None = None) -> None:
-    """What to put between columns, and between rows."""
-    shell.console.settings.separator = column
-    if row is not None:
-        shell.console.settings.row_separator = row

@@ -1,0 +1,166 @@
+"""Check this installation, and whether a cluster can be reached from it."""
+
+from __future__ import annotations
+
+import os
+import stat
+import sys
+from pathlib import Path
+from typing import NamedTuple
+
+import click
+
+from ... import products
+from ...cluster.health import GREEN, Health
+from ...config import settings
+from ...driver.routing.reply import are_compiled
+from ...errors import ConfigurationError, Error, ExitCode
+from ...sandbox.node import NodeError, library_version
+from ...system import directories
+from ..cluster.nodes import look_at_all
+from ..framework.call import Call
+from ..framework.options import connection_options, format_option
+from ..framework.parsing import Command
+from .config_mistakes import mistakes
+
+OK, WARNING, BAD = "ok", "warning", "bad"
+
+
+class Finding(NamedTuple):
+    """The result of one check."""
+
+    state: str
+    found: str
+    advice: str = ""
+
+
+# The oldest and the newest Python that we test with.
+_OLDEST, _NEWEST = (3, 10), (3, 14)
+
+
+@click.command(cls=Command)
+@format_option
+@connection_options
+def doctor(call: Call, *, cluster: str | None, servers: str | None) -> ExitCode:
+    """Check this installation: Python, the terminal, libdqlite, files, profiles. With -C or -s, also check whether that
+    cluster can be reached. Exits with 6 if there is a problem.
+
+    Examples:
+      dqshell doctor
+      dqshell doctor -C lxd
+      dqshell doctor -f json
+    """
+    checks = {
+        "python": _python,
+        "terminal": _terminal,
+        "encoding": _encoding,
+        "libdqlite": _library,
+        "long results": _compiled,
+        "state directory": _state_directory,
+        "configuration": _configuration,
+        "profiles": _profiles,
+    }
+    findings = {name: check(call) for name, check in checks.items()}
+    if cluster is not None or servers is not None:
+        findings["cluster"] = _cluster(call)
+    call.console.show(("check", "state", "found"), [(name, one.state, one.found) for name, one in findings.items()])
+    for name, finding in findings.items():
+        if finding.advice:
+            call.console.notice(f"{name}: {finding.advice}")
+    if any(finding.state == BAD for finding in findings.values()):
+        return ExitCode.NOT_HEALTHY
+    return ExitCode.OK
+
+
+def _python(call: Call) -> Finding:
+    found = f"{'.'.join(map(str, sys.version_info[:3]))}, {sys.executable}"
+    if _OLDEST <= sys.version_info[:2] <= _NEWEST:
+        return Finding(OK, found)
+    return Finding(WARNING, found, "dqshell is tested with Python 3.10 to 3.14.")
+
+
+def _terminal(call: Call) -> Finding:
+    if not call.environment.stdout_is_terminal:
+        return Finding(OK, "standard output is not a terminal")
+    found = f"{call.environment.variables.get('TERM') or 'TERM is not set'}, {call.environment.width} columns"
+    if call.environment.variables.get("NO_COLOR"):
+        found += ", no colours (NO_COLOR)"
+    if call.environment.is_dumb:
+        return Finding(WARNING, found, "The prompt is plain on such a terminal.")
+    return Finding(OK, found)
+
+
+def _encoding(call: Call) -> Finding:
+    variables = call.environment.variables
+    locale = variables.get("LC_ALL") or variables.get("LC_CTYPE") or variables.get("LANG") or "C"
+    if call.environment.stdout_is_terminal and "utf" not in locale.lower():
+        advice = "dqshell writes UTF-8: if your terminal does not show it correctly, set LC_ALL=C.UTF-8."
+        return Finding(WARNING, locale, advice)
+    return Finding(OK, locale)
+
+
+def _library(call: Call) -> Finding:
+    try:
+        return Finding(OK, f"calls itself {library_version()}")
+    except NodeError as error:
+        advice = "Only the sandbox needs it. On Debian and Ubuntu: apt-get install libdqlite0."
+        return Finding(WARNING, str(error), advice)
+
+
+def _compiled(call: Call) -> Finding:
+    """Whether the module that writes long results was built (see packages/hatch_build.py)."""
+    if are_compiled():
+        return Finding(OK, "compiled")
+    return Finding(OK, "plain Python, slower: the compiled module is not installed")
+
+
+def _state_directory(call: Call) -> Finding:
+    """Check the directory of the history and the sandbox."""
+    path = Path(directories.state())
+    nearest = next(parent for parent in (path, *path.parents) if parent.exists())
+    if not os.access(nearest, os.W_OK):
+        return Finding(BAD, str(path), f"{nearest} cannot be written to: there is no history.")
+    if path.exists() and path.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH):
+        return Finding(WARNING, str(path), f"Others may write to it: chmod 700 {path}")
+    return Finding(OK, str(path))
+
+
+def _configuration(call: Call) -> Finding:
+    path = settings.locate(call.environment.variables)
+    if path is None:
+        return Finding(OK, f"none: {settings.CONFIG} is empty")
+    if settings.CONFIG not in call.environment.variables and not os.path.exists(path):
+        return Finding(OK, f"{path} (not there)")
+    try:
+        found = mistakes(call, path)
+    except ConfigurationError as error:
+        found = [error.message]
+    if found:
+        return Finding(BAD, found[0], "'dqshell config check' shows all mistakes in it.")
+    return Finding(OK, path)
+
+
+def _profiles(call: Call) -> Finding:
+    """The products whose clusters are on this machine."""
+    here, denied = products.survey(call.environment.variables)
+    names = [profile.name for profile in here] + [f"{profile.name} (permission denied)" for profile, _ in denied]
+    if denied:
+        return Finding(WARNING, ", ".join(names), "Try sudo; 'dqshell profiles' names the files.")
+    return Finding(OK, ", ".join(names) or "none")
+
+
+def _cluster(call: Call) -> Finding:
+    """Whether the cluster can be reached, and its health."""
+    try:
+        target = call.target
+    except Error as error:
+        return Finding(BAD, error.message, error.advice)
+    view = look_at_all(call.console, target)
+    health = Health(view, target.listed, None)
+    if health.state == GREEN:
+        return Finding(OK, health.summary)
+    more = "`dqshell health` tells more."
+    if any(node.is_online for node in view.nodes):
+        return Finding(WARNING, str(health), more)
+    advice = next((node.error.advice for node in view.nodes if node.error and node.error.advice), more)
+    return Finding(BAD, str(health), advice)

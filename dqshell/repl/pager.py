@@ -1,0 +1,128 @@
+"""Send long output to a pager, and short output to the screen."""
+
+from __future__ import annotations
+
+from time import monotonic
+from typing import TYPE_CHECKING
+
+from ..errors import Cancelled
+from ..output.console import SeenEnough
+from ..output.output_file import start_command
+from ..system.environment import Environment, Writer
+from ..system.interrupts import wait_for_end
+
+if TYPE_CHECKING:
+    from subprocess import Popen
+
+
+class Pager:
+    """The output of one statement or command. After one screenful, or after a moment, it goes to the pager `command`.
+
+    If that cannot be run, the output goes to the screen, and nothing is lost. Text takes one of three ways:
+
+        held      there is no `_process` yet. If the output ends now, `finish` writes it to the screen
+        paged     it goes to `_input`. The beginning is also kept in `_sent`, because the shell tells only by its exit
+                  code that it could not run the command
+        direct    after that exit code (`_is_missing`), it goes to the screen
+    """
+
+    USUAL = "less -SRXF"
+    _WRAPPING = "less -RXF"  # for lines that do not fit, which -S would cut
+    _NOT_RUN = (126, 127)  # the shell's exit codes if a command cannot be run
+    _PIPE = 1 << 16  # bytes that a pipe accepts without a reader
+    _MOMENT = 0.3  # seconds for which a possibly short result is held back
+
+    def __init__(self, environment: Environment, command: str) -> None:
+        self._environment = environment
+        self._command = command
+        self._held: list[str] = []  # the output while it is short
+        self._begun = 0.0  # time of its first text
+        self._lines = 0
+        self._process: Popen[bytes] | None = None
+        self._input: Writer | None = None  # of the process
+        self._sent = ""  # the first texts sent there, in case it does not read them
+        self._is_missing = False  # whether the command could not be run
+
+    @property
+    def is_open(self) -> bool:
+        """Whether the pager controls the terminal."""
+        return self._process is not None and self._process.poll() is None
+
+    def write(self, text: str) -> None:
+        """Write a text. Raises SeenEnough after the user has left the pager."""
+        if self._is_missing:
+            self._environment.stdout.write(text)
+        elif self._input is not None:
+            self._send(self._input, text)
+        else:
+            self._hold(text)
+
+    def _hold(self, text: str) -> None:
+        if not self._held:
+            self._begun = monotonic()
+        self._held.append(text)
+        width, height = self._environment.size
+        # The further lines of the screen that long lines take.
+        folded = sum([(len(line) - 1) // width for line in text.split("\n") if line])
+        if folded and self._command == self.USUAL:
+            self._command = self._WRAPPING
+        self._lines += text.count("\n") + folded
+        if self._lines >= height - 1:
+            self._start()
+
+    def flush(self) -> None:
+        """Show what there is, because more output may take a while."""
+        if self._held and monotonic() - self._begun > self._MOMENT:
+            self._start()
+
+    def _start(self) -> None:
+        self._environment.stdout.flush()
+        variables = {"LESSCHARSET": "utf-8", **self._environment.variables}
+        self._process, self._input = start_command(self._command, variables, self._environment.is_pressed)
+        held, self._held = self._held, []
+        self._send(self._input, "".join(held))
+
+    def _send(self, to: Writer, text: str) -> None:
+        if len(self._sent) < self._PIPE:
+            self._sent += text
+        try:
+            data = text.encode("utf-8", "surrogateescape")
+            while data:
+                data = data[to.write(data) :]
+        except BrokenPipeError:
+            self._wait()
+            if not self._is_missing:
+                raise SeenEnough from None
+
+    def terminate(self) -> None:
+        if self._process is not None:
+            self._process.terminate()
+
+    def _wait(self) -> int:
+        """Wait until the user has left the pager. If it could not be run, write its input to the screen."""
+        assert self._process is not None
+        code = wait_for_end(self._process, has_terminal=True)
+        if code in self._NOT_RUN and not self._is_missing:
+            self._is_missing = True
+            self._environment.stdout.write(self._sent)
+        return code
+
+    def finish(self) -> str:
+        """End the output, and wait until the user has left the pager. Returns what went wrong, or ""."""
+        code, is_incomplete = 0, False
+        if self._input is not None:
+            try:
+                self._input.close()  # waits until the pager has taken what waits in a temporary file
+            except BrokenPipeError:
+                pass
+            except Cancelled:
+                is_incomplete = True
+            code = self._wait()
+        self._environment.stdout.write("".join(self._held))
+        self._environment.stdout.flush()
+        if is_incomplete:
+            return "interrupted: the pager did not get the whole result"
+        if code <= 0:  # a negative code stands for a signal, such as that of `terminate`
+            return ""
+        what = "cannot be run" if self._is_missing else f"ended with {code}"
+        return f"the pager {self._command!r} {what}; .set pager '' does without"
