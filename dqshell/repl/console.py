@@ -5,22 +5,17 @@ from __future__ import annotations
 import os
 import threading
 from contextlib import suppress
-from time import monotonic
 from typing import TYPE_CHECKING, Any
 
-from ..errors import Cancelled, Error
+from ..errors import Error
 from ..output.console import Console, SeenEnough, safe
-from ..output.output_file import start_command
 from ..output.recent import RecentStatement
 from ..output.report import Place
 from ..sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK
-from ..system.environment import Environment, Writer
-from ..system.interrupts import wait_for_end
 from ..wording import counted
+from .pager import Pager
 
 if TYPE_CHECKING:
-    from subprocess import Popen
-
     from ..cluster.node import View
 
 
@@ -62,23 +57,22 @@ class PromptConsole(Console):
             self.say(self.news.pop(0))
 
     def write(self, text: str) -> None:
-        if (
-            self._pager is None
-            and self.on_terminal
-            and self.environment.interactive
-            and (command := self._pager_command)
-        ):
-            self._pager = Pager(self.environment, command)
+        if self._pager is None and self.on_terminal and self.environment.interactive:
+            command = self._pager_command()
+            if command:
+                self._pager = Pager(self.environment, command)
         if self._pager is not None:
             self.progress("")
             self._pager.write(text)
         else:
             super().write(text)
 
-    @property
     def _pager_command(self) -> str:
+        """The pager to use; "" for none."""
         chosen = self.preferences["pager"]
-        return str(chosen).strip() if chosen is not None else "" if self.environment.is_dumb else Pager.USUAL
+        if chosen is not None:
+            return str(chosen).strip()
+        return "" if self.environment.is_dumb else Pager.USUAL
 
     def pass_on(self) -> None:
         if self._pager is not None:
@@ -116,24 +110,33 @@ class PromptConsole(Console):
         self.warning(message)
 
     def tell(self, level: str, message: str, shown: bool) -> None:
-        is_news = shown and _in_background()
-        super().tell(level, message, shown and not is_news)
-        if is_news:
+        if shown and _in_background():
+            super().tell(level, message, shown=False)  # only for the log, because the editor has the terminal
             self.announce(f"{level}: {message}")
+        else:
+            super().tell(level, message, shown)
 
     def summary(self, done: RecentStatement, in_transaction: bool) -> None:
         if self.settings.mode in _FOR_EYES and self.on_terminal:
-            nodes = self.view.nodes if self.view is not None else ()
-            latency = next((node.latency for node in nodes if node.address == done.node), None)
-            done.ended()
-            text = safe(footer(done, in_transaction, latency))
-            plain = self.environment.variables.get("NO_COLOR") or self.environment.is_dumb
-            write = super().write if self._pager is None else self._pager.write
-            write(f"{text}\n" if plain else f"\x1b[90m{text}\x1b[0m\n")
+            self._write_footer(done, in_transaction)
         elif self._output_file is not None and not self.on_terminal:
-            rows = "the result" if done.rows is None else counted(done.rows, "row")
-            is_read = done.statement.reads
-            self._elsewhere = f"{rows} written to {self._output_file.path}" if is_read else _what(done, in_transaction)
+            if done.statement.reads:
+                rows = "the result" if done.rows is None else counted(done.rows, "row")
+                self._elsewhere = f"{rows} written to {self._output_file.path}"
+            else:
+                self._elsewhere = _what(done, in_transaction)
+
+    def _write_footer(self, done: RecentStatement, in_transaction: bool) -> None:
+        nodes = self.view.nodes if self.view is not None else ()
+        latency = next((node.latency for node in nodes if node.address == done.node), None)
+        done.ended()
+        text = safe(footer(done, in_transaction, latency))
+        if not (self.environment.variables.get("NO_COLOR") or self.environment.is_dumb):
+            text = f"\x1b[90m{text}\x1b[0m"  # grey
+        if self._pager is None:
+            super().write(f"{text}\n")  # a footer alone needs no pager
+        else:
+            self._pager.write(f"{text}\n")
 
     def end_pager(self) -> None:
         """End the pager without waiting for the user, because the program ends."""
@@ -141,8 +144,10 @@ class PromptConsole(Console):
             self._pager.terminate()
 
     def _finish_page(self) -> None:
+        if self._pager is None:
+            return
         try:
-            complaint = "" if self._pager is None else self._pager.finish()
+            complaint = self._pager.finish()
         finally:
             self._pager = None
         if complaint:
@@ -165,7 +170,9 @@ def footer(done: RecentStatement, in_transaction: bool, latency: float | None) -
     time = f"{milliseconds:.1f} ms" if milliseconds < 1000 else f"{done.seconds:.2f} s"
     if latency is not None and _NOTEWORTHY <= latency <= milliseconds < 1000:
         time += f", {latency:.1f} ms of it network"
-    return f"{_what(done, in_transaction)} ({'the first after ' * done.went_on}{time}, {done.node})"
+    if done.went_on:  # the time is only that until the first rows
+        time = f"the first after {time}"
+    return f"{_what(done, in_transaction)} ({time}, {done.node})"
 
 
 def _what(done: RecentStatement, in_transaction: bool) -> str:
@@ -174,6 +181,7 @@ def _what(done: RecentStatement, in_transaction: bool) -> str:
         return counted(done.rows, "row") if done.rows else "no rows"
     if control == BEGIN:
         return "transaction open"
+    # Releasing the outermost savepoint commits.
     if control == COMMIT or (control == RELEASE and not in_transaction):
         return "committed"
     if control == ROLLBACK:
@@ -181,109 +189,6 @@ def _what(done: RecentStatement, in_transaction: bool) -> str:
     what = "done" if done.changed is None else f"{counted(done.changed, 'row')} changed"
     if done.statement.reads or control:
         return what
-    return f"{what}, not committed yet" if in_transaction else f"applied, {what}" if what != "done" else "applied"
-
-
-class Pager:
-    """The output of one statement or command. After one screenful, or after a moment, it goes to the pager `command`.
-
-    If that cannot be run, the output goes to the screen, and nothing is lost.
-    """
-
-    USUAL = "less -SRXF"
-    _WRAPPING = "less -RXF"  # for lines that do not fit, which -S would cut
-    _NOT_RUN = (126, 127)  # the shell's exit codes if a command cannot be run
-    _PIPE = 1 << 16  # bytes that a pipe accepts without a reader
-    _MOMENT = 0.3  # seconds for which a possibly short result is held back
-
-    def __init__(self, environment: Environment, command: str) -> None:
-        self._environment = environment
-        self._command = command
-        self._held: list[str] = []  # the output while it is short
-        self._begun = 0.0  # time of its first text
-        self._lines = 0
-        self._process: Popen[bytes] | None = None
-        self._input: Writer | None = None  # of the process
-        self._sent = ""  # the first texts sent there, in case it does not read them
-        self._is_missing = False  # whether the command could not be run
-
-    @property
-    def is_open(self) -> bool:
-        """Whether the pager controls the terminal."""
-        return self._process is not None and self._process.poll() is None
-
-    def write(self, text: str) -> None:
-        """Write a text. Raises SeenEnough after the user has left the pager."""
-        if self._is_missing:
-            self._environment.stdout.write(text)
-        elif self._input is not None:
-            self._send(self._input, text)
-        else:
-            self._hold(text)
-
-    def _hold(self, text: str) -> None:
-        if not self._held:
-            self._begun = monotonic()
-        self._held.append(text)
-        width, height = self._environment.size
-        folded = sum([(len(line) - 1) // width for line in text.split("\n") if line])
-        if folded and self._command == self.USUAL:
-            self._command = self._WRAPPING
-        self._lines += text.count("\n") + folded
-        if self._lines >= height - 1:
-            self._start()
-
-    def flush(self) -> None:
-        """Show what there is, because more output may take a while."""
-        if self._held and monotonic() - self._begun > self._MOMENT:
-            self._start()
-
-    def _start(self) -> None:
-        self._environment.stdout.flush()
-        variables = {"LESSCHARSET": "utf-8", **self._environment.variables}
-        self._process, self._input = start_command(self._command, variables, self._environment.is_pressed)
-        held, self._held = self._held, []
-        self._send(self._input, "".join(held))
-
-    def _send(self, to: Writer, text: str) -> None:
-        if len(self._sent) < self._PIPE:
-            self._sent += text
-        try:
-            data = text.encode("utf-8", "surrogateescape")
-            while data:
-                data = data[to.write(data) :]
-        except BrokenPipeError:
-            self._wait()
-            if not self._is_missing:
-                raise SeenEnough from None
-
-    def terminate(self) -> None:
-        if self._process is not None:
-            self._process.terminate()
-
-    def _wait(self) -> int:
-        """Wait until the user has left the pager. If it could not be run, write its input to the screen."""
-        assert self._process is not None
-        code = wait_for_end(self._process, has_terminal=True)
-        if code in self._NOT_RUN and not self._is_missing:
-            self._is_missing = True
-            self._environment.stdout.write(self._sent)
-        return code
-
-    def finish(self) -> str:
-        """End the output, and wait until the user has left the pager. Returns what went wrong, or ""."""
-        code, is_incomplete = 0, False
-        if self._input is not None:
-            try:
-                self._input.close()  # waits until the pager has taken what waits in a temporary file
-            except BrokenPipeError:
-                pass
-            except Cancelled:
-                is_incomplete = True
-            code = self._wait()
-        self._environment.stdout.write("".join(self._held))
-        self._environment.stdout.flush()
-        if is_incomplete:
-            return "interrupted: the pager did not get the whole result"
-        what = "cannot be run" if self._is_missing else f"ended with {code}"
-        return f"the pager {self._command!r} {what}; .set pager '' does without" if code > 0 else ""
+    if in_transaction:
+        return f"{what}, not committed yet"
+    return "applied" if done.changed is None else f"applied, {what}"

@@ -83,6 +83,10 @@ class Failures:
         self.has_stopped = self._in_script and not goes_on
         return goes_on
 
+    def forgive(self) -> None:
+        """Let the failures so far not decide the exit code."""
+        self.exit_code = ExitCode.OK
+
     def _resume_at(self, error: Error, place: Place) -> int:
         """The number for --resume-from, or 0 if another run could not go on where this one has stopped."""
         executor, position = self._executor, self._position

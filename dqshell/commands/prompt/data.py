@@ -1,4 +1,4 @@
-"""Dot-commands about data: what the database contains, imports and exports, and the form of results."""
+"""Dot-commands about data: imports, dumps and backups, where results go, and what is said about statements."""
 
 from __future__ import annotations
 
@@ -9,95 +9,14 @@ from typing import Any
 
 from ...cluster.target import Target
 from ...errors import InterfaceError
-from ...output.console import Cell
 from ...output.output_file import OutputFile
 from ...render.settings import Settings
-from ...sql.references import references
-from ...sql.schema import create_statements, indented, index_lines, table_lines
 from ..framework.call import run_at_prompt
 from ..framework.dot_command import Shell, check_free, dot_command, on_off
-from ..framework.options import OF_MODES
 
-_database = partial(dot_command, "Database")
+_ONE_RESULT = 2  # items of the input for which a file stays open: the command that opens it, and the next one
+
 _data = partial(dot_command, "Data")
-_output = partial(dot_command, "Output", offline=True, sets=True)
-
-
-@_database("tables [PATTERN]")
-def _tables(shell: Shell, pattern: str = "%") -> None:
-    """The names of tables and views."""
-    lines = list(table_lines(shell.session, pattern))
-    for line in lines:
-        shell.console.line(line)
-    if not lines and shell.session.is_new():
-        shell.console.notice(shell.console.no_such_database(shell.session.database))
-
-
-@_database("indexes [TABLE]")
-def _indexes(shell: Shell, table: str = "%") -> None:
-    """The names of indexes, of one table or all."""
-    for line in index_lines(shell.session, table):
-        shell.console.line(line)
-
-
-@_database("databases", offline=True)
-def _databases(shell: Shell) -> None:
-    """The database that is open, and others that are known here."""
-    session, is_for_a_person = shell.session, shell.console.is_for_a_person
-    if session.database or not is_for_a_person:
-        shell.console.line(f"main: {session.database} {'r/o' if session.readonly else 'r/w'}")
-    others = [name for name in session.known_databases if name != session.database] if is_for_a_person else []
-    if others:
-        shell.console.notice(f"known here: {', '.join(others)}; .use DATABASE opens one")
-    elif is_for_a_person and not session.database:
-        shell.console.notice("no database is open, and none is known here; .use DATABASE opens one")
-
-
-@_database("schema [PATTERN...]", options=("--indent", "--nosys"))
-def _schema(shell: Shell, *patterns: str, indent: bool = False, nosys: bool = False) -> None:
-    """The CREATE statements.
-
-    --indent lays long ones out in lines, and --nosys leaves SQLite's own tables out.
-
-    Examples:
-      .schema
-      .schema --indent people
-    """
-    for pattern in patterns or [None]:
-        for statement in create_statements(shell.session, pattern and pattern.removeprefix("main."), own=not nosys):
-            shell.console.line(indented(statement) if indent else statement)
-
-
-@_database("size")
-def _size(shell: Shell) -> None:
-    """What fills the database.
-
-    The rows and pages of each table and index, the free pages, and an estimate of what VACUUM would give back.
-    """
-    from ..data.measuring import show_size
-
-    show_size(shell.session, shell.console)
-
-
-@_database("references TABLE KEY...")
-def _references(shell: Shell, table: str, *key: str) -> None:
-    """Which rows refer to this one.
-
-    KEY is the value of the primary key (several, if it has several columns), or COLUMN=VALUE. The rows are counted by
-    table and foreign key. Rows that refer to those are counted, too, unless a DELETE would leave those in place.
-
-    Examples:
-      .references people 7
-      .references people name=Ada
-    """
-    found = references(shell.session, table, key)
-    if not found:
-        shell.console.notice("no row refers to it by a foreign key")
-    rows: list[list[Cell]] = [
-        [one.key.table, ", ".join(one.key.columns), one.key.parent, one.is_direct, one.rows, one.key.on_delete]
-        for one in found
-    ]
-    shell.console.show(("table", "columns", "refers_to", "direct", "rows", "on_delete"), rows)
 
 
 @_data(
@@ -118,32 +37,45 @@ def _import(shell: Shell, file: str, table: str, **options: Any) -> None:
       .import --csv people.csv people
       .import --csv --skip 1 people.csv people
     """
-    header, names = bool(options.pop("h", False)), options.pop("columns", "")
-    columns = [name.strip() for name in names.split(",") if name.strip()]
-    if options.keys() - {"csv", "skip"} and (header or columns):
+    header = bool(options.pop("h", False))
+    columns = [name.strip() for name in options.pop("columns", "").split(",") if name.strip()]
+    has_own_options = header or bool(columns)
+    has_sqlite3_options = bool(options.keys() - {"csv", "skip"})  # both ways have these two
+    if has_own_options and has_sqlite3_options:
         raise InterfaceError("-H and --columns do not work with --ascii, --schema or -v")
-    if not (header or columns) and (shell.reads_script or options.keys() - {"csv", "skip"}):
-        from ...files.importing.like_sqlite3 import DotImport
+    if has_sqlite3_options or (shell.reads_script and not has_own_options):
+        _import_like_sqlite3(shell, file, table, options)
+    else:
+        _import_detected(shell, file, table, options, header, columns)
 
-        importing = DotImport(shell.session, shell.console, file, table, options)
-        shell.position.if_interrupted = importing.interrupted
-        importing.run()
-        return
+
+def _import_like_sqlite3(shell: Shell, file: str, table: str, options: dict[str, Any]) -> None:
+    from ...files.importing.like_sqlite3 import DotImport
+
+    importing = DotImport(shell.session, shell.console, file, table, options)
+    shell.position.if_interrupted = importing.interrupted
+    importing.run()
+
+
+def _import_detected(
+    shell: Shell, file: str, table: str, options: dict[str, Any], header: bool, columns: list[str]
+) -> None:
+    """Import as `dqshell import` does, which detects the format."""
     from ...files.importing.reading import form_of
     from ...files.importing.run import Import, ImportPlan
     from ...files.importing.source import ImportSource
     from ...files.importing.table import TargetTable
 
-    skip = options.get("skip", 0)
-    is_new = TargetTable(shell.session, table).columns() is None  # then the first record behind them names the columns
+    skipped_lines, skipped_records = 0, options.get("skip", 0)
+    if TargetTable(shell.session, table).columns() is None:
+        # A new table takes its columns from the first record behind what is skipped.
+        skipped_lines, skipped_records = skipped_records, 0
+    name = "" if file.startswith("|") else file  # the end of a command does not tell the format
+    format = "csv" if "csv" in options else ""
     separator = shell.console.settings.separator
-    form = form_of(
-        file if not file.startswith("|") else "",
-        "csv" if "csv" in options else "",
-        delimiter=None if separator in "|,;\t" else separator,
-        skip_lines=skip if is_new else 0,
-    )
-    plan = ImportPlan(file, table, form=form, columns=columns, header=header, skip=0 if is_new else skip)
+    delimiter = None if separator in "|,;\t" else separator  # the usual ones are detected
+    form = form_of(name, format, delimiter=delimiter, skip_lines=skipped_lines)
+    plan = ImportPlan(file, table, form=form, columns=columns, header=header, skip=skipped_records)
     with ImportSource.open(file) as source:
         Import(shell.session, shell.console, plan).run(source)
 
@@ -164,10 +96,14 @@ def _dump(shell: Shell, *words: str, **options: object) -> None:
     from ..data.copies import dump_files, is_node_address
 
     if len(words) in (1, 2) and is_node_address(words[0]):
-        console, database = shell.console, _chosen(shell, *words[1:])
-        target, readonly = Target.of(shell.session), shell.session.readonly
-        files = dump_files(console, target, database, words[0], replace="force" in options, readonly=readonly)
-        for line in files if console.is_for_a_person else ["OK"]:
+        address, *name = words
+        session, console = shell.session, shell.console
+        database = _chosen(shell, *name)
+        files = dump_files(
+            console, Target.of(session), database, address, replace="force" in options, readonly=session.readonly
+        )
+        lines = files if console.is_for_a_person else ["OK"]  # go-dqlite's shell answers so
+        for line in lines:
             console.line(line)
         return
     from ...files.dumping import SqlDump
@@ -177,7 +113,8 @@ def _dump(shell: Shell, *words: str, **options: object) -> None:
 
 def _chosen(shell: Shell, name: str | None = None) -> str:
     """The database that was named, or that of the session. Raises InterfaceError if there is none."""
-    name = shell.session.database if name is None else name
+    if name is None:
+        name = shell.session.database
     if not name:
         raise InterfaceError("no database was chosen", advice="Choose one with .use DATABASE.")
     return name
@@ -234,7 +171,7 @@ def _once(shell: Shell, *words: str, bom: bool = False) -> None:
       .once people.csv
       .once |wc -l
     """
-    _send_results(shell, words, bom, 2)  # this command counts as the first of them
+    _send_results(shell, words, bom, _ONE_RESULT)
 
 
 def _send_results(shell: Shell, words: Sequence[str], bom: bool, lasts: int | None) -> None:
@@ -246,7 +183,8 @@ def _send_results(shell: Shell, words: Sequence[str], bom: bool, lasts: int | No
     shell.console.send_to(None)
     if path in ("", "stdout", "off"):
         return
-    adds = shell.was_run(0 if lasts is None else 1)  # when a script is resumed, the file already has earlier results
+    # When a script is resumed, the file already has the results of skipped items. `.once` is about the next item.
+    adds = shell.was_run(further=0 if lasts is None else 1)
     shell.console.send_to(OutputFile(path, lasts, adds))
     if bom and not adds:
         shell.console.write("\ufeff")
@@ -273,7 +211,7 @@ def _excel(shell: Shell, path: str = "") -> None:
     settings.headers = settings.formulas_as_text = settings.big_integers_as_text = settings.lossless = True
     if path.lower().endswith(".xlsx"):
         settings.mode = "xlsx"
-    shell.console.send_to(OutputFile(path, 2, settings=settings))  # this command counts as the first of them
+    shell.console.send_to(OutputFile(path, _ONE_RESULT, settings=settings))
     if settings.mode == "csv":
         shell.console.write("\ufeff")
 
@@ -313,61 +251,3 @@ def _changes(shell: Shell, flag: str) -> None:
 def _log(shell: Shell, file: str) -> None:
     """Add all that is said beside results to a file."""
     shell.console.log_to("" if file == "off" else file)
-
-
-@_output("mode [MODE] [TABLE]", options=OF_MODES)
-def _mode(shell: Shell, name: str | None = None, table: str = "table", **options: object) -> None:
-    """How results look: table, list, csv, json, and others.
-
-    TABLE is for insert mode. Options are --wrap N, --wordwrap on|off, --ww, --quote, --noquote and --exact-widths and
-    --numbers right for tables, --big-ints text for JSON, csv and tsv, --blobs hex|base64|text, --formulas text for csv
-    and tsv, --lf for csv without carriage returns, and --null TEXT. On the command line, -f takes all of it as one
-    argument.
-
-    Examples:
-      .mode box --wrap 20
-      .mode json --big-ints text
-      .mode csv --null NULL
-      .mode insert people
-    """
-    settings = shell.console.settings
-    if name is not None or options:
-        settings.set_mode(settings.mode if name is None else name, table, options)
-    else:
-        shell.console.line(f"current output mode: {settings}")
-
-
-@_output("width [NUMBER...]")
-def _width(shell: Shell, *widths: str) -> None:
-    """Widths of a table's columns, in characters.
-
-    0 stands for as wide as needed, a negative width aligns to the right; without numbers, all are forgotten.
-
-    Examples:
-      .width 10 -5 0
-    """
-    for text in widths:
-        digits = text.removeprefix("-")
-        if not (digits.isascii() and digits.isdigit()) or len(digits) > 6:
-            raise InterfaceError(f"{text!r}: expected a number")
-    shell.console.settings.widths = list(map(int, widths))
-
-
-@_output("headers on|off")
-def _headers(shell: Shell, flag: str) -> None:
-    """Show column names, or not."""
-    shell.console.settings.headers = on_off(flag)
-
-
-@_output("nullvalue TEXT")
-def _nullvalue(shell: Shell, text: str) -> None:
-    """What to show for NULL."""
-    shell.console.settings.nullvalue = text
-
-
-@_output("separator COLUMN [ROW]")
-def _separator(shell: Shell, column: str, row: str | None = None) -> None:
-    """What to put between columns, and between rows."""
-    shell.console.settings.separator = column
-    if row is not None:
-        shell.console.settings.row_separator = row
