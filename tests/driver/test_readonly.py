@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.driver import Limits, Session, connect, run_transaction
+from dqshell.driver import DatabaseConnection, Limits, Session, connect, run_transaction
 from dqshell.driver.sessions.exactly_once.journal import Doubt, Journal
 from dqshell.driver.sessions.exactly_once.token import CommitToken
 from dqshell.errors import ExitCode, Refused
@@ -82,7 +82,7 @@ def test_begin_takes_no_write_lock(begin: str, session: Session, cluster: Sandbo
 
 
 def test_the_library_takes_no_write_lock(session: Session, cluster: Sandbox, database: str) -> None:
-    def read(connection: driver.DatabaseConnection) -> None:
+    def read(connection: DatabaseConnection) -> None:
         connection.execute("SELECT * FROM t").fetchall()
         write_at_once(cluster, database)
 
