@@ -5,16 +5,12 @@ This is SQLAlchemy's own dialect for SQLite over `dqshell.driver`. What differs 
 
 from __future__ import annotations
 
-import gc
-from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
-from functools import partial
 from importlib import import_module
-from operator import itemgetter
 from types import ModuleType
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
-from sqlalchemy import URL, Boolean, CursorResult, event
+from sqlalchemy import URL, Boolean, event
 from sqlalchemy.dialects.sqlite.base import SQLiteDDLCompiler, SQLiteDialect, SQLiteExecutionContext
 from sqlalchemy.exc import ArgumentError
 
@@ -27,91 +23,16 @@ from .wording import counted
 if TYPE_CHECKING:
     from sqlalchemy.engine.interfaces import IsolationLevel
 
-
-_T = TypeVar("_T")
-
 _TRUTHS = {
     **{f"'{word}'": "true" for word in ("true", "t", "yes", "y", "on")},
     **{f"'{word}'": "false" for word in ("false", "f", "no", "n", "off")},
 }
-_SOME = 1000  # rows
-_MANY = 100_000  # objects for which a search for garbage takes long
-_last: set[int] = set()  # how many complete ones there were when objects were last declared old
-
-
-def _make(objects: Callable[[], _T]) -> _T:
-    """Make objects without a search for garbage meanwhile.
-
-    Python would look at each of a million rows again and again, which takes longer than everything else. Afterwards,
-    they count as old, as if they had been searched. This is done only once before the next complete search, so that
-    garbage among them is found.
-    """
-    if not gc.isenabled():
-        return objects()
-    gc.disable()
-    try:
-        return objects()
-    finally:
-        if gc.get_count()[0] > _MANY and gc.get_freeze_count() == 0:
-            searches = gc.get_stats()[2]["collections"]
-            if searches not in _last:
-                _last.clear()
-                _last.add(searches)
-                gc.freeze()  # both together move all objects to the oldest generation
-                gc.unfreeze()
-        gc.enable()
-
-
-class _Result(CursorResult[Any]):
-    __slots__ = ()
-
-    def fetchall(self) -> Sequence[Any]:
-        return _make(self._fetch)
-
-    all = fetchall
-
-    def _fetch(self) -> Sequence[Any]:
-        rows: list[Any] = []
-        while some := self.fetchmany(_SOME):  # faster than all at once, because each row is still in the cache
-            rows += some
-        return rows
-
-
-def _is_plain_insert(compiled: Any, rows: Sequence[Mapping[str, object]]) -> bool:
-    """Whether this inserts many rows, each has a value for every parameter, and SQLAlchemy adds or returns nothing."""
-    if len(rows) < _SOME or not compiled.isinsert or compiled.insert_prefetch or compiled._insertmanyvalues:
-        return False
-    names = {*(compiled.positiontup or ())}
-    return bool(names) and all(row.keys() == names for row in rows)
-
-
-def _column(rows: Sequence[Mapping[str, object]], name: str, convert: Callable[[Any], Any] | None) -> Iterable[object]:
-    """The values to send. `map` would end silently if `convert` raised StopIteration."""
-    return map(itemgetter(name), rows) if convert is None else (convert(row[name]) for row in rows)
 
 
 class _Context(SQLiteExecutionContext):
-    applied = 0  # rows of earlier statements, if SQLAlchemy makes several of one INSERT
+    """One execution. SQLAlchemy may send an INSERT of many rows as several statements, which share it."""
 
-    @classmethod
-    def _init_compiled(cls, *arguments: Any, **named: Any) -> Any:
-        initialize: Any = partial(super()._init_compiled, **named)
-        *before, compiled, rows, statement, extracted = arguments
-        if not _is_plain_insert(compiled, rows):
-            return _make(partial(initialize, *arguments))
-        # SQLAlchemy looks for defaults and conversions value by value, which takes longer than sending the rows.
-        context = initialize(*before, compiled, rows[:2], statement, extracted)
-        rest = rows[2:]
-        columns = [_column(rest, name, compiled._bind_processors.get(name)) for name in compiled.positiontup]
-        context.compiled_parameters = rows
-        context.parameters += _make(partial(list, zip(*columns, strict=True)))
-        return context
-
-    def _setup_result_proxy(self) -> Any:
-        result = super()._setup_result_proxy()  # type: ignore[no-untyped-call]
-        if type(result) is CursorResult:
-            result.__class__ = _Result
-        return result
+    applied = 0  # rows that its earlier statements have committed
 
 
 class _DDLCompiler(SQLiteDDLCompiler):
@@ -119,13 +40,17 @@ class _DDLCompiler(SQLiteDDLCompiler):
         """Write a Boolean's default "false" as a value. Servers crash when they send a text from such a column."""
         default = super().get_column_default_string(column)
         is_boolean = isinstance(getattr(column.type, "impl", column.type), Boolean)
-        return _TRUTHS.get(default.lower(), default) if default and is_boolean else default
+        if default and is_boolean:
+            return _TRUTHS.get(default.lower(), default)
+        return default
 
 
 def _keep_what_a_handler_raised(context: Any) -> BaseException | None:
     """Keep SQLAlchemy from wrapping the exception of a signal handler, which is also one of our errors."""
     error: BaseException = context.original_exception
-    return error if isinstance(error, Error) and not type(error).__module__.startswith(f"{__package__}.") else None
+    if isinstance(error, Error) and not type(error).__module__.startswith(f"{__package__}."):
+        return error
+    return None
 
 
 class Dialect(SQLiteDialect):
@@ -136,9 +61,8 @@ class Dialect(SQLiteDialect):
     returns_native_bytes = True
 
     def __init__(self, dbapi: ModuleType | None = None, **options: Any) -> None:
-        super().__init__(
-            **options
-        )  # with a dbapi, it would look for the version of SQLite there, and not on the server
+        # Given a dbapi, SQLite's dialect would look for the version of SQLite there, and not on the server.
+        super().__init__(**options)
         self.dbapi = dbapi
         with suppress(ImportError):  # Alembic is not installed
             import_module(".alembic", __package__)
@@ -166,12 +90,10 @@ class Dialect(SQLiteDialect):
 
     def initialize(self, connection: Any) -> None:
         super().initialize(connection)
+        version = connection.exec_driver_sql("SELECT sqlite_version()").scalar()
+        self.server_version_info = tuple(map(int, version.split(".")))
         returns = connection.connection.dbapi_connection.has_returning
         self.insert_returning = self.update_returning = self.delete_returning = returns
-
-    def _get_server_version_info(self, connection: Any) -> tuple[int, ...]:
-        version = connection.exec_driver_sql("SELECT sqlite_version()").scalar()
-        return tuple(map(int, version.split(".")))
 
     def get_table_names(
         self, connection: Any, schema: str | None = None, sqlite_include_internal: bool = False, **options: Any

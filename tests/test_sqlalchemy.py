@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 from datetime import date, datetime
 from typing import TYPE_CHECKING
+from unittest.mock import Mock
 
 import pytest
 import sqlalchemy as sa
@@ -157,21 +158,23 @@ def test_an_idle_connection_of_the_pool_is_replaced(engine: sa.Engine) -> None:
         pinging.dispose()
 
 
-def test_all_rows_are_fetched_with_python_searching_for_garbage_as_before(engine: sa.Engine) -> None:
-    numbers = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 2500) SELECT i, 'x' AS x FROM n"
-    before = gc.isenabled()
-    try:
-        for is_searched in (True, False):
-            gc.enable() if is_searched else gc.disable()
-            with engine.connect() as connection:
-                rows = connection.exec_driver_sql(numbers).all()
-                assert [(row.i, row.x) for row in rows] == [(number, "x") for number in range(1, 2501)]
-                assert connection.exec_driver_sql("SELECT 1 WHERE 0").fetchall() == []
-                with pytest.raises(sa.exc.ResourceClosedError):
-                    connection.exec_driver_sql("CREATE TABLE IF NOT EXISTS t (a)").all()
-            assert gc.isenabled() is is_searched
-    finally:
-        gc.enable() if before else gc.disable()
+def test_the_garbage_collector_of_the_program_is_left_alone(engine: sa.Engine, monkeypatch: pytest.MonkeyPatch) -> None:
+    switches = Mock()
+    titles = [str(number) for number in range(2500)]
+    with monkeypatch.context() as patch, engine.begin() as connection:
+        patch.setattr(gc, "isenabled", lambda: True)  # as in a program; the tests run without it
+        for name in ("disable", "enable", "freeze", "unfreeze", "set_threshold", "collect"):
+            patch.setattr(gc, name, getattr(switches, name))
+        connection.execute(sa.insert(Book), [{"title": title} for title in titles])
+        rows = connection.execute(sa.select(Book.title).order_by(Book.id)).all()
+    assert [row.title for row in rows] == titles
+    assert switches.mock_calls == []
+
+
+def test_the_version_is_that_of_sqlite_on_the_server(engine: sa.Engine) -> None:
+    with engine.connect() as connection:
+        version = connection.scalar(sa.text("SELECT sqlite_version()"))
+    assert ".".join(map(str, engine.dialect.server_version_info or ())) == version
 
 
 @pytest.mark.parametrize(
