@@ -15,7 +15,8 @@ from dqshell.commands.data.tables import settings_for
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.files.exporting import all_rows, export, export_to_file
-from dqshell.files.importing.run import Import, ImportPlan
+from dqshell.files.importing.plan import ImportPlan
+from dqshell.files.importing.run import Import
 from dqshell.files.importing.source import ImportSource
 from tests.cli.program import within
 from tests.memory import Shell, console, said

@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING, BinaryIO
 from .. import __version__
 from ..cluster.target import Target
 from ..datadir.packed import PackedFolder
-from ..datadir.page_file import PageFile, check, check_integrity
+from ..datadir.page_file import PageFile, check, check_integrity, find_flaws, open_database
 from ..driver import Connection
-from ..errors import Error, Interrupted, ProgrammingError, Refused
+from ..errors import Error, ProgrammingError, Refused
 from ..storage.header import SCHEMA_VERSION
 from ..storage.pages import SizeCollector
 from ..storage.source import PIECE
@@ -188,19 +188,24 @@ def extract(place: DataPlace, database: str, path: str, progress: ReportProgress
                 names = ", ".join(sorted(pages.bytes)) or "none"
                 raise ProgrammingError(f"{place.shown} has no database {database!r}", advice=f"Its databases: {names}.")
             pages.copy.finish()
-        try:
-            check(main.partial, progress)
-        except Interrupted:
-            raise
-        except Error as error:
-            main.publish()
-            what = error.message.partition(": ")[2] or error.message
+        if damage := _damage_of(main.partial, progress):
+            main.publish()  # without a manifest; what is left of it may be all that the user has
             salvage = shell_command("sqlite3", "--", path, ".recover")
             advice = f"Try another member's directory. This prints the rows that are left as SQL: {salvage}"
-            raise Error(f"{path} has a damaged copy of {database}: {what}", advice=advice) from None
+            raise Error(f"{path} has a damaged copy of {database}: {damage}", advice=advice)
         member = own_member(found, owner_of(place.files))
-        node, state = member.address if member else place.shown, "running" if why_running else "stopped"
+        node = member.address if member else place.shown
+        state = "running" if why_running else "stopped"
         return publish(main, note, progress, database, node, state, begun), found
+
+
+def _damage_of(path: str, progress: ReportProgress) -> str:
+    """What SQLite finds wrong with a file that nothing writes to; "" if it is sound. Raises Interrupted."""
+    try:
+        with closing(open_database(path, "mode=ro&immutable=1")) as connection:
+            return "; ".join(find_flaws(connection, progress, "integrity_check(10)"))
+    except sqlite3.Error as error:
+        return str(error)
 
 
 def read_manifest(path: str) -> Manifest:
@@ -228,7 +233,9 @@ def verify(path: str, progress: ReportProgress) -> Manifest:
     manifest = read_manifest(path)
     size, digest = _measured(path, progress)
     if (size, digest) != (manifest.size, manifest.sha256):
-        what = f"{size} bytes, {manifest.size} when it was made" if size != manifest.size else f"sha256 {digest}"
+        what = f"sha256 {digest}"
+        if size != manifest.size:
+            what = f"{size} bytes, {manifest.size} when it was made"
         forget = shell_command("rm", "--", f"{path}.json")
         raise Error(
             f"{path} is not the original backup: {what}",

@@ -48,12 +48,15 @@ from ..system.atomic_file import Draft, cannot, explained
 from ..system.interrupts import sleep
 from ..system.progress import PREPARING, ReportProgress
 from ..wire.messages import Failure, QuerySql
+from ..wording import readable_size
 from .by_sql import copy_pages, copy_rows, sends_pages
 from .followers import Followers
 
 _TELL = 0.1  # seconds between two progress messages
 _PAUSE = 0.1  # seconds before the voters are asked again
 _BUSY = 5  # SQLite's code
+_NO_DATABASE = 1002  # dqlite's code
+_NEEDS_MEMORY = "A node needs as much free memory as the database has."
 _OTHER_WAYS = "On its machine, backup --directory DIR copies it without asking the node. dump --unsafe takes the risk."
 
 
@@ -117,14 +120,13 @@ def fetch(
         copy = _Copy(connection, database, (main, wal), progress, begun, followers)
         sizes = copy.run(leader_of is not None, unsafe, rows_to, has_it)
     except OutcomeUnknown as error:
-        error.message += "; the copy was incomplete, and was deleted"
+        incomplete = error.amended(detail="the copy was incomplete, and was deleted")
         if not may_ask_another(error):
-            verdict = suspected("the request for it", error)
-            verdict.advice += " A node needs as much free memory as the database has."
-            raise verdict from None
-        raise ReadCutOff(error.message, node=connection.address, advice="Run it again.") from error
+            crash = suspected("the request for it", incomplete)
+            raise crash.amended(advice=f"{crash.advice} {_NEEDS_MEMORY}") from None
+        raise ReadCutOff(incomplete.message, node=connection.address, advice="Run it again.") from error
     except ProgrammingError as error:
-        if error.code != 1002:
+        if error.code != _NO_DATABASE:
             raise
         raise no_database(connection, database) from None
     if not any(sizes):
@@ -149,6 +151,7 @@ def _confirm_leader(connection: Connection, cluster: Target, progress: ReportPro
 
 
 def _doubt(connection: Connection, cluster: Target) -> str:
+    """Why the node may not be the leader; "" if a majority confirms it. Closes the connection if another node leads."""
     try:
         leader = connection.leader()
         if leader.address != connection.address:
@@ -175,14 +178,18 @@ class NotSafe(EndangersServer):
     is_passing = False
 
 
+class NotSafeNow(NotSafe):
+    """Another node may be safe to ask, or this one later."""
+
+    is_passing = True
+
+
 class NeedsMark(NotSafe):
     """A follower may lag, and the write that would tell is not allowed."""
 
 
-class Lags(NotSafe):
+class Lags(NotSafeNow):
     """A follower has not caught up in time."""
-
-    is_passing = True
 
 
 class _Copy:
@@ -257,12 +264,12 @@ class _Copy:
 
     def _check_follower(self) -> None:
         """Only a leader runs SQL. Its answer holds for the nodes that follow it, and have caught up."""
-        follower, why = self._connection, ""
+        follower = self._connection
+        why = ""
         _, mark = split_weight(follower.describe().weight)
         if mark in (RestartMark.COMMITTING, RestartMark.LOST_COMMIT):  # the lost commit may have been a VACUUM
-            refusal = self._refusal("this node may have kept a commit that the others do not have", "Restart it first.")
-            refusal.is_passing = True
-            raise refusal
+            reason = "this node may have kept a commit that the others do not have"
+            raise self._refusal(reason, "Restart it first.", NotSafeNow)
         try:
             if address := follower.leader().address:
                 with self._network.connect(address) as leader:
@@ -276,9 +283,8 @@ class _Copy:
             if not may_ask_another(error):
                 raise
             why = f" ({error.message})"
-        refusal = self._refusal(f"only a leader that this node follows can tell whether it has{why}", _OTHER_WAYS)
-        refusal.is_passing = True
-        raise refusal
+        reason = f"only a leader that this node follows can tell whether it has{why}"
+        raise self._refusal(reason, _OTHER_WAYS, NotSafeNow)
 
     def _check_with(self, leader: Connection) -> None:
         address, followers = self._connection.address, self._followers
@@ -329,6 +335,7 @@ class _Copy:
         source.timeout = self._silence
 
     def _by_dump(self) -> tuple[int, int]:
+        """Ask for the files. The answer has the size of the main file, its bytes, and then the same for the WAL."""
         connection, files = self._connection, self._files
         sizes: list[int] = []
         done = 0
@@ -359,7 +366,7 @@ class _Copy:
     def _tell(self, done: int, size: int) -> None:
         if monotonic() - self._told > _TELL:
             self._told = monotonic()
-            self._progress(f"copying from {self._connection.address}: {done / 1e6:.1f} of {size / 1e6:.1f} MB")
+            self._progress(f"copying from {self._connection.address}: {readable_size(done)} of {readable_size(size)}")
 
 
 @contextmanager

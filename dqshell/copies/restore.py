@@ -40,6 +40,7 @@ from ..errors import (
 from ..sqltext.quoting import quoted
 from ..sqltext.statement import Statement
 from ..system.progress import ReportProgress
+from ..wording import counted, listed, plural, readable_size
 from .sqlite_file import SqliteFile, StoredTable
 from .trial import not_made, try_schema
 
@@ -62,10 +63,10 @@ def plan(session: Session, source: SqliteFile, force: bool) -> Restore:
         _check_name(session)
     if not restore.replaces:
         return restore
-    has = f"database {session.database!r} is not empty: it has {_listed(restore.replaces)}"
+    has = f"database {session.database!r} is not empty: it has {listed(restore.replaces, _NAMED)}"
     if restore.in_batches:
         raise Refused(
-            f"{has}; and {source.path} is too large ({source.size / 1e6:.0f} MB) to replace that in one transaction",
+            f"{has}; and {source.path} is too large ({readable_size(source.size)}) to replace that in one transaction",
             advice="Restore it into a database that does not exist yet.",
         )
     if not force:
@@ -139,12 +140,12 @@ class Restore:
 
     def __str__(self) -> str:
         tables = [table for table in self.source.tables if not table.is_shadow]
-        count = f"{len(tables)} table" + "s" * (len(tables) != 1)
-        rows = self._total  # a virtual table has its rows in shadow tables
+        # The total includes the rows of shadow tables, because those are the rows of a virtual table.
+        content = f"{counted(len(tables), 'table')}, {self._total} {plural(self._total, 'row')}"
         how = "in batches" if self.in_batches else "in one transaction"
-        text = f"{self.source.path} ({count}, {rows} row{'s' * (rows != 1)}) is restored into {self.database}, {how}"
+        text = f"{self.source.path} ({content}) is restored into {self.database}, {how}"
         if self.replaces:
-            text += f"; all that {self.database} has now is dropped: {_listed(self.replaces)}"
+            text += f"; all that {self.database} has now is dropped: {listed(self.replaces, _NAMED)}"
         return text
 
     def try_out(self) -> bool:
@@ -184,15 +185,16 @@ class Restore:
         try:
             self._commit(self._everything, again=self._session.exactly_once)
         except TransactionLost as error:
-            error.advice = f"{self.database} is as it was. It is safe to run the restore again."
-            raise
+            advice = f"{self.database} is as it was. It is safe to run the restore again."
+            raise error.amended(advice=advice) from None
         except OutcomeUnknown as error:
-            if not self._session.exactly_once:
-                error.advice = (
-                    f"All of it was applied, or nothing. Look at the tables of {self.database}, once a write to it has "
-                    "succeeded, before you run it again."
-                )
-            raise
+            if self._session.exactly_once:
+                raise  # its own advice says how to settle the transaction
+            advice = (
+                f"All of it was applied, or nothing. Look at the tables of {self.database}, once a write to it has "
+                "succeeded, before you run it again."
+            )
+            raise error.amended(advice=advice) from None
 
     def _restore_in_batches(self) -> None:
         begun = False
@@ -207,18 +209,29 @@ class Restore:
         except (Error, Cancelled) as error:
             if not begun and (isinstance(error, Cancelled) or error.outcome is Outcome.NOT_APPLIED):
                 raise
-            why = str(error).partition("; ")[0]  # the rest concerns only one of many statements
-            doubt = f" to {self._applied + self._doubtful}" if self._doubtful else ""
-            stopped = Error(
-                f"the restore stopped after {self._applied}{doubt} of {self._total} rows: {why}; {self.database} may "
-                f"hold a part of it, and then a table {UNFINISHED}",
-                advice="Restore it into another name.",
-            )
-            if isinstance(error, (Cancelled, Abandoned, Interrupted)):
-                stopped.exit_code = ExitCode.INTERRUPTED
-            elif isinstance(error, NoLeader):
-                stopped.exit_code = ExitCode.NO_LEADER
-            raise stopped from None
+            raise self._stopped_by(error) from None
+
+    def _stopped_by(self, cause: Error | Cancelled) -> Error:
+        """The error for a restore in batches that may have left a part behind.
+
+        It takes only the reason from its cause, whose class and effects concern just one of many statements.
+        """
+        if isinstance(cause, Cancelled):
+            cause = Interrupted("interrupted")
+        exit_code = ExitCode.FAILED
+        if isinstance(cause, (Abandoned, Interrupted)):
+            exit_code = ExitCode.INTERRUPTED
+        elif isinstance(cause, NoLeader):
+            exit_code = ExitCode.NO_LEADER
+        rows = f"{self._applied}"
+        if self._doubtful:
+            rows += f" to {self._applied + self._doubtful}"
+        error = Error(cause.reason, advice="Restore it into another name.").amended(context=cause.context)
+        return error.amended(
+            context=f"the restore stopped after {rows} of {self._total} rows",
+            detail=f"{self.database} may hold a part of it, and then a table {UNFINISHED}",
+            exit_code=exit_code,
+        )
 
     def _commit(self, work: Callable[[], None], again: bool) -> None:
         """Do the work in a transaction. If that is certainly lost, repeat it if `again` allows it."""
@@ -340,11 +353,6 @@ class Restore:
         count = self._session.value(f"SELECT count(*) FROM {quoted(table.name)}")
         if count != table.count:
             raise Error(f"table {table.name} would have {count!r} rows, and has {table.count} in {self.source.path}")
-
-
-def _listed(names: Sequence[str]) -> str:
-    more = len(names) - _NAMED
-    return ", ".join(names[:_NAMED]) + (f" and {more} more" if more > 0 else "")
 
 
 def _objects(session: Session | _WithoutForeignKeys) -> list[tuple[str, str]]:

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from time import monotonic
 
 from ..driver import Value
-from ..errors import Cancelled, Error, Interrupted, Outcome, PartlyDone, interrupted
+from ..errors import Cancelled, Error, Interrupted, Outcome, Partial, PartlyDone, interrupted
 from ..system.interrupts import sleep
 from .kine import Kine
 
@@ -67,7 +67,10 @@ def write(kine: Kine, steps: Sequence[Write], progress: Callable[[str], None]) -
         while waiting:
             took = _insert(kine, _next_batch(waiting, limit), written)
             written.longest = max(written.longest, took)
-            limit = min(limit * 2, _MOST) if took < _QUICK else max(limit // 2, _LEAST) if took > _SLOW else limit
+            if took < _QUICK:
+                limit = min(limit * 2, _MOST)
+            elif took > _SLOW:
+                limit = max(limit // 2, _LEAST)
             progress(f"written {len(written.done):,} of {len(steps):,}")
             if waiting:
                 sleep(min(took, 1.0))  # Kubernetes' turn
@@ -112,16 +115,12 @@ def _insert(kine: Kine, batch: Sequence[Write], written: Written) -> float:
 
 def _explained(error: Error, written: Written, total: int) -> Error:
     """Say what became of the whole plan, in place of one statement."""
-    done = f"{len(written.done):,} of {total:,} changes were written"
+    done = f"{len(written.done):,} of {total:,} changes"
+    error = error.amended(statement="INSERT INTO kine ...")
     if error.outcome is Outcome.UNKNOWN:
-        error.message += f"; {done} before" * bool(written.done)
-        error.statement = "INSERT INTO kine ..."
-        error.advice = "The last write may or may not have been applied. To see what is left, run it with --dry-run."
-        return error
+        advice = "The last write may or may not have been applied. To see what is left, run it with --dry-run."
+        return error.amended(partial=Partial(done) if written.done else None, advice=advice)
     if not written.done:
-        error.statement = "INSERT INTO kine ..."
         return error
     kind = Interrupted if isinstance(error, Interrupted) else PartlyDone
-    partly = kind(f"{error.message}; {done}, and the others not", advice="Run it again for the others.")
-    partly.stays = True
-    return partly
+    return kind(error.message, advice="Run it again for the others.").amended(partial=Partial(done, left="the others"))

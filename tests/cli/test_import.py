@@ -12,9 +12,10 @@ from unittest.mock import Mock
 import pytest
 
 from dqshell.driver import Connection, Limits, Session
-from dqshell.errors import Cancelled, Error, Interrupted, NoLeader
+from dqshell.errors import Cancelled, Error, Interrupted, NoLeader, Partial
 from dqshell.files.importing.loading import Loading
-from dqshell.files.importing.run import Import, ImportPlan
+from dqshell.files.importing.plan import ImportPlan
+from dqshell.files.importing.run import Import
 from dqshell.files.importing.source import ImportSource
 from dqshell.files.importing.table import TargetTable
 from dqshell.files.importing.tokens import Tokens
@@ -470,7 +471,7 @@ def test_an_interrupt_waits_a_moment_for_the_answer_to_a_commit(
         importer = Import(session, console(), ImportPlan("rows.csv", "t", batch=100))
         with ImportSource.open(str(tmp_path / "rows.csv")) as source, pytest.raises(Interrupted) as caught:
             importer.run(source)
-    assert "100 rows were certainly imported" in caught.value.message
+    assert caught.value.partial == Partial("100 rows certainly imported into t")
     assert caught.value.advice == Facts("To resume", "--skip 100")
 
 

@@ -18,7 +18,8 @@ from openpyxl import Workbook
 
 from dqshell.driver import Session
 from dqshell.errors import InterfaceError
-from dqshell.files.importing.run import Import, ImportPlan
+from dqshell.files.importing.plan import ImportPlan
+from dqshell.files.importing.run import Import
 from dqshell.files.importing.source import ImportSource
 from tests.cli.program import within
 from tests.cli.test_import import Into

@@ -237,7 +237,7 @@ def test_a_backup_that_lacks_something_would_delete_it_and_is_refused(
     assert live.rows() == before
 
 
-@pytest.mark.parametrize(("failure", "code", "words"), [(ConnectionLost, 5, "UNKNOWN"), (NotLeader, 1, "others not")])
+@pytest.mark.parametrize(("failure", "code", "words"), [(ConnectionLost, 5, "UNKNOWN"), (NotLeader, 1, "not done")])
 def test_a_failure_in_the_middle_says_how_much_was_written(
     live: Running, file: File, monkeypatch: pytest.MonkeyPatch, failure: type[Exception], code: int, words: str
 ) -> None:
@@ -252,7 +252,7 @@ def test_a_failure_in_the_middle_says_how_much_was_written(
     with monkeypatch.context() as patch:
         patch.setattr(writing, "_insert", fail_the_second)
         done = live.kube("restore", file.path, "-y", code=code)
-    assert f"{live.revision() - 2} of 40 changes were written" in done.first
+    assert f"done before: {live.revision() - 2} of 40 changes" in done.first
     assert words in done.first
     live.kube("restore", file.path, "-y")
     assert live.current() == file.current()

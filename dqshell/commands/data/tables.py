@@ -11,8 +11,9 @@ from ...config.schema import number
 from ...errors import ExitCode, InterfaceError
 from ...files import exporting
 from ...files.header_mark import mark_headerless
-from ...files.importing import run
+from ...files.importing.plan import ImportPlan
 from ...files.importing.reading import form_of
+from ...files.importing.run import Import
 from ...files.importing.source import ImportSource
 from ...files.importing.tokens import Tokens
 from ...output.output_file import kind_of
@@ -134,7 +135,7 @@ def import_(
         skip_lines=skip_lines,
         sheet=sheet,
     )
-    plan = run.ImportPlan(
+    plan = ImportPlan(
         file,
         table,
         form=form,
@@ -152,7 +153,7 @@ def import_(
     with source, call.session(database, asks=False) as session:
         warn_of_import(call.console, session, table)
         with Tokens(session):
-            return run.Import(session, call.console, plan).run(source)
+            return Import(session, call.console, plan).run(source)
 
 
 def settings_for(path: str, mode: str = "") -> Settings:

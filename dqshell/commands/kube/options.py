@@ -98,8 +98,8 @@ def chosen_source(call: Call, past: Past | None = None) -> Iterator[Source]:
             yield Source(kine, is_running=True)
             check_reads(kine.session, call.console)
     except NoLeader as error:
-        error.advice = f"{error.advice} With --directory, it reads a node's data or a backup instead.".strip()
-        raise
+        advice = f"{error.advice} With --directory, it reads a node's data or a backup instead."
+        raise error.amended(advice=advice.strip()) from None
 
 
 def chosen_path(call: Call) -> str | None:

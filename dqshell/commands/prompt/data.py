@@ -129,8 +129,9 @@ def _import(shell: Shell, file: str, table: str, **options: Any) -> None:
         shell.if_interrupted = importing.interrupted
         importing.run()
         return
+    from ...files.importing.plan import ImportPlan
     from ...files.importing.reading import form_of
-    from ...files.importing.run import Import, ImportPlan
+    from ...files.importing.run import Import
     from ...files.importing.source import ImportSource
     from ...files.importing.table import TargetTable
 

@@ -8,4 +8,7 @@
 
 `reading` opens a file as the right kind of Records, and `dialect` finds its separators. The rows are sent by Bulk, in
 driver/bulk/.
+
+`run` carries out the `plan` of `dqshell import`, for which `columns` matches the fields to the table, and `rejects`
+keeps the bad records. `like_sqlite3` is the `.import` of scripts.
 """

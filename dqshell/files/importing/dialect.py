@@ -60,6 +60,15 @@ class Form:
         self.margin = 0
         self.sheet = sheet
 
+    @property
+    def is_json(self) -> bool:
+        return self.format in ("jsonl", "json")
+
+    @property
+    def has_only_texts(self) -> bool:
+        """Whether all fields are texts. Those of JSON and of spreadsheets have types."""
+        return self.format in ("csv", "tsv")
+
 
 def typed(option: str, text: str | None) -> str | None:
     """The single character given in an option. Raises InterfaceError."""

@@ -14,13 +14,14 @@ from ...driver import Session, Value
 from ...driver.bulk.insert import Rejected
 from ...driver.bulk.pack import JoinedPack, Pack
 from ...driver.quirks.typed_values import needs_fitting
-from ...errors import Cancelled, Error, InterfaceError, Interrupted, interrupted_behind
+from ...errors import Cancelled, Error, InterfaceError, Interrupted, Partial, interrupted_behind
 from ...output.console import Console
 from ...render.delimited import c_literal
 from ...render.settings import Settings
 from ...sqltext.quoting import quoted
+from ...wording import counted
 from .delimited import ASCII, CSV, DelimitedRecords, Field, OpenFields, Separators
-from .loading import Loading
+from .loading import AnyError, Loading
 from .records import Readable, Record, Records
 from .rows import RowMaker
 from .source import ImportSource
@@ -36,7 +37,8 @@ def _of_the_mode(settings: Settings) -> Separators:
             raise InterfaceError(f"the {what} separator must be one character for .import, and is {separator!r}")
     if settings.separator in "\r\n" or settings.separator == settings.row_separator:
         raise InterfaceError(f"the column separator cannot be {settings.separator!r} for .import")
-    quote = "" if settings.mode == "ascii" or '"' in (settings.separator, settings.row_separator) else '"'
+    has_quotes = settings.mode != "ascii" and '"' not in (settings.separator, settings.row_separator)
+    quote = '"' if has_quotes else ""
     return Separators(settings.separator, settings.row_separator, quote)
 
 
@@ -56,17 +58,18 @@ class DotImport:
         self._failed = 0
         self._loading = Loading(self._table, self._skip, self._reject)
         self._file = ""  # its name in messages
-        self._is_part_of_more = session.transaction.is_open
+        self._is_in_transaction = session.transaction.is_open
 
     def run(self) -> None:
         try:
             with ImportSource.open(self._path) as source:
                 self._run(source)
-        except (Error, Cancelled) as error:
-            if isinstance(error, (Cancelled, Interrupted)):
-                raise self.interrupted(error if isinstance(error, Interrupted) else None) from None
-            self._add_progress(error)
-            raise
+        except Cancelled:
+            raise self.interrupted() from None
+        except Interrupted as error:
+            raise self.interrupted(error) from None
+        except Error as error:
+            raise self._with_progress(error) from None
 
     def _run(self, source: ImportSource) -> None:
         self._file = source.name
@@ -107,35 +110,37 @@ class DotImport:
         loading = self._loading
         loading.run(rows, source, self._console, width=rows.width)
         loading.settle()
+        inserted, failed = self._inserted, self._failed
         if self._verbose:
-            done = loading.read - loading.skipped - self._failed
-            self._console.line(f"Added {done} rows with {self._failed} errors using {loading.last_line} lines of input")
-        if self._failed:
-            raise Error(self._left_out())
+            self._console.line(f"Added {inserted} rows with {failed} errors using {loading.last_line} lines of input")
+        if failed:
+            raise Error(f"{failed} rows of {self._file} were not inserted, {inserted} were")
 
-    def _left_out(self) -> str:
-        inserted = self._loading.read - self._loading.skipped - self._failed
-        return f"{self._failed} rows of {self._file} were not inserted, {inserted} were"
+    @property
+    def _inserted(self) -> int:
+        """The number of inserted rows, once the loading is complete."""
+        return self._loading.read - self._loading.skipped - self._failed
 
     def interrupted(self, error: Interrupted | None = None) -> Interrupted:
         """The error for an interrupt, also for one outside of a statement, or after the end."""
-        if self._loading.is_complete and not self._is_part_of_more:
-            error = interrupted_behind(".import")
-            if self._failed:  # not a success, however late the interrupt came
-                error.stays = True
-                error.message = f"interrupted; {self._left_out()}"
-                error.advice = "The whole file was read."
-            return error
-        error = error or Interrupted("interrupted")
-        self._add_progress(error)
-        return error
+        if self._is_in_transaction or not self._loading.is_complete:
+            return self._with_progress(error or Interrupted("interrupted"))
+        too_late = interrupted_behind(".import")
+        if not self._failed:
+            return too_late
+        # Rows were left out, so it is not a success, however late the interrupt came.
+        partial = Partial(
+            done=f"{counted(self._inserted, 'row')} inserted", left=f"{counted(self._failed, 'row')} of {self._file}"
+        )
+        return too_late.amended(reason="interrupted", partial=partial, advice="The whole file was read.")
 
-    def _add_progress(self, error: Error) -> None:
+    def _with_progress(self, error: AnyError) -> AnyError:
+        """The error, with how far the import came if it has committed a part by itself."""
         loading = self._loading
-        if self._is_part_of_more or (loading.bulk is None and loading.skipped == self._skip):
-            return
-        if not loading.is_complete:
-            loading.tell(error)
+        has_begun = loading.bulk is not None or loading.skipped != self._skip  # creating the table skips a record
+        if self._is_in_transaction or not has_begun or loading.is_complete:
+            return error
+        return loading.with_progress(error)
 
     def _reject(self, rejected: Rejected) -> None:
         self._failed += 1

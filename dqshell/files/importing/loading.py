@@ -9,21 +9,24 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
-from typing import Any
+from typing import Any, TypeVar
 
 from ...driver import Value
 from ...driver.bulk.insert import MAX_PARAMS, ROWS, SIZE, Bulk, Rejected, most_rows
 from ...driver.sessions.schema_changes import change_schema
-from ...errors import DataError, Error, LocalProtocolError, Outcome
+from ...errors import DataError, Error, LocalProtocolError, Outcome, Partial
 from ...output.console import Console
 from ...output.progress import ProgressLine
 from ...sqltext.quoting import fold, quoted
+from ...wording import counted
 from .json_records import UnknownKeys
 from .records import Record
 from .rows import Chunk, RowMaker
 from .source import ImportSource
 from .stray_records import StrayRecords
 from .table import TargetTable
+
+AnyError = TypeVar("AnyError", bound=Error)
 
 # Takes a number of records, and returns them as a chunk. None: there are no more, or we would have to wait, unless
 # it `may_wait`.
@@ -33,7 +36,11 @@ Widen = Callable[[Sequence[str]], None]  # adds columns with these names
 
 
 class Loading:
-    """One run.
+    """The loading of one file.
+
+    --skip counts records, but Bulk counts rows, and never sees a record that could not be converted to one. `done`
+    translates between the two. Such a record is reported only when all rows before it are settled, because until then,
+    a resumed import would come to it again.
 
     skipped    records before the first row: left out, or used as names of columns
     reject     called for each bad record, in order; without it, the first one is an error
@@ -64,17 +71,15 @@ class Loading:
         try:
             self._table.session.run(statement)
         except Error as error:
-            table, skip = self._table.name, self.skipped + 1
-            if error.outcome is Outcome.APPLIED:
-                error.stays = True
-                error.message = f"interrupted; the table {table} was created"
-                error.advice = f"To resume, run the import with --skip {skip}."
-            elif error.outcome is Outcome.UNKNOWN:
-                error.stays = True
-                error.advice += (
-                    f" Then run the import with --skip {skip} if there is a table {table}, with --skip {skip - 1} if "
-                    "not."
-                )
+            table = self._table.name
+            advice = f"run the import with --skip {self.skipped + 1}"
+            if error.outcome is Outcome.APPLIED:  # an interrupt came after the statement
+                created = Partial(done=f"the table {table} was created")
+                raise error.amended(reason="interrupted", partial=created, advice=f"To resume, {advice}.") from None
+            if error.outcome is Outcome.UNKNOWN:
+                in_doubt = Partial(done="", unknown=f"the creation of the table {table}")
+                advice += f" if there is a table {table}, with --skip {self.skipped} if not"
+                raise error.amended(partial=in_doubt, advice=f"{error.advice} Then {advice}.") from None
             raise
         self.skipped += 1
 
@@ -127,6 +132,7 @@ class Loading:
             self.added(name)
 
     def _go_on_with(self, bulk: Bulk) -> None:
+        """Replace the Bulk by one for more columns, and keep its counters."""
         assert self.bulk is not None
         bulk.applied, bulk.settled = self.bulk.applied, self.bulk.settled
         self.bulk = bulk
@@ -147,7 +153,8 @@ class Loading:
     def _add_one_by_one(self, records: Iterable[Record], rows: RowMaker, widen: Widen) -> None:
         """Add records of which some are bad, or need more columns."""
         for record in records:
-            row, bulk = self._row(record, rows, widen), self.bulk
+            row = self._row(record, rows, widen)
+            bulk = self.bulk  # adding a column has replaced it
             assert bulk is not None
             self.read += 1
             self.last_line = record[0]
@@ -189,23 +196,34 @@ class Loading:
             place = bad
         return place + settled
 
-    def tell(self, error: Error) -> None:
-        """Add to the error how far this came, and how to resume it."""
-        bulk = self.bulk
-        applied, settled, doubtful = (bulk.applied, bulk.settled, bulk.doubtful) if bulk else (0, 0, 0)
-        done = self.done(settled)
-        error.stays = done + doubtful > 0  # at least a table was created, even if it has no rows
-        error.message += f"; {applied:,} rows were certainly imported into {self._table.name}"
+    def with_progress(self, error: AnyError) -> AnyError:
+        """A copy of the error that says how far the loading came, and how to resume it."""
+        applied = settled = doubtful = 0
+        if self.bulk is not None:
+            applied, settled, doubtful = self.bulk.applied, self.bulk.settled, self.bulk.doubtful
+        advice = self._how_to_resume(error, settled, doubtful)
+        imported = f"{counted(applied, 'row')} certainly imported into {self._table.name}"
+        # Records that were skipped count as progress, too: the first one may have created the table.
+        if self.done(settled) + doubtful == 0:
+            return error.amended(detail=imported, advice=advice, stays=False)
+        unknown = ""
         if error.outcome is Outcome.UNKNOWN:
-            error.advice = (
-                f"It is unknown whether the next {doubtful:,} were. {error.advice} Then run the import with --skip "
-                f"{self.done(settled + doubtful)} if they were, with --skip {done} if not."
+            unknown = f"the next {counted(doubtful, 'row')}"
+        return error.amended(partial=Partial(imported, unknown), advice=advice)
+
+    def _how_to_resume(self, error: Error, settled: int, doubtful: int) -> str:
+        done = self.done(settled)
+        advice = error.advice
+        if error.outcome is Outcome.UNKNOWN:
+            advice += (
+                f" Then run the import with --skip {self.done(settled + doubtful)} if those rows were imported, with "
+                f"--skip {done} if not."
             )
         elif done:
-            error.advice = f"To resume, run the import with --skip {done}."
-        if bulk is not None and bulk.stopped_at is not None:
-            also = f" To also skip line {bulk.stopped_at.line}: --skip {done + 1}."
-            error.advice = f"{error.advice or ''}{also}".lstrip()
+            advice = f"To resume, run the import with --skip {done}."
+        if self.bulk is not None and self.bulk.stopped_at is not None:
+            advice += f" To also skip line {self.bulk.stopped_at.line}: --skip {done + 1}."
+        return advice.lstrip()
 
 
 class Ahead:
@@ -238,7 +256,8 @@ class Ahead:
 
     def limit(self, some: int) -> None:
         """Take at most so many records in each further chunk."""
-        self._some, self._number = min(self._some, some), min(self._number, some)
+        self._some = min(self._some, some)
+        self._number = min(self._number, some)
 
     def read_on(self) -> bool:
         """Read one more chunk, unless the batch is complete. Returns whether there may be more.
@@ -260,7 +279,7 @@ class Ahead:
         if chunk.pack is not None:
             try:
                 chunk.pack.encode()
-            except LocalProtocolError:
+            except LocalProtocolError:  # it is raised again when the pack is sent
                 pass
         self._waiting.append(chunk)
         self._ahead += chunk.count
@@ -271,6 +290,7 @@ class Ahead:
         if chunk is not None:
             self._left = self._left - chunk.count or self._batch
             chunk.size = self._source.size
+            # After a chunk of large records, take them singly, so that a statement stays small.
             self._number = self._some if chunk.size - self._read < SIZE else 1
             self._read = chunk.size
         return chunk

@@ -14,8 +14,9 @@ from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.errors import Cancelled, Error, ExitCode
 from dqshell.files.importing.dialect import Form
+from dqshell.files.importing.plan import ImportPlan
 from dqshell.files.importing.reading import open_records
-from dqshell.files.importing.run import Import, ImportPlan
+from dqshell.files.importing.run import Import
 from dqshell.files.importing.source import ImportSource
 from dqshell.files.importing.tokens import Tokens
 from dqshell.system import interrupts

@@ -1,0 +1,200 @@
+"""Decide which column each field of a file is for, and create the table if it is missing.
+
+    the table   the user gives     the columns are
+    exists      -H                 named by the first record
+    exists      --columns          named by the option
+    exists      neither            all of the table, unless the first record has their names
+    is missing  --columns          created as the option names them
+    is missing  -H, or neither     created as the first record names them
+
+JSON has no header: its objects name their columns, and the first ones those of a new table.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from copy import copy
+from itertools import islice
+
+from ...errors import DataError, InterfaceError
+from ...output.console import Console
+from ...output.progress import ProgressLine
+from ...sqltext.quoting import fold
+from ..header_mark import is_headerless
+from .delimited import OpenFields
+from .json_records import parse
+from .loading import Loading
+from .plan import DETECTED, ImportPlan
+from .reading import open_records
+from .records import Record, Records
+from .source import ImportSource
+from .table import TargetTable, check_number, column_names, column_types, create_table
+
+Columns = list[tuple[str, str]]  # names and declared types
+
+# The columns for the fields, or None if there is nothing to import; and the records that were read for this decision,
+# but are rows.
+Chosen = tuple[Columns | None, list[Record]]
+
+_IF_IT_IS_A_ROW = "If it is one, drop the table, and import again with --columns NAME,... If it is not, add -H."
+_SAMPLE = 1000  # objects whose keys become the first columns
+_FEW = 20  # columns that are listed individually
+
+
+class ColumnChoice:
+    """The choice for one import. In its methods, `known` has the columns of the table, or is None if that is missing.
+
+    has_created_table  the table was missing, and exists now
+    has_found_header   the first record names the columns, although the user has not said so
+    """
+
+    def __init__(self, plan: ImportPlan, table: TargetTable, loading: Loading, console: Console) -> None:
+        self.has_created_table = False
+        self.has_found_header = False
+        self._plan = plan
+        self._table = table
+        self._loading = loading
+        self._console = console
+        # Opening a file notes in its form what was detected. To find the types, it is opened again from the start.
+        self._form_as_given = copy(plan.form)
+
+    def with_header(self, records: Records, known: Columns | None, source: ImportSource) -> Chosen:
+        """The first record names the columns, or in JSON the first objects do."""
+        first = next(records, None)
+        if first is None:
+            return None, []
+        if self._plan.form.is_json:
+            if known is not None:
+                return known, [first]
+            others = iter(records) if source.total > 0 else _at_hand(records)  # do not wait for more from a pipe
+            sample = [first, *islice(others, _SAMPLE)]
+            return self._create_for_objects(sample, source), sample
+        names = _names(records.fields(first))
+        while len(names) > 1 and not names[-1]:  # each line ends with a separator
+            names.pop()
+        if self._plan.header:
+            return self._named(known, names, source), []
+        columns = self._create(names, source, by_record=True)
+        if self._plan.form.doubt:
+            self._console.tell("warning", self._plan.form.doubt, shown=True)
+            self._console.tell("hint", _IF_IT_IS_A_ROW, shown=True)
+        return columns, []
+
+    def without_header(self, records: Records, known: Columns | None, source: ImportSource) -> Chosen:
+        """The plan names the columns, or there are as many as in the table. But the first record may name them, too."""
+        if known is None or self._plan.columns or self._plan.form.is_json:
+            return self._named(known, self._plan.columns, source), []
+        first = next(records, None)
+        if first is None:
+            return known, []
+        names = [] if isinstance(first[1], OpenFields) else _names(records.fields(first))
+        if not _are_columns(names, known) or is_headerless(source.path):
+            return known, [first]
+        self._console.notice("the first record names the columns, and is not imported (-H)")
+        self.has_found_header = True
+        return self._named(known, names, source), []
+
+    def _named(self, known: Columns | None, names: Sequence[str], source: ImportSource) -> Columns:
+        """The columns with these names, or all columns if there are no names."""
+        if known is None:
+            return self._create(names, source)
+        check_number(len(names or known))
+        if not names:
+            return known
+        by_name = {fold(name): (name, kind) for name, kind in known}
+        missing = [name for name in names if fold(name) not in by_name]
+        if missing:
+            raise InterfaceError(
+                f"the table {self._plan.table} has no column {', '.join(map(repr, missing))}",
+                advice=f"It has {', '.join(name for name, _ in known)}.",
+            )
+        folded = [fold(name) for name in names]
+        if twice := next((name for name in folded if folded.count(name) > 1), None):
+            raise InterfaceError(f"the column {by_name[twice][0]!r} is named more than once")
+        return [by_name[name] for name in folded]
+
+    def _create(self, names: Sequence[str], source: ImportSource, by_record: bool = False) -> Columns:
+        """Create the table. `by_record`: the names come from a record, which the next run must skip."""
+        check_number(len(names))
+        names, _ = column_names(names)
+        types = self._types(len(names), source, by_record or self._plan.header)
+        statement = create_table(self._table.sql, names, types)
+        if by_record:
+            self._loading.create_table(statement)
+        else:
+            self._table.session.run(statement)
+        self.has_created_table = True
+        columns = _described(names, types)
+        if self._plan.types == DETECTED and "TEXT" in types and not source.path:
+            columns += ", all TEXT (--types)"
+        self._console.notice(f"the table {self._plan.table} was created, with {columns}")
+        return list(zip(names, types, strict=True))
+
+    def _types(self, width: int, source: ImportSource, has_header: bool) -> list[str]:
+        """The types of the columns of a new table."""
+        plan = self._plan
+        if not plan.form.has_only_texts:
+            return [""] * width  # without a type, numbers stay numbers
+        if plan.types == "numeric":
+            return ["NUMERIC"] * width
+        if plan.types != DETECTED or not source.path:  # a pipe can be read only once
+            return ["TEXT"] * width
+        known_width = 0 if has_header else width
+        with ImportSource.open(source.path) as again:
+            records = open_records(again, self._form_as_given, known_width, has_header, lambda _: None)
+            if has_header:
+                next(records, None)
+            for _ in range(plan.skip):
+                next(records, None)
+            progress = ProgressLine(self._console, f"{again.name.rpartition('/')[2]} (types)", "rows", again.total)
+            try:
+                return column_types(records, width, plan.null, lambda count: progress.update(again.size, count))
+            finally:
+                progress.finish()
+
+    def _create_for_objects(self, sample: Sequence[Record], source: ImportSource) -> Columns:
+        """Create the table with columns named by the first objects. Keys that come later add more."""
+        names: dict[str, str] = {}
+        for _, content in sample:
+            try:
+                value = parse(content) if isinstance(content, str) else content
+            except DataError:  # reported when the record is reached
+                continue
+            if isinstance(value, dict):
+                names.update((fold(name), name) for name in value if fold(name) not in names)
+            elif not names:
+                raise InterfaceError(f"there is no table {self._plan.table}, and arrays do not name columns")
+        if not names:
+            raise InterfaceError(f"there is no table {self._plan.table}, and the first object names no columns")
+        self._loading.added = lambda name: self._console.notice(f"the column {name} was added to {self._plan.table}")
+        return self._create(list(names.values()), source)
+
+
+def _described(names: Sequence[str], types: Sequence[str]) -> str:
+    """The columns of a new table, for a notice. Their types are shown only if some are for numbers."""
+    if len(names) > _FEW:
+        return f"{len(names)} columns"
+    if not set(types) <= {"TEXT", ""}:
+        names = [f"{name} {type}" for name, type in zip(names, types, strict=True)]
+    return f"the columns {', '.join(names)}"
+
+
+def _names(fields: Sequence[object]) -> list[str]:
+    """The names of columns in a record."""
+    return [str("" if field is None else field).strip() for field in fields]
+
+
+def _are_columns(names: Sequence[str], columns: Columns) -> bool:
+    """Whether each name is that of another column, in any order.
+
+    Some columns may be missing, because such a record cannot be a row. But a single word may be a title.
+    """
+    named = set(map(fold, names))
+    known = {fold(name) for name, _ in columns}
+    return len(named) == len(names) and (named == known or (len(named) > 1 and named < known))
+
+
+def _at_hand(records: Records) -> Iterator[Record]:
+    """The records that are in memory."""
+    while records.at_hand() > 0:
+        yield from islice(records, 1)

@@ -1,0 +1,66 @@
+"""What the user has asked `dqshell import` to do."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+
+from ...driver.bulk.insert import ROWS
+from ...errors import InterfaceError
+from .dialect import Form
+from .reading import form_of
+
+DETECTED = "detected"
+
+
+class ImportPlan:
+    """What to import, and how.
+
+    form     what is known about the file; by default, its name decides
+    columns  the columns for the fields; by default, all columns
+    header   the first record names them
+    skip     records to skip after the header
+    null     the text that means NULL
+    batch    rows that are committed together
+    stops    a bad record ends the import
+    reject   a file for bad records; with `skip`, they are appended to it
+    types    of the columns of a new table, if the file has none: text, numeric, or detected
+    """
+
+    def __init__(
+        self,
+        file: str,
+        table: str,
+        *,
+        form: Form | None = None,
+        columns: Sequence[str] = (),
+        header: bool = False,
+        skip: int = 0,
+        null: str | None = None,
+        batch: int = ROWS,
+        stops: bool = True,
+        reject: str = "",
+        types: str = DETECTED,
+    ) -> None:
+        self.file = file
+        self.table = table
+        self.form = form or form_of(file)
+        self.columns = list(columns)
+        self.header = header
+        self.skip = skip
+        self.null = null
+        self.form.has_nulls = null is None
+        self.batch = batch
+        self.stops = stops
+        self.reject = reject
+        self.types = types
+        if not table:
+            raise InterfaceError("the table has no name")
+        if header and columns:
+            raise InterfaceError("the header and --columns both name the columns", advice="Use one of the two.")
+        if null is not None and self.form.is_json:
+            raise InterfaceError("--null is for csv and tsv, because JSON has null")
+        if reject and stops:
+            raise InterfaceError("--reject needs skipped records, but --on-error stop skips none")
+        if os.path.exists(reject) and os.path.exists(file) and os.path.samefile(reject, file):
+            raise InterfaceError("--reject would overwrite the imported file", advice="Name another one.")
