@@ -19,6 +19,14 @@ LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 
 _VERSION = re.compile(r"v(\d{1,9})(?:(alpha|beta)(\d{1,9}))?")
 
+# The fields at the top of a definition in v1beta1, and their names in each of its versions in v1.
+_SHARED_BY_VERSIONS = {
+    "validation": "schema",
+    "subresources": "subresources",
+    "additionalPrinterColumns": "additionalPrinterColumns",
+    "selectableFields": "selectableFields",
+}
+
 
 @dataclass(frozen=True)
 class Stored:
@@ -32,7 +40,7 @@ class Stored:
 
 
 class ObjectCatalog:
-    """Everything raises Error."""
+    """The resources and objects in one table `kine`. All methods raise Error."""
 
     def __init__(self, kine: Kine) -> None:
         self.kine = kine
@@ -50,14 +58,17 @@ class ObjectCatalog:
             key = split(name)
             if key:
                 yield replace(key.resource, is_namespaced=bool(key.namespace))
-            least = key.resource.prefix + END if key else name + "\x01"
+                least = key.resource.prefix + END  # behind all keys of this resource
+            else:
+                least = name + "\x01"  # just behind this key
 
     def at(self, path: str) -> Resource:
         return BUILT_IN.get(path) or self._custom.get(path) or resource_at(path)
 
     def named(self, word: str) -> list[Resource]:
         """The resource with this name, or those of a category such as "all". As for kubectl, built-in ones win."""
-        word = "events" if word.lower() == "events.events.k8s.io" else word  # both groups serve the same objects
+        if word.lower() == "events.events.k8s.io":  # both groups serve the same objects
+            word = "events"
         if found := [one for one in BUILT_IN.values() if one.is_called(word)]:
             return found[:1]
         known = [*BUILT_IN.values(), *self._custom.values()]
@@ -66,9 +77,8 @@ class ObjectCatalog:
         found = [one for one in known if one.is_called(word)]
         if not found:  # its definition is deleted, or the resource is newer than our list
             known += self._present()
-            found = [
-                one for one in known if one.is_called(word) or one.is_called(re.sub(r"(\.|$)", r"s\1", word, count=1))
-            ]
+            as_plural = re.sub(r"(\.|$)", r"s\1", word, count=1)  # keys tell only the plural
+            found = [one for one in known if one.is_called(word) or one.is_called(as_plural)]
         if len(found) > 1:
             raise InterfaceError(f"{word!r} is ambiguous", advice=f"Use {' or '.join(one.name for one in found)}.")
         if not found:
@@ -171,10 +181,7 @@ def _convert_definition(spec: Object) -> None:
     only = spec.pop("version", None)
     if not versions:
         versions = spec["versions"] = [{"name": only, "served": True, "storage": True}]
-    shared = {"validation": "schema"} | {
-        one: one for one in ("subresources", "additionalPrinterColumns", "selectableFields")
-    }
-    for old, new in shared.items():
+    for old, new in _SHARED_BY_VERSIONS.items():
         if (value := spec.pop(old, None)) is not None:
             for version in versions:
                 version[new] = value
@@ -184,7 +191,11 @@ def _convert_definition(spec: Object) -> None:
                 column["jsonPath"] = column.pop("JSONPath")
     if not spec.get("preserveUnknownFields"):
         spec.pop("preserveUnknownFields", None)
-    conversion = dig(spec, "conversion", of=dict)
+    _convert_webhook(dig(spec, "conversion", of=dict))
+
+
+def _convert_webhook(conversion: Object) -> None:
+    """In v1, the settings of a definition's conversion webhook are together in one field."""
     for old, new in (("webhookClientConfig", "clientConfig"), ("conversionReviewVersions", "conversionReviewVersions")):
         if old in conversion:
             conversion["webhook"] = {**dig(conversion, "webhook", of=dict), new: conversion.pop(old)}
@@ -210,7 +221,8 @@ def hide_secrets(found: Object) -> bool:
     places = [
         (data, name) for data in (dig(found, "data", of=dict), dig(found, "stringData", of=dict)) for name in data
     ]
-    places += [(annotations, LAST_APPLIED)] * (LAST_APPLIED in annotations)
+    if LAST_APPLIED in annotations:
+        places.append((annotations, LAST_APPLIED))
     for holder, name in places:
         holder[name] = HIDDEN
     return bool(places)

@@ -15,6 +15,7 @@ _POSITIVE, _NEGATIVE, _BYTES, _TEXT, _ARRAY, _MAP, _TAG, _OTHER = range(8)
 _SIMPLE = {20: False, 21: True, 22: None}
 _FLOATS = {25: ">e", 26: ">f", 27: ">d"}
 _AS_BASE64 = 22  # a tag
+_NOT_JSON = "it has CBOR that JSON cannot express"
 
 
 def decode(data: bytes) -> Any:
@@ -40,8 +41,9 @@ class _Reader:
     def item(self, depth: int, tag: int | None = None) -> Any:
         if depth > DEEPEST:
             raise too_deep()
+        # The first byte has the type, and either a small number or the size of the number that follows.
         major, minor = divmod(self.take(1)[0], 32)
-        if minor > 27:
+        if minor > 27:  # reserved, or of indefinite length
             raise Undecodable("it has CBOR that Kubernetes does not write")
         argument = self.take(1 << minor - 24) if minor >= 24 else bytes([minor])
         number = int.from_bytes(argument, "big")
@@ -52,14 +54,21 @@ class _Reader:
             return (b64encode(text) if tag == _AS_BASE64 else text).decode("utf-8", "replace")
         if major == _ARRAY:
             return [self.item(depth + 1) for _ in range(number)]
+        if major == _TAG:
+            return self.item(depth + 1, number)
         if major == _MAP:
             pairs = [(self.item(depth + 1), self.item(depth + 1)) for _ in range(number)]
-            if all(isinstance(key, str) for key, _ in pairs):
-                return dict(pairs)
-        elif major == _TAG:
-            return self.item(depth + 1, number)
-        elif minor in _SIMPLE:
-            return _SIMPLE[minor]
-        elif minor in _FLOATS and isfinite(real := unpack(_FLOATS[minor], argument)[0]):
+            if not all(isinstance(key, str) for key, _ in pairs):
+                raise Undecodable(_NOT_JSON)
+            return dict(pairs)
+        return _simple_or_float(minor, argument)
+
+
+def _simple_or_float(minor: int, argument: bytes) -> bool | float | None:
+    if minor in _SIMPLE:
+        return _SIMPLE[minor]
+    if minor in _FLOATS:
+        real: float = unpack(_FLOATS[minor], argument)[0]
+        if isfinite(real):
             return real
-        raise Undecodable("it has CBOR that JSON cannot express")
+    raise Undecodable(_NOT_JSON)

@@ -36,8 +36,15 @@ class Difference:
     @property
     def field(self) -> str:
         """The path, as in spec.containers[web].image or metadata.labels["example.com/tier"]."""
-        parts = (part if _PLAIN.fullmatch(part) else f"[{json.dumps(part, ensure_ascii=False)}]" for part in self.path)
-        return "".join(part if part[0] == "[" else f".{part}" for part in parts).removeprefix(".")
+        text = ""
+        for part in self.path:
+            if not _PLAIN.fullmatch(part):
+                text += f"[{json.dumps(part, ensure_ascii=False)}]"
+            elif part.startswith("["):
+                text += part
+            else:
+                text += f".{part}"
+        return text.removeprefix(".")
 
 
 @dataclass(frozen=True)
@@ -82,6 +89,7 @@ def _paired(old: list[Any], new: list[Any]) -> dict[str, tuple[Any, Any]]:
     for field in ("name", "type"):
         before, after = ({dig(one, field, of=str): one for one in items} for items in (old, new))
         are_names = len(before) == len(old) and len(after) == len(new) and "" not in before | after
+        # If the items have another order now, pairing them by name would hide that.
         if are_names and [one for one in before if one in after] == [one for one in after if one in before]:
             return {name: (before.get(name), after.get(name)) for name in before | after}
     if len(old) == len(new) and all(isinstance(one, dict) for one in old + new):
@@ -101,7 +109,10 @@ def writer(old: Object, new: Object) -> str:
     entries = records(new, *_BOOKKEEPING)
     if fresh := [_entry(one) for one in entries if _entry(one) not in earlier]:
         time, manager, *_ = max(fresh)
-        return "" if "" < time < max(earlier, default=("",))[0] else manager  # else an earlier state was restored
+        if time and earlier and time < max(earlier)[0]:
+            return ""  # an earlier state was restored, with the entries that it had then
+        return manager
+    # A second write within the same second leaves the entries as they are. Then ask who owns the changed fields.
     paths = [one.path for one in islice(differences(old, new), 50)]
     owners = {dig(one, "manager", of=str) for one in entries for path in paths if _owns(one.get("fieldsV1"), path)}
     return str(owners.pop()) if len(owners) == 1 else ""
@@ -145,40 +156,59 @@ class Choice:
 
     def rows(self, kine: Kine, last: int | None) -> Iterator[Row]:
         """Yield the rows in their order; with `last`, only so many. Raises Error."""
-        [only] = self.resources if len(self.resources) == 1 else [None]
-        if only and self.name and only.is_namespaced is not None and (self.namespace or not only.is_namespaced):
-            key = only.key(self.namespace or "" if only.is_namespaced else "", self.name)
-            return kine.past(key) if last is None else reversed([*islice(kine.past(key, backwards=True), last)])
+        key = self._only_key()
+        if key is not None:  # the index finds its rows, so the other ones need not be read
+            if last is None:
+                return kine.past(key)
+            return reversed([*islice(kine.past(key, backwards=True), last)])
         ids = ((id, size) for id, name, size in kine.outline(backwards=last is not None) if self.has(name))
-        return kine.rows(ids if last is None else reversed([*islice(ids, last)]))
+        if last is None:
+            return kine.rows(ids)
+        return kine.rows(reversed([*islice(ids, last)]))
+
+    def _only_key(self) -> str | None:
+        """The key, if exactly one object is wanted."""
+        if len(self.resources) != 1 or not self.name:
+            return None
+        [resource] = self.resources
+        if resource.is_namespaced is False:
+            return resource.key("", self.name)
+        if resource.is_namespaced and self.namespace:
+            return resource.key(self.namespace, self.name)
+        return None
 
 
 def changes(kine: Kine, rows: Iterable[Row], shows_secrets: bool) -> Iterator[ObjectChange]:
     """Yield what these rows did. Raises Error."""
-    clock, reader = RevisionClock(kine), ValueDecoder()
+    clock = RevisionClock(kine)
+    decoder = ValueDecoder()
     for row in rows:
-        key = split(row.name)
-        assert key is not None
-        change = DELETED if row.deleted else CREATED if row.created else CHANGED
-        if row.deleted:
-            yield ObjectChange(row.id, clock.time(row.id), change, key, "", [], "")
-            continue
-        try:
-            decoded = reader.decode(row.value)
-            old = {} if row.created else reader.decode(row.old_value).object
-        except Undecodable as error:
-            yield ObjectChange(row.id, clock.time(row.id), change, key, "", [], f"a value cannot be read: {error}")
-            continue
-        new = decoded.object
-        found = [] if row.created else list(differences(old, new))
-        if (is_secret(old) or is_secret(new)) and not shows_secrets:
-            found = [_hidden(one) if is_sensitive(one.path) else one for one in found]
-        time = clock.time(row.id, _claimed_time(old, new))
-        by, note = writer(old, new), decoded.lacks
+        yield _change_of(row, clock, decoder, shows_secrets)
+
+
+def _change_of(row: Row, clock: RevisionClock, decoder: ValueDecoder, shows_secrets: bool) -> ObjectChange:
+    key = split(row.name)
+    assert key is not None
+    if row.deleted:
+        return ObjectChange(row.id, clock.time(row.id), DELETED, key, "", [], "")
+    change = CREATED if row.created else CHANGED
+    try:
+        decoded = decoder.decode(row.value)
+        old = {} if row.created else decoder.decode(row.old_value).object
+    except Undecodable as error:
+        return ObjectChange(row.id, clock.time(row.id), change, key, "", [], f"a value cannot be read: {error}")
+    new = decoded.object
+    time = clock.time(row.id, _claimed_time(old, new))
+    if row.created:
         first = dig(new, "metadata", "creationTimestamp", of=str)
-        if row.created and time and time - (seconds(first) or time) > _SKEW:
-            by, note = "", f"brought back: it was first created at {first}"
-        yield ObjectChange(row.id, time, change, key, by, found, note)
+        # An object that is older than its row was undeleted or restored. Its managers did not write this row.
+        if time and time - (seconds(first) or time) > _SKEW:
+            return ObjectChange(row.id, time, change, key, "", [], f"brought back: it was first created at {first}")
+        return ObjectChange(row.id, time, change, key, writer(old, new), [], decoded.lacks)
+    found = list(differences(old, new))
+    if (is_secret(old) or is_secret(new)) and not shows_secrets:
+        found = [_hidden(one) if is_sensitive(one.path) else one for one in found]
+    return ObjectChange(row.id, time, change, key, writer(old, new), found, decoded.lacks)
 
 
 def _hidden(found: Difference) -> Difference:

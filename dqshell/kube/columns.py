@@ -21,7 +21,9 @@ def status(stored: Stored) -> str:
     found = stored.object
     if is_being_deleted(found):
         finalizers = [*dig(found, "metadata", "finalizers", of=list), *dig(found, "spec", "finalizers", of=list)]
-        return "Terminating" + (f", waits for {', '.join(map(str, finalizers))}" if finalizers else "")
+        if finalizers:
+            return f"Terminating, waits for {', '.join(map(str, finalizers))}"
+        return "Terminating"
     return _of_kind(stored.key.resource.kind, found) or dig(found, "status", "phase", of=str) or _readiness(found)
 
 
@@ -29,11 +31,7 @@ def _of_kind(kind: str, found: Object) -> str:
     spec, state = dig(found, "spec", of=dict), dig(found, "status", of=dict)
     match kind:
         case "Pod":
-            containers = records(state, "containerStatuses")
-            reasons = filter(None, (dig(one, "state", "waiting", "reason", of=str) for one in containers))
-            ready = sum(bool(one.get("ready")) for one in containers)
-            phase = next(reasons, None) or state.get("reason") or state.get("phase", "Pending")
-            return f"{phase}, {ready}/{len(records(spec, 'containers'))} ready"
+            return _of_pod(spec, state)
         case "Deployment" | "ReplicaSet" | "StatefulSet" | "ReplicationController":
             return f"{state.get('readyReplicas', 0)}/{spec.get('replicas', 1)} ready"
         case "DaemonSet":
@@ -41,7 +39,8 @@ def _of_kind(kind: str, found: Object) -> str:
         case "Job":
             return f"{state.get('succeeded', 0)}/{spec.get('completions', 1)} complete"
         case "CronJob":
-            return dig(spec, "schedule", of=str) + ", suspended" * bool(spec.get("suspend"))  # type: ignore[no-any-return]
+            schedule: str = dig(spec, "schedule", of=str)
+            return f"{schedule}, suspended" if spec.get("suspend") else schedule
         case "Service":
             return f"{spec.get('type', '')} {spec.get('clusterIP') or spec.get('externalName', '')}".strip()
         case "Secret":
@@ -53,8 +52,19 @@ def _of_kind(kind: str, found: Object) -> str:
     return ""
 
 
+def _of_pod(spec: Object, state: Object) -> str:
+    containers = records(state, "containerStatuses")
+    ready = [one for one in containers if one.get("ready")]
+    # Why a container waits, such as CrashLoopBackOff, tells more than the phase of the pod.
+    waiting = [dig(one, "state", "waiting", "reason", of=str) for one in containers]
+    reasons = [reason for reason in (*waiting, state.get("reason")) if reason]
+    phase = reasons[0] if reasons else state.get("phase", "Pending")
+    return f"{phase}, {len(ready)}/{len(records(spec, 'containers'))} ready"
+
+
 def _readiness(found: Object) -> str:
     for condition in records(found, "status", "conditions"):
         if condition.get("type") in ("Ready", "Available", "Established"):
-            return "Not" * (condition.get("status") != "True") + str(condition["type"])
+            name = str(condition["type"])
+            return name if condition.get("status") == "True" else f"Not{name}"
     return ""

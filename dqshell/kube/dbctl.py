@@ -13,7 +13,8 @@ from lzma import LZMAError
 
 from ..errors import Error, reason_of
 from ..system.interrupts import look
-from .values import LARGEST, in_bytes
+from ..wording import readable_size
+from .values import LARGEST
 
 _FILE = re.compile(r"(0|[1-9]\d{0,8})\.(key|data)")
 _DAMAGE = (tarfile.TarError, EOFError, zlib.error, LZMAError)
@@ -63,7 +64,7 @@ def _files(path: str) -> Iterator[tuple[int, str, bytes]]:
 
     def check(name: str, size: int) -> None:
         if size > LARGEST:
-            raise Error(f"{name} in {path} has {in_bytes(size)}, and the limit is {in_bytes(LARGEST)}")
+            raise Error(f"{name} in {path} has {readable_size(size)}, and the limit is {readable_size(LARGEST)}")
 
     if os.path.isdir(path):
         for entry in list(os.scandir(path)):

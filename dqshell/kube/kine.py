@@ -18,6 +18,7 @@ MARK_KEY = "compact_rev_key"
 
 _ROWS = 10_000  # that one query reads without their values
 _FETCHED, _FETCHED_BYTES = 250, 2_000_000  # rows and bytes in one result; old servers take 255 parameters
+_HIGHEST_ID = 2**63 - 1
 END = "\U0010ffff"  # after the last key with any prefix
 
 _Item = TypeVar("_Item")
@@ -83,10 +84,9 @@ class Kine:
         """`shown`: how messages name the database."""
         self.session = session
         if not has_kine(session):
-            raise ProgrammingError(
-                f"{shown or f'the database {session.database!r}'} has no table kine of Kubernetes",
-                advice="" if shown else "If Kubernetes uses another database, name it with --database.",
-            )
+            advice = "" if shown else "If Kubernetes uses another database, name it with --database."
+            shown = shown or f"the database {session.database!r}"
+            raise ProgrammingError(f"{shown} has no table kine of Kubernetes", advice=advice)
 
     def query(self, sql: str, *params: Value) -> Sequence[Sequence[Any]]:
         look()
@@ -106,8 +106,10 @@ class Kine:
 
     def heads(self, prefix: str = "") -> Iterator[NewestRow]:
         """Yield each key with this prefix, in order, also the deleted ones."""
-        after, comparison, end = prefix, ">=", prefix + END
+        after, comparison = prefix, ">="
+        end = prefix + END
         while True:
+            # GROUP BY has no limit on the rows that it reads. So first find the key at which there are enough.
             among = f"FROM kine WHERE name {comparison} ? AND name < ?"
             beyond = self.query(f"SELECT name {among} ORDER BY name LIMIT 1 OFFSET {_ROWS}", after, end)
             edge = beyond[0][0] if beyond else end
@@ -121,14 +123,19 @@ class Kine:
             after, comparison = edge, ">"
 
     def head(self, name: str) -> NewestRow | None:
-        newest, rows, size, below = None, 0, 0, 2**63 - 1
+        """The newest row of one key, with the totals of all its rows, which are counted from the newest backwards."""
+        newest: NewestRow | None = None
+        rows = size = 0
+        below = _HIGHEST_ID
         while True:
             ids = "FROM kine WHERE name = ? AND id < ?"
             beyond = self.query(f"SELECT id {ids} ORDER BY id DESC LIMIT 1 OFFSET {_ROWS}", name, below)
             least = beyond[0][0] if beyond else 0
-            [row] = self.query(f"SELECT {_HEAD} {ids} AND id >= ?", name, below, least)
-            if row[5]:
-                newest, rows, size = newest or NewestRow(*row), rows + row[5], size + row[6]
+            part = NewestRow(*self.query(f"SELECT {_HEAD} {ids} AND id >= ?", name, below, least)[0])
+            if part.rows:
+                newest = newest or part
+                rows += part.rows
+                size += part.bytes
             if not beyond:
                 return newest and newest._replace(rows=rows, bytes=size)
             below = least
@@ -164,22 +171,30 @@ class Kine:
 
     def outline(self, backwards: bool = False, after: int = 0) -> Iterator[tuple[int, str, int]]:
         """Yield the id, the key and the size of each row after an id, up to the present revision."""
-        low, high, count = after, self.revision() + 1, 500  # many callers need only the first few
+        low, high = after, self.revision() + 1
+        count = 500  # many callers need only the first few
         order = "DESC" if backwards else "ASC"
         sql = f"SELECT id, name, {_SIZES} FROM kine WHERE id > ? AND id < ? ORDER BY id {order} LIMIT ?"
         while found := self.query(sql, low, high, count):
             yield from [(id, name, size) for id, name, size in found]
-            low, high = (low, found[-1][0]) if backwards else (found[-1][0], high)
+            if backwards:
+                high = found[-1][0]
+            else:
+                low = found[-1][0]
             count = _ROWS
 
     def past(self, name: str, backwards: bool = False, after: int = 0) -> Iterator[Row]:
         """Yield the rows of a key after an id."""
-        low, high, count = after, 2**63 - 1, 4
+        low, high = after, _HIGHEST_ID
+        count = 4  # many callers need only the first few
         order = "DESC" if backwards else "ASC"
         sql = f"SELECT id, {_SIZES} FROM kine WHERE name = ? AND id > ? AND id < ? ORDER BY id {order} LIMIT ?"
         while found := self.query(sql, name, low, high, count):
             yield from self.rows((id, size) for id, size in found)
-            low, high = (low, found[-1][0]) if backwards else (found[-1][0], high)
+            if backwards:
+                high = found[-1][0]
+            else:
+                low = found[-1][0]
             count = _FETCHED
 
     def nearest(self, prefix: str, start: int, stop: int) -> Row | None:

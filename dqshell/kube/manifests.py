@@ -136,7 +136,8 @@ def _remove(holder: Object, *names: str) -> None:
 
 def _file_name(key: ObjectKey) -> str:
     stage = _STAGE_OF.get(key.resource.name, 4)
-    return quote(f"{stage}-{key.namespace}{'_' * bool(key.namespace)}{key.resource.name}"[:240], safe="") + ".yaml"
+    content = f"{key.namespace}_{key.resource.name}" if key.namespace else key.resource.name
+    return quote(f"{stage}-{content}"[:240], safe="") + ".yaml"
 
 
 def export(

@@ -192,8 +192,10 @@ def _contents(source: Kine, namespace: str, since: int) -> Iterator[_Former]:
             continue
         later = next(source.past(head.name, after=since), None) if since else None
         row = later or source.living(head.name)
-        value = b"" if row is None else later.old_value if later else row.value
-        if row and value and not is_being_deleted(peek(value)):
+        if row is None:
+            continue
+        value = later.old_value if later else row.value
+        if value and not is_being_deleted(peek(value)):
             yield _Former(head.name, value, row.lease)
 
 
@@ -221,7 +223,8 @@ def _is_sound(plan: WritePlan, key: ObjectKey, value: bytes) -> bool:
         decode(value)
     except Encrypted:
         told = f"values are encrypted ({encryption(value)}), and are written as they are: the API server needs that key"
-        plan.warnings += [told] * (told not in plan.warnings)
+        if told not in plan.warnings:
+            plan.warnings.append(told)
     except Undecodable as error:
         plan.warnings.append(f"{key} is left out, because its value cannot be decoded: {error}")
         plan.is_partial = True

@@ -27,8 +27,12 @@ class _Dumper(getattr(yaml, "CSafeDumper", yaml.SafeDumper)):  # type: ignore[mi
         return True
 
     def text(self, text: str) -> Any:
-        is_quoted = _AMBIGUOUS.fullmatch(text) or _NEEDS_ESCAPES.search(text)
-        return self.represent_scalar("tag:yaml.org,2002:str", text, '"' if is_quoted else "|" if "\n" in text else None)
+        style = None
+        if _AMBIGUOUS.fullmatch(text) or _NEEDS_ESCAPES.search(text):
+            style = '"'
+        elif "\n" in text:
+            style = "|"
+        return self.represent_scalar("tag:yaml.org,2002:str", text, style)
 
 
 _Dumper.add_representer(str, _Dumper.text)
@@ -48,18 +52,21 @@ def list_as_yaml(objects: Iterable[Object]) -> Iterator[str]:
     """Yield a List in pieces."""
     is_empty = True
     for one in objects:
-        yield "apiVersion: v1\nitems:\n" * is_empty + as_yaml([one])
+        if is_empty:
+            yield "apiVersion: v1\nitems:\n"
         is_empty = False
-    yield "apiVersion: v1\nitems: []\n" * is_empty + 'kind: List\nmetadata:\n  resourceVersion: ""\n'
+        yield as_yaml([one])
+    if is_empty:
+        yield "apiVersion: v1\nitems: []\n"
+    yield 'kind: List\nmetadata:\n  resourceVersion: ""\n'
 
 
 def list_as_json(objects: Iterable[Object]) -> Iterator[str]:
     """Yield a List in pieces."""
-    head, tail = as_json({"apiVersion": "v1", "items": [], "kind": "List", "metadata": {"resourceVersion": ""}}).split(
-        "[]"
-    )
-    is_empty = True
+    empty = as_json({"apiVersion": "v1", "items": [], "kind": "List", "metadata": {"resourceVersion": ""}})
+    head, tail = empty.split("[]")
+    before, end = f"{head}[\n", empty  # as long as there is no item
     for one in objects:
-        yield (f"{head}[\n" if is_empty else ",\n") + indent(as_json(one).rstrip(), " " * 8)
-        is_empty = False
-    yield f"{head}[]{tail}" if is_empty else f"\n    ]{tail}"
+        yield before + indent(as_json(one).rstrip(), " " * 8)
+        before, end = ",\n", f"\n    ]{tail}"
+    yield end

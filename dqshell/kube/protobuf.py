@@ -19,6 +19,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from functools import cache
+from math import isfinite
 from typing import Any
 
 Object = dict[str, Any]
@@ -52,12 +53,21 @@ def fields(data: bytes) -> Iterator[tuple[int, Any]]:
     """Yield the number and the content of each field: an integer, or bytes. Raises Undecodable."""
     at, end = 0, len(data)
     while at < end:
-        tag, at = (data[at], at + 1) if data[at] < 128 else varint(data, at)
+        # Most tags and sizes have one byte. Reading those here saves a call for each.
+        tag = data[at]
+        if tag < 128:
+            at += 1
+        else:
+            tag, at = varint(data, at)
         wire = tag & 7
         if tag < 8:
             raise Undecodable("it has a field with the number 0")
         if wire in (SIZED, VARINT):
-            size, at = (data[at], at + 1) if at < end and data[at] < 128 else varint(data, at)
+            if at < end and data[at] < 128:
+                size = data[at]
+                at += 1
+            else:
+                size, at = varint(data, at)
             if wire == VARINT:
                 yield tag >> 3, size
                 continue
@@ -100,17 +110,21 @@ def parse_json(data: bytes) -> Any:
         raise too_deep() from None
     except ValueError:
         raise Undecodable("its JSON is cut off or malformed") from None
-    level = [found] if data.count(b"{") + data.count(b"[") > DEEPEST else []
-    for _ in range(DEEPEST):
-        if not level:
-            break
-        containers = (one.values() if isinstance(one, dict) else one for one in level if isinstance(one, (dict, list)))
-        level = [inner for container in containers for inner in container]
-    if level:
-        raise too_deep()
-    if b"\\ud" in data or b"\\uD" in data:
+    if data.count(b"{") + data.count(b"[") > DEEPEST:  # with fewer, it cannot be too deep
+        _check_depth(found)
+    if b"\\ud" in data or b"\\uD" in data:  # it may have half of a surrogate pair
         return json.loads(_SURROGATE.sub("\ufffd", json.dumps(found, ensure_ascii=False)))
     return found
+
+
+def _check_depth(found: Any) -> None:
+    level = [found]
+    for _ in range(DEEPEST):
+        containers = (one.values() if isinstance(one, dict) else one for one in level if isinstance(one, (dict, list)))
+        level = [inner for container in containers for inner in container]
+        if not level:
+            return
+    raise too_deep()
 
 
 def too_deep() -> Undecodable:
@@ -119,7 +133,7 @@ def too_deep() -> Undecodable:
 
 def _finite(text: str) -> float:
     number = float(text)
-    if number - number != 0:
+    if not isfinite(number):
         raise ValueError(text)
     return number
 
@@ -261,7 +275,7 @@ class Decoder:
                     found.setdefault(field.name, []).append(value)
                 elif field.name:
                     found[field.name] = value
-                else:
+                else:  # an inline field
                     found.update(value)
         for field in always_shown:
             if field.name and field.name not in found:
@@ -269,9 +283,12 @@ class Decoder:
         return found
 
     def _zero(self, field: Field) -> Any:
+        """What Go's JSON has for a field that is missing."""
         if field.shape or field.type == "bytes":
             return None
-        return field.convert(0 if field.is_number else b"") if field.convert else self.message(field.type, b"")
+        if field.convert is None:
+            return self.message(field.type, b"")
+        return field.convert(0 if field.is_number else b"")
 
 
 def _packed(field: Field, content: bytes | int) -> list[Any]:

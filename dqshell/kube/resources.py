@@ -92,10 +92,17 @@ _IN_ALL = (
 )
 
 
+def _plural_of(kind: str) -> str:
+    if kind.endswith("y"):
+        return f"{kind[:-1]}ies"
+    if kind.endswith("ss"):
+        return f"{kind}es"
+    return f"{kind.rstrip('s')}s"  # the kind Endpoints is a plural already
+
+
 def _built_in(group: str, entry: str) -> Resource:
     kind, *aliases = entry.lstrip("*").split(":")
-    word = kind.lower()
-    plural = word[:-1] + "ies" if word[-1] == "y" else word + "es" if word[-2:] == "ss" else word.rstrip("s") + "s"
+    plural = _plural_of(kind.lower())
     categories = ("all",) if kind in _IN_ALL.split() else ()
     return Resource(_ODD_PATHS.get(plural, plural), plural, kind, group, entry[0] != "*", tuple(aliases), categories)
 
@@ -131,10 +138,15 @@ class ObjectKey(NamedTuple):
     @property
     def words(self) -> list[str]:
         """The arguments that name it on a command line."""
-        return [self.resource.name, self.name, *(["-n", self.namespace] if self.namespace else [])]
+        words = [self.resource.name, self.name]
+        if self.namespace:
+            words += ["-n", self.namespace]
+        return words
 
     def __str__(self) -> str:
-        return f"{self.resource.name} {self.namespace}{'/' * bool(self.namespace)}{self.name}"
+        if self.namespace:
+            return f"{self.resource.name} {self.namespace}/{self.name}"
+        return f"{self.resource.name} {self.name}"
 
 
 def split(key: str) -> ObjectKey | None:
@@ -142,8 +154,10 @@ def split(key: str) -> ObjectKey | None:
     if not key.startswith(ROOT):
         return None
     path, _, rest = key[len(ROOT) :].partition("/")
-    if "." in path or path == "services":
+    if "." in path or path == "services":  # these paths have two parts
         plural, _, rest = rest.partition("/")
         path = f"{path}/{plural}"
-    namespace, _, name = rest.partition("/") if "/" in rest else ("", "", rest)
+    namespace, slash, name = rest.partition("/")
+    if not slash:
+        namespace, name = "", rest
     return ObjectKey(path, namespace, name) if name else None

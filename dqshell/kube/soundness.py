@@ -61,24 +61,29 @@ class Soundness:
         return self._type(name)
 
     def _type(self, name: str) -> _Message:
-        if name not in self._types:
-            self._types[name] = message = _Message(SPECIAL.get(name))
-            for number, field in fields_of(name)[0].items() if name not in SPECIAL else ():
-                if field.type == "[]string":  # rare, and wrapped in a way of its own
-                    continue
-                inner = None if field.convert else self._type(field.type)
-                if field.shape == "{}":
-                    entry = self._types.setdefault(f"{{}}{field.type}", _Message())
-                    entry.tags, inner = {1 << 3 | SIZED: None, 2 << 3 | SIZED: inner}, entry
-                message.tags[number << 3 | (VARINT if field.is_number else SIZED)] = inner
-        return self._types[name]
+        if name in self._types:
+            return self._types[name]
+        self._types[name] = message = _Message(SPECIAL.get(name))
+        if name in SPECIAL:
+            return message
+        for number, field in fields_of(name)[0].items():
+            if field.type == "[]string":  # rare, and wrapped in a way of its own
+                continue
+            inner = None if field.convert else self._type(field.type)
+            if field.shape == "{}":  # protobuf writes each entry of a map as a message with a key and a value
+                entry = self._types.setdefault(f"{{}}{field.type}", _Message())
+                entry.tags = {1 << 3 | SIZED: None, 2 << 3 | SIZED: inner}
+                inner = entry
+            wire_type = VARINT if field.is_number else SIZED
+            message.tags[number << 3 | wire_type] = inner
+        return message
 
     def _walk(self, message: _Message, data: bytes) -> None:
         """Raises Undecodable, or LookupError for an unknown field or a missing byte."""
         tags, at, end = message.tags, 0, len(data)
         while at < end:
             tag = data[at]
-            if tag > 127:
+            if tag > 127:  # a varint of two bytes
                 at += 1
                 tag += data[at] - 1 << 7
             inner, size = tags[tag], data[at + 1]

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field
 from time import localtime, strftime, time
+from typing import NamedTuple
 
 from ..datadir.data_places import DataPlace, find_data
 from ..datadir.packed import PackedFolder
@@ -36,8 +37,15 @@ class Past:
 
 @dataclass
 class Source:
-    """`notices`: what the user should know of it. `entries`: the entry of the raft log that wrote each revision.
-    `is_damaged`: the newest entries are lost. `has_earlier`: an archive reaches further back than it was read."""
+    """A table `kine`, wherever it is.
+
+    is_running     it is that of a running cluster
+    has_revisions  its ids are Kubernetes' revisions; a backup of `microk8s dbctl` has none
+    is_damaged     the newest entries are lost
+    has_earlier    an archive reaches further back than it was read
+    notices        what the user should know of it
+    entries        the entry of the raft log that wrote each revision
+    """
 
     kine: Kine
     is_running: bool = False
@@ -101,9 +109,13 @@ def _from_dbctl(stack: ExitStack, path: str) -> FileNode:
 def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: Past | None) -> Source:
     places = _needed(stack.enter_context(find_data([path])), at, past)
     log = stack.enter_context(open_newest(places))
-    index, notice = (log.last, "") if at is None else _entry_at(log, database, at)
+    index = log.last
+    notices = []
+    if at is not None:
+        index, notice = _entry_at(log, database, at)
+        notices.append(notice)
     node = stack.enter_context(open_moment(log, database, index, "file"))
-    source = Source(_table(stack, node, database, path), notices=[notice] * bool(notice) + log.left_out())
+    source = Source(_table(stack, node, database, path), notices=notices + log.left_out())
     if log.loss and at is None:
         source.is_damaged = True
         source.notices.append(f"lost because of damage: {log.loss.described(database)}")
@@ -126,42 +138,56 @@ def _needed(places: Sequence[DataPlace], at: str | None, past: Past | None) -> S
     return places if at is None else during(places, first, last)
 
 
+class _Renewal(NamedTuple):
+    """An entry of the raft log that renews a lease, and its time."""
+
+    entry: int
+    time: float
+
+
 def _entry_at(log: Log, database: str, at: str) -> tuple[int, str]:
     """The entry that was the last one at a moment, and a notice. Leases tell the time better than files do."""
     if at.isdecimal():
         return log.check(int(at)), f"{database} as it was after entry {at}"
     wanted = moment(at)
-    before: tuple[int, float] | None = None
-    for entry, then in _renewals(log, database):
-        if then <= wanted:
-            before = entry, then
+    before: _Renewal | None = None
+    for renewed in _renewals(log, database):
+        if renewed.time <= wanted:
+            before = renewed
         elif before is None:
-            raise InterfaceError(f"the log has nothing from {at}", advice=f"Its first lease is from {_shown(then)}.")
+            advice = f"Its first lease is from {_shown(renewed.time)}."
+            raise InterfaceError(f"the log has nothing from {at}", advice=advice)
         else:
-            part = (wanted - before[1]) / (then - before[1]) if then - before[1] <= PAUSE else 0
-            index = before[0] + int((entry - before[0]) * part)
-            span = f"between {_shown(before[1])} and {_shown(then)}"
+            index = _interpolated(before, renewed, wanted)
+            span = f"between {_shown(before.time)} and {_shown(renewed.time)}"
             return index, f"{database} as it was after entry {index}, which leases place {span}"
     if before is not None:
-        index = log.last if wanted > before[1] else before[0]
-        return index, f"{database} as it was after entry {index}; the last lease is from {_shown(before[1])}"
+        index = log.last if wanted > before.time else before.entry
+        return index, f"{database} as it was after entry {index}; the last lease is from {_shown(before.time)}"
     index = entry_of(log, at)
     return index, f"{database} as it was after entry {index}; {ESTIMATE}"
+
+
+def _interpolated(before: _Renewal, after: _Renewal, wanted: float) -> int:
+    """The entry at a time between two renewals, if the writes came at a steady rate."""
+    span = after.time - before.time
+    if span > PAUSE:  # Kubernetes did not run in between
+        return before.entry
+    return before.entry + int((after.entry - before.entry) * ((wanted - before.time) / span))
 
 
 def _shown(seconds: float) -> str:
     return strftime("%Y-%m-%d %H:%M:%S", localtime(seconds))
 
 
-def _renewals(log: Log, database: str) -> Iterator[tuple[int, float]]:
-    """Yield the entries that renew a lease, and their times."""
+def _renewals(log: Log, database: str) -> Iterator[_Renewal]:
     for step in history(log, log.first, log.last, database):
         for change in step.changes:
             row = change.after
             if change.change == INSERT and row and is_kine(change.table, row):
                 values = [one if isinstance(one := row[name], bytes) else b"" for name in ("value", "old_value")]
                 if (then := renewal(str(row["name"]), *values)) is not None:
-                    yield step.event.index, then
+                    yield _Renewal(step.event.index, then)
 
 
 def _add_compacted(connection: sqlite3.Connection, log: Log, database: str, last: int) -> dict[int, int]:

@@ -38,7 +38,8 @@ class Share:
     bytes: int = 0
 
     def add(self, head: NewestRow) -> None:
-        self.objects += not head.deleted
+        if not head.deleted:
+            self.objects += 1
         self.rows += head.rows
         self.bytes += head.bytes
 
@@ -98,7 +99,7 @@ def survey(kine: Kine, is_running: bool, progress: Callable[[str], None], has_re
     for number, (head, value) in enumerate(kine.with_values(_counted(usage, kine.heads()))):
         if number % 1000 == 0:
             progress(f"read {usage.total.rows:,} rows")
-        if not soundness.is_sound(value):
+        if not soundness.is_sound(value):  # only then is the slow decoding needed
             _check(usage, head, value)
     if has_revisions:
         usage.activity.add(kine.rows(newest(kine, usage.compaction.mark)))
@@ -115,16 +116,19 @@ def _counted(usage: Usage, heads: Iterable[NewestRow]) -> Iterator[NewestRow]:
     some: list[NewestRow] = []
     for head in heads:
         key = split(head.name)
-        usage.total.add(head if key else head._replace(deleted=True))
         if key is None:
-            usage.gap_rows += head.rows * head.name.startswith("gap-")
+            usage.total.add(head._replace(deleted=True))  # its rows count, but it is no object
+            if head.name.startswith("gap-"):
+                usage.gap_rows += head.rows
             continue
-        usage.current += 0 if head.deleted else head.size
+        usage.total.add(head)
+        if not head.deleted:
+            usage.current += head.size
         usage.resources[key.resource.name].add(head)
         if key.namespace:
             usage.namespaces[key.namespace].add(head)
         some.append(head)
-        if len(some) > 5000:
+        if len(some) > 5000:  # rank them in parts, so that memory does not grow with the table
             _rank(usage, some)
             some = []
         yield head

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
+from ..wording import readable_size
 from . import cbor
 from .protobuf import SPECIAL, Decoder, Object, Undecodable, encode_field, fields, is_known, parse_json, parts
 
@@ -44,7 +45,7 @@ def encryption(value: bytes) -> str:
 
 
 def too_large(size: int) -> Undecodable:
-    return Undecodable(f"it has {in_bytes(size)}, and the limit is {in_bytes(LARGEST)}")
+    return Undecodable(f"it has {readable_size(size)}, and the limit is {readable_size(LARGEST)}")
 
 
 def type_name(version: str, kind: str) -> str:
@@ -69,8 +70,9 @@ def decode(value: bytes, seen: dict[tuple[str, bytes], Any] | None = None) -> De
         raise Undecodable("it has no metadata")
     if not is_known(type):
         return Decoded(found, f"the kind {kind} of {version} is unknown, so only its metadata is decoded")
-    lacks = f"unknown fields are not decoded: {', '.join(list(decoder.unknown)[:20])}" if decoder.unknown else ""
-    return Decoded(found, lacks)
+    if decoder.unknown:
+        return Decoded(found, f"unknown fields are not decoded: {', '.join(list(decoder.unknown)[:20])}")
+    return Decoded(found)
 
 
 class ValueDecoder:
@@ -118,8 +120,10 @@ def _self_described(value: bytes) -> Object:
         found = cbor.decode(value)
     elif value.lstrip().startswith(b"{"):
         found = parse_json(value)
+    elif value:
+        raise Undecodable("it is neither protobuf, JSON nor CBOR")
     else:
-        raise Undecodable("it is neither protobuf, JSON nor CBOR" if value else "it is empty")
+        raise Undecodable("it is empty")
     if not (dig(found, "kind", of=str) and dig(found, "apiVersion", of=str) and type(found.get("metadata")) is dict):
         raise Undecodable("it lacks apiVersion, kind or metadata")
     return dict(found)
@@ -149,25 +153,25 @@ def is_being_deleted(found: Object) -> bool:
     return bool(dig(found, "metadata", "deletionTimestamp"))
 
 
-def in_bytes(size: float) -> str:
-    """A size for people: "512 B", "2.1 KB"."""
-    for unit, factor in (("GB", 1e9), ("MB", 1e6), ("KB", 1e3)):
-        if size >= factor:
-            return f"{size / factor:.1f} {unit}"
-    return f"{size:.0f} B"
+def short_size(size: float) -> str:
+    """A size in the output of `kube top`, which programs may read: "512 B", "2.1 KB"."""
+    if size < 1000:
+        return f"{size:.0f} B"
+    return readable_size(size)
 
 
 def label(value: bytes) -> str | None:
     """A few words in place of a value: "<Pod shop/web-1, 2.1 KB>". None if it is not one of Kubernetes."""
-    size = in_bytes(len(value))
+    size = readable_size(len(value))
     if how := encryption(value):
         return f"<encrypted ({how}), {size}>"
     try:
         found = decode(value).object
     except Undecodable as error:
         return f"<undecodable: {error}, {size}>" if value.startswith(PROTOBUF) else None
-    name = "/".join(filter(None, (dig(found, "metadata", one, of=str) for one in ("namespace", "name"))))
-    return f"<{found['kind']} {name}".rstrip() + f", {size}>"
+    names = [dig(found, "metadata", field, of=str) for field in ("namespace", "name")]
+    title = f"{found['kind']} {'/'.join(name for name in names if name)}".rstrip()
+    return f"<{title}, {size}>"
 
 
 def without_deletion(value: bytes) -> bytes:

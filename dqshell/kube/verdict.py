@@ -10,7 +10,7 @@ from ..system.shell_command import shell_command
 from ..wording import counted
 from .resources import split
 from .usage import DELETIONS, UNNAMED, Usage
-from .values import in_bytes
+from .values import short_size
 
 NAMED = 3  # undecodable values that get a finding each
 
@@ -74,7 +74,7 @@ def _load(usage: Usage) -> Iterator[Cause]:
         key = split(head.name)
         if key and head.rows >= _HOT_ROWS and head.rows * 5 >= usage.total.rows:
             yield Cause(
-                f"{key} has {head.rows / usage.total.rows:.0%} of all rows ({head.rows:,}, {in_bytes(head.bytes)}).",
+                f"{key} has {head.rows / usage.total.rows:.0%} of all rows ({head.rows:,}, {short_size(head.bytes)}).",
                 f"To see who rewrites it, and what changes: {_kube('history', *key.words, '--last', '10')}",
             )
 
@@ -82,8 +82,8 @@ def _load(usage: Usage) -> Iterator[Cause]:
 def _size(usage: Usage) -> Iterator[Cause]:
     if usage.free * 2 >= usage.size and usage.free >= _LARGE / 5:
         yield Cause(
-            f"{in_bytes(usage.free)} of {in_bytes(usage.size)} are free pages. New rows use them, but until then each "
-            "node holds them in memory and writes them with each snapshot.",
+            f"{short_size(usage.free)} of {short_size(usage.size)} are free pages. New rows use them, but until then "
+            "each node holds them in memory and writes them with each snapshot.",
             "VACUUM gives them back, but blocks Kubernetes' writes while it runs. "
             "Stop the API servers first. dqshell refuses it on releases before 1.18.2.",
         )
@@ -91,9 +91,9 @@ def _size(usage: Usage) -> Iterator[Cause]:
         name, share = max(usage.resources.items(), key=lambda one: one[1].bytes)
         what = (
             f"The database is large: {name} take {share.bytes / usage.total.bytes:.0%} of "
-            f"{in_bytes(usage.total.bytes)}, with {counted(share.objects, 'object')} in {counted(share.rows, 'row')}."
+            f"{short_size(usage.total.bytes)}, with {counted(share.objects, 'object')} in {counted(share.rows, 'row')}."
         )
         if usage.current * 4 < usage.total.bytes:
-            yield Cause(what, f"Current values are only {in_bytes(usage.current)}; compaction removes most others.")
+            yield Cause(what, f"Current values are only {short_size(usage.current)}; compaction removes most others.")
         else:
             yield Cause(what, f"Delete with kubectl what you do not need. To list them: {_kube('get', name, '-A')}")

@@ -3,39 +3,31 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Sequence
 from contextlib import nullcontext
 from functools import partial
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import click
 
-from ...cluster.target import Target
 from ...copies.dump import NeedsMark
-from ...copies.dump import dump as copy_files
 from ...copies.followers import Followers
-from ...driver import Connection
 from ...driver.quirks.refusals import SEVERAL_DATABASES
 from ...driver.quirks.releases import MIXES_DATABASES
-from ...driver.transport.dial import check_address
-from ...errors import ConfigurationError, ConnectionDropped, ExitCode, InterfaceError, NotLeader, ReadCutOff
+from ...errors import ExitCode, InterfaceError
 from ...files.importing.tokens import Tokens
 from ...output.console import Console
 from ...system.atomic_file import Draft
-from ..cluster.nodes import connect_to_leader, find_node
+from ...wording import plural
+from ..cluster.nodes import find_node
 from ..framework.call import Call
 from ..framework.options import connection_options, dry_run_option, exactly_once_option, yes_option
 from ..framework.parsing import Command, Kind
 from ..sql.kubernetes import is_kubernetes
+from .arguments import check_order, only_one
+from .fetching import dump_files, from_leader
 
 if TYPE_CHECKING:
     from ...copies.backup import Manifest
-    from ...datadir.data_places import DataPlace
-
-
-Copied = TypeVar("Copied")
-
-_ATTEMPTS = 3  # leaders to copy from, if the leadership moves each time
 
 
 @click.command(cls=Command)
@@ -56,65 +48,16 @@ def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> No
       dqshell dump 10.0.0.2:9001 library -o copies
       dqshell dump --leader library
     """
-    if len(words) != 2 - leader:
+    if len(words) != (1 if leader else 2):
         raise InterfaceError("name a node, or use --leader; then name the database")
     if os.path.lexists(output) and not os.path.isdir(output):
         raise InterfaceError(f"--output: {output!r} is not a directory")
-    database = call.database_named(words[0]) if leader else words[1]
-    node = None if leader else words[0]
+    if leader:
+        node, database = None, call.database_named(words[0])
+    else:
+        node, database = words
     for line in dump_files(call.console, call.target, database, node, output, unsafe=unsafe, readonly=call.readonly):
         call.console.line(line)
-
-
-def dump_files(
-    console: Console,
-    target: Target,
-    database: str,
-    node: str | None,
-    directory: str = "",
-    replace: bool = False,
-    unsafe: bool = False,
-    *,
-    readonly: bool,
-) -> list[str]:
-    """Copy a database's main file and WAL from `node` (None: the leader) into a directory. Returns paths and sizes.
-
-    `node` is an address, which need not belong to the cluster any more, an id, or a unique prefix of either. Raises as
-    `copies.dump.dump` does.
-    """
-    copy = partial(
-        copy_files, database=database, directory=directory, progress=console.progress, replace=replace, unsafe=unsafe
-    )
-    if node is None:
-        files = _from_leader(console, target, partial(copy, leader_of=target))
-    else:
-        address = node if is_node_address(node) else find_node(console, target, node).address
-        with target.network.connect(address) as connection:
-            files = copy(connection, followers=Followers(target, console, readonly))
-    return [f"{path} {size}" for path, size in files]
-
-
-def is_node_address(text: str) -> bool:
-    """Whether this can only be a node's address."""
-    try:
-        check_address(text)
-    except ConfigurationError:
-        return False
-    return True
-
-
-def _from_leader(console: Console, target: Target, copy: Callable[[Connection], Copied]) -> Copied:
-    """Copy from the leader, again if the leadership moves during that, and once more if the network loses it."""
-    for attempt in range(_ATTEMPTS, 0, -1):
-        with connect_to_leader(console, target, patient=attempt < _ATTEMPTS) as connection:
-            try:
-                return copy(connection)
-            except (NotLeader, ReadCutOff) as error:
-                is_first_drop = attempt == _ATTEMPTS and isinstance(error.__cause__, ConnectionDropped)
-                if attempt == 1 or not (isinstance(error, NotLeader) or is_first_drop):
-                    raise
-                console.notice(f"{error.node}: {error.message}; copying again")
-    raise AssertionError("the last attempt ends")
 
 
 @click.command(cls=Command)
@@ -157,25 +100,30 @@ def backup(
     if directory is None and at is not None:
         raise InterfaceError("--at needs --directory")
     database, path = words
-    if directory is not None:
-        if at is None:
-            return _extract(console, directory, database, path)
-        return _extract_past(console, directory, database, path, at)
-    target = call.target
-    copy = partial(backup.back_up, database=database, path=path, progress=console.progress)
-    manifest = None
+    if directory is None:
+        console.line(f"{path}: {_described(_back_up(call, database, path, node))}")
+        return None
+    if at is None:
+        return _extract(console, directory, database, path)
+    return _extract_past(console, directory, database, path, at)
+
+
+def _back_up(call: Call, database: str, path: str, node: str | None) -> Manifest:
+    """Make a backup from a node of the running cluster; without `node`, from its leader."""
+    from ...copies.backup import back_up
+
+    console, target = call.console, call.target
+    copy = partial(back_up, database=database, path=path, progress=console.progress)
     if node is not None:
         found = find_node(console, target, node)
-        role = "leader" if found.is_leader else found.role_name or "unknown"
+        role = "leader" if found.is_leader else found.role_name
+        followers = Followers(target, console, call.readonly)
         try:
             with target.network.connect(found.address) as connection:
-                manifest = copy(connection, role=role, followers=Followers(target, console, call.readonly))
+                return copy(connection, role=role or "unknown", followers=followers)
         except NeedsMark as error:
             console.notice(f"{error.message}; the backup is taken from the leader instead")
-    if manifest is None:
-        manifest = _from_leader(console, target, partial(copy, role="leader", leader_of=target))
-    console.line(f"{path}: {_described(manifest)}")
-    return None
+    return from_leader(console, target, partial(copy, role="leader", leader_of=target))
 
 
 def _extract(console: Console, directory: str, database: str, path: str) -> ExitCode:
@@ -197,14 +145,6 @@ def _extract(console: Console, directory: str, database: str, path: str) -> Exit
     for lack in lacks:
         console.say(f"warning: lost because of damage: {lack}")
     return ExitCode.FAILED if lacks else ExitCode.OK
-
-
-def only_one(places: Sequence[DataPlace], directory: str) -> DataPlace:
-    """The single data directory at this path. Raises ConfigurationError if there are more."""
-    if len(places) > 1:
-        shown = ", ".join(place.shown for place in places)
-        raise ConfigurationError(f"{directory} has several data directories: {shown}", advice="Name one of them.")
-    return places[0]
 
 
 def _extract_past(console: Console, directory: str, database: str, path: str, moment: str) -> ExitCode:
@@ -297,13 +237,8 @@ def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool)
         if plan.replaces:
             console.confirm(str(plan))
         begun = console.clock()
+        # Batches need commit tokens, so that each one is applied exactly once even if the leader changes.
         with Tokens(session) if plan.in_batches else nullcontext():
             rows = plan.carry_out(console.progress)
-        count = f"{rows} row" + "s" * (rows != 1)
+        count = f"{rows} {plural(rows, 'row')}"
         console.line(f"{file} was restored into {database}: {count} in {console.clock() - begun:.1f} s")
-
-
-def check_order(file: str, database: str, order: str) -> None:
-    """Raise ConfigurationError if these two arguments of a command were swapped."""
-    if file != "-" and os.path.isfile(database) and not os.path.exists(file):
-        raise ConfigurationError(f"there is no file {file!r}, but {database!r} is one", advice=f"The order is: {order}")

@@ -16,6 +16,7 @@ from ...files.importing.reading import form_of
 from ...files.importing.run import Import
 from ...files.importing.source import ImportSource
 from ...files.importing.tokens import Tokens
+from ...output.console import Console
 from ...output.output_file import kind_of
 from ...render.settings import Settings
 from ...sql.executor import check_reads
@@ -31,7 +32,7 @@ from ..framework.options import (
 )
 from ..framework.parsing import Command, Kind
 from ..sql.kubernetes import warn_of_import
-from .copies import check_order
+from .arguments import check_order
 
 # Names that results must not get, because the files would be something else. A format can be chosen for the last ones.
 _OTHERS = frozenset(
@@ -135,6 +136,8 @@ def import_(
         skip_lines=skip_lines,
         sheet=sheet,
     )
+    if on_error is None:
+        on_error = "skip" if reject else "stop"
     plan = ImportPlan(
         file,
         table,
@@ -144,7 +147,7 @@ def import_(
         skip=skip,
         null=null,
         batch=batch,
-        stops=(on_error or ("skip" if reject else "stop")) == "stop",
+        stops=on_error == "stop",
         reject=reject,
         types=types,
     )
@@ -210,15 +213,10 @@ def export(
     path = None if output in ("-", "/dev/stdout") else output  # the file may have other writers
     if (table is None) is (query is None):
         raise InterfaceError("name a table, or use --query SQL")
+    _check_output(path, private, format)
     if path is None:
-        if private:
-            raise InterfaceError("--private needs a file: -o FILE")
-        if format == "xlsx":
-            raise InterfaceError("a spreadsheet must be a file: -o FILE.xlsx")
         settings = call.console.settings
     else:
-        if os.path.isdir(path):
-            raise InterfaceError(f"--output: {path!r} is a directory")
         call.values["format"] = None  # it is that of the file
         settings = settings_for(path, format or "")
         if headers:
@@ -241,7 +239,25 @@ def export(
         else:
             size = exporting.export_to_file(export, settings, path, check, private)
             if size is not None:
-                lacks_header = not settings.headers and settings.mode in _WITH_HEADER
-                if lacks_header and size:
-                    mark_headerless(path)
-                console.notice(f"{path}: {size:,} bytes" + ", without a header (-H adds one)" * lacks_header)
+                _report_file(console, path, size, settings)
+
+
+def _check_output(path: str | None, private: bool, format: str | None) -> None:
+    """Raise InterfaceError if an export cannot go to this file, or to standard output if that is None."""
+    if path is None:
+        if private:
+            raise InterfaceError("--private needs a file: -o FILE")
+        if format == "xlsx":
+            raise InterfaceError("a spreadsheet must be a file: -o FILE.xlsx")
+    elif os.path.isdir(path):
+        raise InterfaceError(f"--output: {path!r} is a directory")
+
+
+def _report_file(console: Console, path: str, size: int, settings: Settings) -> None:
+    """Report an exported file. If it has no header, mark it, so that an import does not take its first row for one."""
+    notice = f"{path}: {size:,} bytes"
+    if not settings.headers and settings.mode in _WITH_HEADER:
+        notice += ", without a header (-H adds one)"
+        if size:
+            mark_headerless(path)
+    console.notice(notice)

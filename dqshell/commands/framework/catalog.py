@@ -58,7 +58,7 @@ _ENTRIES = (
     CommandEntry("Data", "archive", "past.archive", "keep the past of a node's data for as long as you like"),
     CommandEntry("Data", "dump", "data.copies", "copy a database's files from a node"),
     CommandEntry("Data", "sessions", "data.sessions", "show or remove what --exactly-once keeps in a database"),
-    CommandEntry("Products", "kube", "kube.options", "find out why it is slow, see its objects, and get them back"),
+    CommandEntry("Products", "kube", "kube.group", "find out why it is slow, see its objects, and get them back"),
     CommandEntry("Products", "kube top", "kube.top", "show why the database is large or busy"),
     CommandEntry("Products", "kube get", "kube.objects", "list objects, or show them as kubectl does"),
     CommandEntry("Products", "kube history", "kube.history", "show which objects changed, how, and by which program"),

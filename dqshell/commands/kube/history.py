@@ -70,20 +70,38 @@ def history(
         namespace = options.chosen_namespace(call, resources)
         rows = Choice(tuple(resources), namespace, next(iter(names), None), all).rows(source.kine, last)
         found = changes(source.kine, rows, show_secrets)
-        found = _told(console, found if begin is None else _from(found, begin), namespace)
-        if output or console.settings.mode in ("json", "jsonl"):
-            _show_documents(console, (_record(one, source.entries) for one in found), output or console.settings.mode)
-        elif format:
-            _show_table(console, (_record(one, source.entries) for one in found))
-        else:
-            for change in found:
-                for line in _lines(change, source.entries, _LONGEST if console.is_for_a_person else None):
-                    console.line(line)
-                console.shown()
+        if begin is not None:
+            found = _from(found, begin)
+        _show(console, _with_notice_if_empty(console, found, namespace), source.entries, output, format)
         if revision := source.complete_after():
-            further = "; --directory reads a node's log, which has more" * source.is_running
-            console.notice(f"compaction has removed most changes up to revision {revision}{further}")
+            notice = f"compaction has removed most changes up to revision {revision}"
+            if source.is_running:
+                notice += "; --directory reads a node's log, which has more"
+            console.notice(notice)
         return ExitCode.FAILED if source.is_damaged else ExitCode.OK
+
+
+def _show(
+    console: Console, found: Iterable[ObjectChange], entries: Mapping[int, int], output: str | None, format: str | None
+) -> None:
+    """Show each change as soon as it is found. `output`, `format`: the options -o and -f."""
+    records = (_record(change, entries) for change in found)
+    form = output or console.settings.mode
+    if form == "yaml":
+        _show_yaml(console, records)
+    elif form == "json":
+        _show_json(console, records)
+    elif form == "jsonl":
+        for record in records:
+            console.write(json.dumps(record) + "\n")
+    elif format:
+        _show_table(console, records)
+    else:
+        longest = _LONGEST if console.is_for_a_person else None
+        for change in found:
+            for line in _lines(change, entries, longest):
+                console.line(line)
+            console.shown()
 
 
 def _from(found: Iterable[ObjectChange], begin: float) -> Iterator[ObjectChange]:
@@ -92,41 +110,61 @@ def _from(found: Iterable[ObjectChange], begin: float) -> Iterator[ObjectChange]
     for change in found:
         undated.append(change)
         if change.time is not None:
-            yield from undated if change.time >= begin else ()
+            if change.time >= begin:
+                yield from undated
             undated = []
     yield from undated
 
 
-def _told(console: Console, found: Iterable[ObjectChange], namespace: str | None) -> Iterator[ObjectChange]:
+def _with_notice_if_empty(
+    console: Console, found: Iterable[ObjectChange], namespace: str | None
+) -> Iterator[ObjectChange]:
     is_empty = True
     for change in found:
         is_empty = False
         yield change
     if is_empty:
-        console.notice("no changes found" + (f" in the namespace {namespace}" if namespace else ""))
+        console.notice(options.nothing_found("changes", namespace))
 
 
 def _record(change: ObjectChange, entries: Mapping[int, int]) -> dict[str, Any]:
-    key, time = change.key, change.time
-    stamp = None if time is None else datetime.fromtimestamp(time).astimezone().isoformat(timespec="seconds")
-    before = {one.field: one.old for one in change.differences} if change.change == CHANGED else None
-    after = {one.field: one.new for one in change.differences} if change.change == CHANGED else None
-    about = change.revision, entries.get(change.revision), stamp, change.change
-    names = key.resource.name, key.namespace or None, key.name, change.by or None
-    return dict(zip(_COLUMNS, (*about, *names, before, after, change.note or None), strict=True))
+    """A change for programs, with the keys of _COLUMNS."""
+    time = before = after = None
+    if change.time is not None:
+        time = datetime.fromtimestamp(change.time).astimezone().isoformat(timespec="seconds")
+    if change.change == CHANGED:
+        before = {one.field: one.old for one in change.differences}
+        after = {one.field: one.new for one in change.differences}
+    return {
+        "revision": change.revision,
+        "entry": entries.get(change.revision),
+        "time": time,
+        "change": change.change,
+        "resource": change.key.resource.name,
+        "namespace": change.key.namespace or None,
+        "name": change.key.name,
+        "by": change.by or None,
+        "before": before,
+        "after": after,
+        "note": change.note or None,
+    }
 
 
-def _show_documents(console: Console, records: Iterable[dict[str, Any]], form: str) -> None:
-    count = 0
-    for count, record in enumerate(records, 1):
-        if form == "yaml":
-            console.write(printing.as_yaml([record]))
-        else:
-            console.write(
-                json.dumps(record) + "\n" if form == "jsonl" else ("[", ",\n")[count > 1] + json.dumps(record)
-            )
-    if form != "jsonl":
-        console.write("[]\n" if not count else "]\n" * (form == "json"))
+def _show_yaml(console: Console, records: Iterable[dict[str, Any]]) -> None:
+    is_empty = True
+    for record in records:
+        console.write(printing.as_yaml([record]))
+        is_empty = False
+    if is_empty:
+        console.write("[]\n")
+
+
+def _show_json(console: Console, records: Iterable[dict[str, Any]]) -> None:
+    before, end = "[", "[]\n"  # as long as there is no record
+    for record in records:
+        console.write(before + json.dumps(record))
+        before, end = ",\n", "]\n"
+    console.write(end)
 
 
 def _show_table(console: Console, records: Iterable[dict[str, Any]]) -> None:
@@ -145,9 +183,12 @@ def _lines(change: ObjectChange, entries: Mapping[int, int], longest: int | None
     time = "?" if change.time is None else strftime("~%Y-%m-%d %H:%M:%S", localtime(change.time))
     if longest is not None:  # a terminal is narrow
         time = time.replace(strftime("%Y-%m-%d "), "")
-    by = f" by {change.by}" if change.by else ""
-    entry = f" (entry {entries[change.revision]})" if change.revision in entries else ""
-    yield f"{change.revision}  {time}  {change.change} {change.key}{by}{entry}".replace("\n", "\\n")
+    title = f"{change.revision}  {time}  {change.change} {change.key}"
+    if change.by:
+        title += f" by {change.by}"
+    if change.revision in entries:
+        title += f" (entry {entries[change.revision]})"
+    yield title.replace("\n", "\\n")
     for difference in change.differences:
         yield f"    {difference.field}: {_values(difference, longest)}"
     if change.note:

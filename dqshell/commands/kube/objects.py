@@ -15,15 +15,16 @@ from ...kube.catalog import ObjectCatalog, Stored, hide_secrets
 from ...kube.columns import duration, status
 from ...kube.protobuf import Object
 from ...kube.resources import Resource, split
-from ...kube.values import Encrypted, dig, in_bytes, seconds
+from ...kube.values import Encrypted, dig, seconds
 from ...output.console import Cell, Console
-from ...wording import counted
+from ...wording import counted, readable_size
 from ..framework.call import Call
 from ..framework.options import one_of, show_options
 from ..framework.parsing import Command, Kind
 from . import options
 
 _COLUMNS = ("resource", "namespace", "name", "status", "created", "revision", "bytes")
+_PRINTERS = {"yaml": (printing.as_yaml, printing.list_as_yaml), "json": (printing.as_json, printing.list_as_json)}
 
 
 @click.command(cls=Command)
@@ -76,7 +77,8 @@ def get(
             showing.names(found)
         else:
             showing.table(found, len(resources) != 1, namespace is None, output == "wide")
-        showing.finish(namespace if any(one.is_namespaced for one in resources) or not resources else None)
+        ignores_namespace = resources and not any(one.is_namespaced for one in resources)
+        showing.finish(None if ignores_namespace else namespace)
         return ExitCode.FAILED if showing.has_failed or source.is_damaged else ExitCode.OK
 
 
@@ -88,13 +90,19 @@ def _named(
         stored = catalog.object(key)
         if stored is None:
             is_deleted = catalog.kine.latest(key) is not None
-            raise Error(f"{split(key)} not found", advice="It was deleted: see dqshell kube undelete." * is_deleted)
+            advice = "It was deleted: see dqshell kube undelete." if is_deleted else ""
+            raise Error(f"{split(key)} not found", advice=advice)
         found.append(stored)
     return found
 
 
+def _is_damaged(stored: Stored) -> bool:
+    """Whether the value cannot be decoded. An encrypted one cannot be read either, but nothing is wrong with it."""
+    return stored.problem is not None and not isinstance(stored.problem, Encrypted)
+
+
 def _check_readable(stored: Stored) -> None:
-    if stored.problem and not isinstance(stored.problem, Encrypted):
+    if _is_damaged(stored):
         raise DataError(f"{stored.key} cannot be decoded: {stored.problem}")
 
 
@@ -114,27 +122,28 @@ class _Showing:
         self.has_failed = False
 
     def watch(self, objects: Iterable[Stored]) -> Iterator[Stored]:
+        """Yield the same objects, and note for `finish` how many there are, and which are damaged."""
         for stored in objects:
             self._count += 1
-            if stored.problem and not isinstance(stored.problem, Encrypted):
+            if _is_damaged(stored):
                 self.has_failed = True
                 self._warnings[f"{stored.key} cannot be decoded: {stored.problem}"] = 1
             yield stored
 
     def finish(self, namespace: str | None) -> None:
         for text, count in self._warnings.items():
-            options.warn(self._console, text + f" ({counted(count, 'object')})" * (count > 1))
+            if count > 1:
+                text += f" ({counted(count, 'object')})"
+            options.warn(self._console, text)
         if self._hidden:
             self._console.notice(f"the data of {counted(self._hidden, 'Secret')} are hidden: use --show-secrets")
         if not self._count:
-            self._console.notice("no objects found" + (f" in the namespace {namespace}" if namespace else ""))
+            self._console.notice(options.nothing_found("objects", namespace))
 
     def documents(self, objects: Iterable[Stored], output: str, is_single: bool) -> None:
-        readable = (self._shown(one) for one in objects if not one.problem or isinstance(one.problem, Encrypted))
-        if is_single:
-            pieces: Iterable[str] = map(printing.as_yaml if output == "yaml" else printing.as_json, readable)
-        else:
-            pieces = (printing.list_as_yaml if output == "yaml" else printing.list_as_json)(readable)
+        readable = (self._shown(one) for one in objects if not _is_damaged(one))
+        as_document, as_list = _PRINTERS[output]
+        pieces = map(as_document, readable) if is_single else as_list(readable)
         for piece in pieces:
             self._console.write(piece)
 
@@ -144,7 +153,8 @@ class _Showing:
             self._warnings[f"{key.resource.name}: only the name is shown, because {stored.problem}"] += 1
             resource = self._catalog.at(key.path)
             metadata = {"name": key.name, "resourceVersion": str(stored.head.id)}
-            metadata |= {"namespace": key.namespace} if key.namespace else {}
+            if key.namespace:
+                metadata["namespace"] = key.namespace
             found = {"kind": resource.kind or resource.name, "metadata": metadata, "encrypted": stored.problem.how}
         elif stored.lacks:
             self._warnings[f"{key.resource.name}: {stored.lacks}"] += 1
@@ -152,14 +162,16 @@ class _Showing:
             found["metadata"].pop("managedFields", None)
         if not self._has_revisions:
             del found["metadata"]["resourceVersion"]
-        if not self._has_secrets:
-            self._hidden += hide_secrets(found)
+        if not self._has_secrets and hide_secrets(found):
+            self._hidden += 1
         return found
 
     def names(self, objects: Iterable[Stored]) -> None:
         for stored in objects:
             resource = self._catalog.at(stored.key.path)
-            kind = ".".join(filter(None, (resource.kind.lower() or resource.plural, resource.group)))
+            kind = resource.kind.lower() or resource.plural
+            if resource.group:
+                kind += f".{resource.group}"
             self._console.line(f"{kind}/{stored.key.name}")
 
     def table(self, objects: Iterable[Stored], has_resource: bool, has_namespace: bool, is_wide: bool) -> None:
@@ -170,10 +182,18 @@ class _Showing:
             console.show(_COLUMNS, rows)
         elif rows:
             columns = dict(zip(_COLUMNS, map(list, zip(*rows, strict=True)), strict=True))
-            columns["age"] = [duration(time() - then) if (then := seconds(one)) else "" for one in columns["created"]]
-            columns["size"] = list(map(in_bytes, columns["bytes"]))
-            shown = ["resource"] * has_resource + ["namespace"] * (has_namespace and any(columns["namespace"]))
-            shown += ["name"] + ["status"] * any(columns["status"]) + ["age"] + ["revision", "size"] * is_wide
+            columns["age"] = list(map(_age, columns["created"]))
+            columns["size"] = list(map(readable_size, columns["bytes"]))
+            is_shown = {
+                "resource": has_resource,
+                "namespace": has_namespace and any(columns["namespace"]),
+                "name": True,
+                "status": any(columns["status"]),
+                "age": True,
+                "revision": is_wide,
+                "size": is_wide,
+            }
+            shown = [name for name in is_shown if is_shown[name]]
             renderer = console.renderer(fits=not is_wide)
             renderer.columns(shown)
             renderer.rows([tuple(cell or "" for cell in row) for row in zip(*map(columns.get, shown), strict=True)])
@@ -184,3 +204,8 @@ class _Showing:
         created = dig(stored.object, "metadata", "creationTimestamp", of=str) or None
         revision = head.id if self._has_revisions else None
         return [key.resource.name, key.namespace or None, key.name, status(stored), created, revision, head.size]
+
+
+def _age(created: str | None) -> str:
+    then = seconds(created)
+    return duration(time() - then) if then else ""

@@ -15,8 +15,7 @@ from ...kube.sources import Past, Source, open_source
 from ...output.console import Console
 from ...sql.executor import check_reads
 from ..framework.call import Call
-from ..framework.options import connection_options
-from ..framework.parsing import Command, Kind
+from ..framework.parsing import Kind
 
 DATABASE = "k8s"
 
@@ -39,27 +38,6 @@ def resource_argument(required: bool) -> Callable[[Callable[..., object]], Calla
         return sorted(one.plural for one in BUILT_IN.values() if one.plural.startswith(begun))
 
     return click.argument("resource", type=Kind("RESOURCE"), required=required, shell_complete=complete)
-
-
-@click.command(cls=Command)
-@click.argument("words", type=Kind("WORD"), nargs=-1, metavar="COMMAND")
-@namespace_option
-@database_option
-@directory_option
-@at_option
-@connection_options
-def kube(call: Call, *words: str) -> None:
-    """Work with Kubernetes' objects in the datastore of MicroK8s or Canonical Kubernetes. No API server is needed.
-
-    Commands that only read also take --directory, so they work when the cluster is dead. Resources, their short names,
-    -n, -A and -o are as in kubectl.
-
-    Examples:
-      sudo dqshell -C microk8s kube top
-      dqshell kube get pods -A --directory backup.db
-    """
-    what = f"kube has no command {words[0]!r}" if words else "kube needs a command"
-    raise InterfaceError(what, advice="Its commands are top, get, history, export, delete, undelete and restore.")
 
 
 @contextmanager
@@ -135,11 +113,23 @@ def chosen_namespace(call: Call, resources: Sequence[Resource]) -> str | None:
     """The namespace to look in; None for all. As for kubectl, it is "default" if a resource is named."""
     if call.values.get("all_namespaces"):
         return None
-    return call.values["namespace"] or ("default" if resources else None)
+    namespace: str | None = call.values["namespace"]
+    if namespace:
+        return namespace
+    return "default" if resources else None
 
 
 def key_of(resource: Resource, namespace: str | None, name: str) -> str:
     """The key of one object. Raises InterfaceError."""
-    if resource.is_namespaced and namespace is None:
+    if not resource.is_namespaced:
+        return resource.key("", name)
+    if namespace is None:
         raise InterfaceError("a name needs one namespace", advice="Use -n in place of -A.")
-    return resource.key(namespace or "" if resource.is_namespaced else "", name)
+    return resource.key(namespace, name)
+
+
+def nothing_found(what: str, namespace: str | None) -> str:
+    """The notice for an empty list."""
+    if namespace:
+        return f"no {what} found in the namespace {namespace}"
+    return f"no {what} found"

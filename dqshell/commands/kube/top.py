@@ -16,7 +16,7 @@ from ...kube import printing
 from ...kube.kine import NewestRow
 from ...kube.resources import split
 from ...kube.usage import SHOWN, Share, Usage, survey
-from ...kube.values import in_bytes
+from ...kube.values import short_size
 from ...kube.verdict import NAMED, verdict
 from ...output.console import Cell, Console
 from ...wording import counted
@@ -64,8 +64,10 @@ def top(call: Call, *, watch: float | None, output: str | None, format: str | No
             watch_writes(console, source.kine, watch, is_for_a_person=console.is_for_a_person and not output)
             return ExitCode.OK
         usage = survey(source.kine, source.is_running, console.progress, has_revisions=source.has_revisions)
-        if output:
-            console.write((printing.as_yaml if output == "yaml" else printing.as_json)(_facts(usage)))
+        if output == "yaml":
+            console.write(printing.as_yaml(_facts(usage)))
+        elif output == "json":
+            console.write(printing.as_json(_facts(usage)))
         elif console.settings.mode in ("json", "jsonl"):
             console.line(json.dumps(_facts(usage)))
         elif format:
@@ -128,8 +130,8 @@ def _summary(usage: Usage) -> list[str]:
     rate = "no lease tells the rate of writes" if usage.rate is None else f"{usage.rate:,.1f} writes a second"
     lines = [
         f"{counted(total.objects, 'object')} in {counted(total.rows, 'row')}, {counted(usage.gap_rows, 'gap row')}",
-        f"{in_bytes(usage.size)}: {in_bytes(usage.current)} current values, {in_bytes(total.bytes - usage.current)} "
-        f"earlier ones, {in_bytes(usage.free)} free pages",
+        f"{short_size(usage.size)}: {short_size(usage.current)} current values, "
+        f"{short_size(total.bytes - usage.current)} earlier ones, {short_size(usage.free)} free pages",
     ]
     if compaction.revision:
         lines += [f"revision {compaction.revision}; {compaction}", rate]
@@ -141,28 +143,43 @@ def _summary(usage: Usage) -> list[str]:
 
 
 def _report(console: Console, usage: Usage) -> None:
-    width = console.environment.width if console.is_for_a_person else None
-    most = _LINES if console.is_for_a_person else SHOWN
+    """The summary, the tables and the verdict as text. On a terminal, they are shortened to fit."""
+    width, most = None, SHOWN
+    if console.is_for_a_person:
+        width, most = console.environment.width, _LINES
+    for line in [*_summary(usage), *aligned(_tables(usage, most), width), ""]:
+        console.line(line)
+    if len(usage.undecodable) > NAMED:  # the verdict names only so many
+        for key, why in usage.undecodable.items():
+            console.line(f"undecodable: {key}: {why}")
+    for finding in verdict(usage):
+        _show_wrapped(console, finding.what, "", width)
+        _show_wrapped(console, finding.advice, "  ", width)
+
+
+def _tables(usage: Usage, most: int) -> list[list[tuple[str, str, str, str]]]:
+    """The rankings that are not empty, each with a header and about `most` rows."""
     tables = []
     for title, shares in (("resource", usage.resources), ("namespace", usage.namespaces)):
-        by_rows = max(shares.items(), key=lambda one: one[1].rows, default=None)
-        shown = dict(_largest(shares)[:most] + ([by_rows] if by_rows else []))
-        rows = [(name, f"{one.objects:,}", f"{one.rows:,}", in_bytes(one.bytes)) for name, one in shown.items()]
+        shown = dict(_largest(shares)[:most])
+        if shares:  # the one with the most rows is of interest even if they are small
+            busiest = max(shares, key=lambda name: shares[name].rows)
+            shown[busiest] = shares[busiest]
+        rows = [(name, f"{one.objects:,}", f"{one.rows:,}", short_size(one.bytes)) for name, one in shown.items()]
         tables.append([(title, "objects", "rows", "size"), *rows])
     for title, heads in (("key, by rows", usage.busiest), ("key, by size", usage.largest)):
-        rows = [(str(split(head.name)), "", f"{head.rows:,}", in_bytes(head.bytes)) for head in heads[:most]]
+        rows = [(str(split(head.name)), "", f"{head.rows:,}", short_size(head.bytes)) for head in heads[:most]]
         tables.append([(title, "", "rows", "size"), *rows])
     writers = usage.activity.writers
     rows = [(name, "", f"{count:,}", f"{count / writers.total():.0%}") for name, count in writers.most_common(most)]
     tables.append([(f"writer, of the last {counted(writers.total(), 'write')}", "", "writes", "share"), *rows])
-    for line in [*_summary(usage), *aligned([table for table in tables if table[1:]], width), ""]:
-        console.line(line)
-    for key, why in usage.undecodable.items() if len(usage.undecodable) > NAMED else ():
-        console.line(f"undecodable: {key}: {why}")
-    for finding in verdict(usage):
-        for text, indent in ((finding.what, ""), (finding.advice, "  ")):
-            sentence, mark, command = text.partition("dqshell kube ")  # a command stays on one line
-            for line in wrap(sentence, (width or 1000) - 3, break_long_words=False, break_on_hyphens=False):
-                console.line(indent + line)
-            if mark:
-                console.line(f"    {mark}{command}")
+    return [table for table in tables if len(table) > 1]
+
+
+def _show_wrapped(console: Console, text: str, indent: str, width: int | None) -> None:
+    """Break a text into lines, except for a command at its end, which must stay on one line to be copied."""
+    sentence, mark, command = text.partition("dqshell kube ")
+    for line in wrap(sentence, (width or 1000) - 3, break_long_words=False, break_on_hyphens=False):
+        console.line(indent + line)
+    if mark:
+        console.line(f"    {mark}{command}")

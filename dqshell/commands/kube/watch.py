@@ -14,9 +14,9 @@ from ...errors import Error, Interrupted
 from ...kube.compaction import Compaction, compaction_of
 from ...kube.kine import Kine
 from ...kube.usage import Activity, newest, page_bytes
-from ...kube.values import in_bytes
 from ...output.console import Console, safe
 from ...system.interrupts import wait
+from ...wording import readable_size
 from ..cluster.watch import Screen, sparkline
 
 _KEPT = 300  # looks in the graph
@@ -78,7 +78,9 @@ class WritesScreen:
             lines += [last.error, ""]
         else:
             lines.append(f"revision {last.compaction.revision}; {last.compaction}")
-            lines.append(f"{in_bytes(last.pages[0])}, of which {in_bytes(last.pages[1])} are free pages")
+            size, free = last.pages
+            lines.append(f"{readable_size(size)}, of which {readable_size(free)} are free pages")
+        # The first look has no rate, and the graph has one column for each of the others.
         rates = [look.rate for look in self.looks][1:][-max(width - 1, 1) :]
         highest = max([rate for rate in rates if rate is not None], default=0.0)
         rate = "..." if last.rate is None else f"{last.rate:,.1f}"

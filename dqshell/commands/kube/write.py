@@ -17,7 +17,7 @@ from ...kube.resources import split
 from ...kube.sources import Past
 from ...kube.writing import CHANGE, CREATE, DELETE, Write, write
 from ...sql.executor import check_reads
-from ...wording import counted
+from ...wording import counted, listed
 from ..framework.call import Call
 from ..framework.options import connection_options, dry_run_option, yes_option
 from ..framework.parsing import Command, Kind
@@ -160,6 +160,6 @@ def _carry_out(call: Call, kine: Kine, plan: plans.WritePlan) -> ExitCode:
     if not written.skipped:
         return code
     keys = [str(split(name)) for name in dict.fromkeys(step.name for step in written.skipped)]
-    what = ", ".join(keys[:_SHOWN]) + f" and {len(keys) - _SHOWN:,} more" * (len(keys) > _SHOWN)
+    what = listed(keys, _SHOWN)
     kind = PartlyDone if written.done else Refused
     raise kind(f"not written, because it has changed since the plan: {what}", advice="Run it again for a new plan.")

@@ -28,7 +28,7 @@ from ...system.atomic_file import explained
 from ...system.interrupts import sleep
 from ...system.shell_command import shell_command
 from ...wording import readable_size
-from ..data.copies import only_one
+from ..data.arguments import only_one
 from ..framework.call import Call
 from ..framework.options import data_options, one_of
 from ..framework.parsing import Command, Kind

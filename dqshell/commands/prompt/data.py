@@ -162,7 +162,8 @@ def _dump(shell: Shell, *words: str, **options: object) -> None:
       .dump people 'ship%'
       .dump 10.0.0.1:9001 library
     """
-    from ..data.copies import dump_files, is_node_address
+    from ..data.arguments import is_node_address
+    from ..data.fetching import dump_files
 
     if len(words) in (1, 2) and is_node_address(words[0]):
         console, database = shell.console, _chosen(shell, *words[1:])

@@ -42,30 +42,64 @@ def open_delimited(
 ) -> DelimitedRecords | EscapedRecords:
     """The records of a file that is not tsv. Raises InterfaceError if it can be read in two ways."""
     file: Readable = text
-    head, column = text.head, separators.column.encode()
-    if form.quote is None and b"\\" in head:
-        is_quoted = _has(_QUOTE, head, column)
-        are_escapes = _are_escapes(head, column, is_quoted)
-        has_null = _has(_NULL, head, column)
-        is_path = _has(_PATH, head, column)
-        if has_null and form.has_nulls and (is_path or not are_escapes):
+    if form.quote is None and b"\\" in text.head:  # with --quote, the user has said that backslashes are data
+        signs = _Signs(text.head, separators.column.encode())
+        signs.check(form.has_nulls)
+        if signs.is_from_mysql(name):
+            tell("the fields have MySQL's escapes, and \\N is NULL (-f tsv)")
+            form.format = "tsv"
+            return EscapedRecords(text, separators.column, is_mysql=True)
+        if signs.escapes_its_quotes():
+            tell('quotes inside fields are escaped as \\" (--quote)')
+            file = _Requoted(text, signs.escape_pattern(form.has_nulls))
+    records = DelimitedRecords(file, separators)
+    records.has_nulls = form.has_nulls
+    return records
+
+
+class _Signs:
+    """What the beginning of a file tells about its backslashes."""
+
+    def __init__(self, head: bytes, column: bytes) -> None:
+        self._head = head
+        self._column = column
+        self._is_quoted = _has(_QUOTE, head, column)
+        self._has_null = _has(_NULL, head, column)
+        has_path = _has(_PATH, head, column)
+        are_escapes = _are_escapes(head, column, self._is_quoted)
+        # A path such as C:\temp shows that they are data, even if each of them could be an escape.
+        self._are_escapes = are_escapes is True and not has_path
+        self._are_uncertain = are_escapes is None and not has_path
+
+    def check(self, has_nulls: bool) -> None:
+        """Raise InterfaceError if the file can be read in two ways. `has_nulls`: as in Form."""
+        if self._has_null and has_nulls and not self._are_escapes:
             raise InterfaceError(
                 r"\N seems to be NULL, but other backslashes are data",
                 advice=r"""To read \N as NULL, use --null '\N'; as text, --quote '"'.""",
             )
-        if not is_quoted and column == b"\t" and are_escapes is None and not is_path:
+        if not self._is_quoted and self._column == b"\t" and self._are_uncertain:
             raise _uncertain()
-        are_escapes = are_escapes is True and not is_path
-        if not is_quoted and are_escapes and (has_null or column == b"\t" or name.lower().endswith(".txt")):
-            tell("the fields have MySQL's escapes, and \\N is NULL (-f tsv)")
-            form.format = "tsv"
-            return EscapedRecords(text, separators.column, is_mysql=True)
-        if is_quoted and (_has(_ESCAPED, head, column) or (has_null and are_escapes)):
-            tell('quotes inside fields are escaped as \\" (--quote)')
-            file = _Requoted(text, (rb"\\." if form.has_nulls else rb"\\[^N]") if are_escapes else rb'\\"')
-    records = DelimitedRecords(file, separators)
-    records.has_nulls = form.has_nulls
-    return records
+
+    def is_from_mysql(self, file_name: str) -> bool:
+        """Whether it looks like the output of MySQL's INTO OUTFILE, which has escapes instead of quotes."""
+        if self._is_quoted or not self._are_escapes:
+            return False
+        return self._has_null or self._column == b"\t" or file_name.lower().endswith(".txt")
+
+    def escapes_its_quotes(self) -> bool:
+        """Whether a quote inside quotes is written with a backslash, where csv would double it."""
+        if not self._is_quoted:
+            return False
+        return _has(_ESCAPED, self._head, self._column) or (self._has_null and self._are_escapes)
+
+    def escape_pattern(self, has_nulls: bool) -> bytes:
+        """The escapes that must be replaced before such a file is read as csv."""
+        if not self._are_escapes:
+            return rb'\\"'
+        if has_nulls:
+            return rb"\\."
+        return rb"\\[^N]"  # \N stays, because --null decides which text is NULL
 
 
 def _uncertain() -> InterfaceError:

@@ -94,15 +94,14 @@ def find(text: bytes, form: Form, delimiter: str | None, width: int, names_colum
     lines = head.split("\n")
     lines = lines[:-1] or lines  # the last line may be incomplete
     lines = [line.removesuffix("\r") for line in lines[form.skip_lines : form.skip_lines + _LINES]]
-    # A line that Excel writes.
-    if lines and lines[0].strip('"').lower().startswith("sep=") and len(lines[0].strip('"')) == 5:
-        delimiter = delimiter or lines[0].strip('"')[4]
+    first = lines[0].strip('"') if lines else ""
+    if first.lower().startswith("sep=") and len(first) == len("sep=;"):  # Excel's way to name the separator
+        delimiter = delimiter or first[-1]
         form.skip_lines += 1
         lines = lines[1:]
     quoting = '"' if form.quote is None else form.quote
-    has_blanks = delimiter is not None and len(delimiter) > 1
-    delimiter = delimiter and delimiter[0]
-    delimiter = delimiter or _delimiter(lines, quoting, width, tell)
+    has_blanks = delimiter is not None and len(delimiter) > 1  # as in --delimiter ', '
+    delimiter = delimiter[0] if delimiter else _delimiter(lines, quoting, width, tell)
     separators = Separators(delimiter, quote=quoting, has_blanks=has_blanks)
     records = _records(lines, separators, form.skip_lines)
     if not has_blanks and (_have_blanks(lines, delimiter) or _have_quotes(records, quoting)):
@@ -147,14 +146,7 @@ def _records(lines: Sequence[str], separators: Separators, above: int = 0) -> li
 
 def _delimiter(lines: Sequence[str], quote: str, width: int, tell: Tell) -> str:
     """The character that separates the fields; a comma unless there is evidence for another one."""
-    found = {one: _Shape(_records(lines, Separators(one, quote=quote))) for one in _DELIMITERS}
-    likely = [one for one in _DELIMITERS if found[one].is_table]
-    likely = [one for one in likely if found[one].width == width] or likely
-    least = min((found[one].others for one in likely), default=0)
-    likely = [one for one in likely if found[one].others == least]
-    if least:  # a title or a number may contain commas
-        widest = max(found[one].width for one in likely)
-        likely = [one for one in likely if found[one].width == widest]
+    likely = _likely_delimiters(lines, quote, width)
     if not likely and lines and re.fullmatch(r'"[^"]*"( "[^"]*")+', lines[0]):
         raise InterfaceError("the fields may be separated by blanks", advice="Then use --delimiter space.")
     if not likely or likely == [","] or ("," in likely and any(map(_SEPARATING_COMMA.search, lines))):
@@ -164,6 +156,19 @@ def _delimiter(lines: Sequence[str], quote: str, width: int, tell: Tell) -> str:
         raise InterfaceError(f"the fields may be separated by {names}", advice="Name the separator with --delimiter.")
     tell(f"the fields are separated by {_NAMES[likely[0]]} (--delimiter)")
     return likely[0]
+
+
+def _likely_delimiters(lines: Sequence[str], quote: str, width: int) -> list[str]:
+    """The characters that make the most regular table of the lines, preferably one of the expected `width`."""
+    shapes = {one: _Shape(_records(lines, Separators(one, quote=quote))) for one in _DELIMITERS}
+    likely = [one for one in _DELIMITERS if shapes[one].is_table]
+    likely = [one for one in likely if shapes[one].width == width] or likely
+    fewest_others = min((shapes[one].others for one in likely), default=0)
+    likely = [one for one in likely if shapes[one].others == fewest_others]
+    if fewest_others:  # a title or a number may contain commas
+        widest = max(shapes[one].width for one in likely)
+        likely = [one for one in likely if shapes[one].width == widest]
+    return likely
 
 
 class _Shape:
@@ -178,10 +183,14 @@ class _Shape:
         widths = [len(record) for _, record in records]
         [(self.width, count)] = Counter(width for width in widths if width > 1).most_common(1) or [(1, 0)]
         self.others = len(widths) - count
-        title = widths.index(self.width) if count else 0
-        is_steady = count >= (0.75 if title else 0.5) * (len(widths) - title)
-        is_whole_rest = count == len(widths) - title > 1 and count * self.width > 4  # below a long title
-        self.is_table = is_whole_rest or (is_steady and (2 * count > len(widths) or 2 * count == len(widths) > 2))
+        title = widths.index(self.width) if count else 0  # the number of records above the table
+        below_title = len(widths) - title
+        # A table that is perfectly regular may have a title of any length, unless it is so small that it may be chance.
+        is_regular = count == below_title and count > 1 and count * self.width > 4
+        # Otherwise it must be the larger part of the file; and below a title, fewer records may differ.
+        is_steady = count >= (0.75 if title else 0.5) * below_title
+        is_most = count > self.others or (count == self.others and count > 1)
+        self.is_table = is_regular or (is_steady and is_most)
 
 
 def _have_blanks(lines: Sequence[str], delimiter: str) -> bool:
@@ -209,7 +218,9 @@ def _check_title(records: Sequence[Numbered], tell: Tell) -> None:
     if len(few) < 2:
         return
     shape = _Shape(few)
-    width = shape.width if shape.is_table else Counter(len(record) for _, record in few[1:]).most_common(1)[0][0]
+    width = shape.width
+    if not shape.is_table:
+        [(width, _)] = Counter(len(record) for _, record in few[1:]).most_common(1)
     if _names_most(few[0][1], width):
         if not _names_most(few[1][1], width) or not _names_numbers(few[1:]):
             return
@@ -235,10 +246,13 @@ def _names_most(record: Sequence[object], width: int) -> bool:
 def _names_numbers(records: Sequence[Numbered]) -> bool:
     """Whether the first record has only texts, and a column has only numbers below it."""
     (_, names), *below = records
-    return not any(map(is_number, names)) and any(
-        field not in (None, "") and all(len(one) > place and is_number(one[place]) for _, one in below)
-        for place, field in enumerate(names if below else ())
-    )
+    if not below or any(map(is_number, names)):
+        return False
+    for place, name in enumerate(names):
+        has_only_numbers = all(len(fields) > place and is_number(fields[place]) for _, fields in below)
+        if name not in (None, "") and has_only_numbers:
+            return True
+    return False
 
 
 def is_number(field: object) -> bool:

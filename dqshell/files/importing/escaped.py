@@ -56,9 +56,14 @@ class EscapedRecords(RecordsInLines):
         return [field and self._value(field) for field in fields] if "\\" in text else fields
 
     def _value(self, field: str) -> str | None:
-        return field if "\\" not in field else None if field == "\\N" else self._escape.sub(_unescaped, field)
+        if "\\" not in field:
+            return field
+        if field == "\\N":
+            return None
+        return self._escape.sub(_unescaped, field)
 
     def take(self, most: int, width: int) -> Pack | None:
+        """Split many lines at once. Returns None if one of them is not an ordinary record."""
         lines = self._lines.peek(most)
         joined = self._column.join(lines)
         if b"\r" in joined:
@@ -68,13 +73,13 @@ class EscapedRecords(RecordsInLines):
             return None
         if _END in joined and _END in lines:
             return None
-        if b"\\" + self._column in joined + self._column:
+        if b"\\" + self._column in joined + self._column:  # an escaped separator, or an escaped line end
             return None
         if list(map(bytes.count, lines, repeat(self._column))).count(width - 1) < len(lines):
             return None
         try:
             fields = self._split(text_of(joined)) if b"\\" in joined else None
-        except DataError:
+        except DataError:  # reading one by one finds the bad record
             return None
         first = self._lines.skip(len(lines))
 
@@ -90,7 +95,9 @@ def _unescaped(escape: re.Match[str]) -> str:
     code = escape[1]
     if code in "89" or (code.isalpha() and code not in _ESCAPED):
         raise DataError(f"\\{code} is not an escape: to read backslashes as data, use --quote '\"'")
-    return chr(int(code, 8) & 0xFF) if code[0] in "01234567" else _ESCAPED.get(code, code)
+    if code[0] in "01234567":
+        return chr(int(code, 8) & 0xFF)
+    return _ESCAPED.get(code, code)
 
 
 def _goes_on(line: bytes) -> bool:

@@ -54,8 +54,10 @@ class JsonValues(Records):
         mark = self._next_mark()
         if mark == "{":
             self._records = self._enter(columns, tell, key)
+        elif mark == "[":
+            self._records = self._items()
         else:
-            self._records = self._items() if mark == "[" else self._values()
+            self._records = self._values()
 
     def __next__(self) -> Record:
         return next(self._records)
@@ -76,7 +78,10 @@ class JsonValues(Records):
                 self._at += 1
             elif mark not in ("", "]"):
                 raise self._malformed(f"a comma or ] was expected, not {mark!r}")
-        self._at = len(self._buffer) if is_inside else self._at + 1
+        if is_inside:
+            self._at = len(self._buffer)  # `_enter` has parsed the whole object, so its rest is valid
+        else:
+            self._at += 1
         if after := self._next_mark():
             raise self._malformed(f"there is something after the array: {after!r}")
 
@@ -89,8 +94,9 @@ class JsonValues(Records):
         """Read the first object. If it is the only value, and holds the records, go to their array."""
         line = self._line
         value, text = self._read_value()
-        if self._next_mark() or not (path := _way(value, columns, tell, wanted)):
+        if self._next_mark() or not (path := _path_to_records(value, columns, tell, wanted)):
             return chain([(line, _with_digits(value, text))], self._values())
+        # Read the object once more, so that each record gets its own line and text.
         self._buffer, self._at, self._line = text, 0, line
         for key in path:
             self._go_to(key)
@@ -174,7 +180,7 @@ class JsonValues(Records):
         return InterfaceError(f"line {self._line}: not JSON: {reason}")
 
 
-def _way(value: Any, columns: set[str], tell: Tell, wanted: str) -> tuple[str, ...]:
+def _path_to_records(value: Any, columns: set[str], tell: Tell, wanted: str) -> tuple[str, ...]:
     """The keys that lead to the records in a single object; none if it is itself a record. Raises InterfaceError."""
     found = {".".join(path): path for path in _arrays(value, ())}
     if wanted:
@@ -183,7 +189,7 @@ def _way(value: Any, columns: set[str], tell: Tell, wanted: str) -> tuple[str, .
                 f"there are no records under {wanted!r}", advice=f"There are: {', '.join(found) or 'none'}."
             )
         found = {wanted: found[wanted]}
-    elif columns and columns >= set(map(fold, value)):
+    elif columns and columns >= set(map(fold, value)):  # each key names a column, so the object is a row
         return ()
     elif (not columns or len(found) > 1) and len(value) > 1:  # an empty array may belong to a row
         found = {name: path for name, path in found.items() if reduce(getitem, path, value)}
@@ -253,7 +259,10 @@ class Objects:
         return row
 
     def _place(self, key: str) -> int | None:
-        return self._places.get(fold(key), None if key else self._places.get("?"))  # as a new table names it
+        place = self._places.get(fold(key))
+        if place is None and not key:
+            return self._places.get("?")  # a new table gives this name to the column for an empty key
+        return place
 
 
 def parse(text: str) -> Any:
@@ -325,6 +334,7 @@ def json_text(item: object, encode: Callable[[object], str]) -> str:
         return encode(item)
     except TypeError:  # there are some inside
         if isinstance(item, dict):
-            return f"{{{','.join([f'{encode(key)}:{json_text(value, encode)}' for key, value in item.items()])}}}"
+            members = [f"{encode(key)}:{json_text(value, encode)}" for key, value in item.items()]
+            return "{" + ",".join(members) + "}"
         assert isinstance(item, list)
         return f"[{','.join([json_text(one, encode) for one in item])}]"

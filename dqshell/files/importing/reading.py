@@ -58,13 +58,7 @@ def open_records(
         form.format = "xlsx"
         return SheetRecords(source, form, width, names_columns, tell)
     text = Text(source, form.encoding, tell)
-    if form.is_guessed and form.format == "csv" and re.match(rb'\s*(?:\[\s*\{|\{\s*")', text.head):
-        # A single line may be the answer of a web service, with the records under a key.
-        may_be_all = source.size == source.total or re.search(rb'"\s*:\s*\[\s*\{', text.head)
-        form.format = "json" if may_be_all and b"\n" not in text.head.strip() else "jsonl"
-        tell(f"the file is read as JSON (-f {form.format})")
-    if form.format == "jsonl" and _is_one_value(text.head):
-        form.format = "json"
+    _detect_json(text.head, source, form, tell)
     if form.format == "json":
         return JsonValues(text, set(map(fold, columns)), tell, form.sheet)
     if form.format == "jsonl":
@@ -75,10 +69,7 @@ def open_records(
             advice="Save it as csv or tsv: psql --csv, mysql --batch, sqlite3 -csv.",
         )
     delimiter = form.delimiter
-    is_tsv = form.format == "tsv" and form.quote is None
-    if is_tsv and form.is_guessed:  # an ending may be wrong
-        is_tsv = delimiter is None and (width == 1 or _has_tabs(text.head) or not dialect.is_table(text.head))
-    if is_tsv:
+    if _is_tsv(text.head, form, width):
         if delimiter or not is_like_csv(text.head, form):
             return _escaped(text, form, names_columns, delimiter or "\t", tell)
         tell("fields may be in quotes, and backslashes are data, as in files from spreadsheets (--quote)")
@@ -90,7 +81,30 @@ def open_records(
     return BehindMargin(records, form.margin) if form.margin else records
 
 
+def _detect_json(head: bytes, source: ImportSource, form: Form, tell: Tell) -> None:
+    """Correct `form.format` if the file is JSON, or another kind of JSON than its name or the user has said."""
+    if form.is_guessed and form.format == "csv" and re.match(rb'\s*(?:\[\s*\{|\{\s*")', head):
+        # A single line may be the answer of a web service, with the records under a key.
+        may_be_all = source.size == source.total or re.search(rb'"\s*:\s*\[\s*\{', head)
+        is_one_line = b"\n" not in head.strip()
+        form.format = "json" if may_be_all and is_one_line else "jsonl"
+        tell(f"the file is read as JSON (-f {form.format})")
+    if form.format == "jsonl" and _is_one_value(head):
+        form.format = "json"
+
+
+def _is_tsv(head: bytes, form: Form, width: int) -> bool:
+    """Whether the file is to be taken for tsv, which has escapes instead of quotes."""
+    if form.format != "tsv" or form.quote is not None:
+        return False
+    if not form.is_guessed:
+        return True
+    # Only the ending of its name says so, and that may be wrong.
+    return form.delimiter is None and (width == 1 or _has_tabs(head) or not dialect.is_table(head))
+
+
 def _escaped(text: Text, form: Form, names_columns: bool, column: str, tell: Tell) -> Records:
+    """The records of a tsv file. Tells what the user may have meant in another way."""
     if names_columns:
         first = text.head.decode("utf-8", "replace").split("\n")[form.skip_lines :][:20]
         numbered = enumerate([line.rstrip("\r").split(column) for line in first], form.skip_lines + 1)

@@ -68,17 +68,23 @@ class RowMaker:
         self._required: list[int] = []
         self._converters: dict[int, Callable[[Value], Value]] = {}
         for place, (name, kind) in enumerate(columns):
-            if needs_fitting(kind):
-                self._converters[place] = Fitted(name, kind, has_nulls=self._has_nulls).__getitem__
-            elif not self._is_typed and _is_for_numbers(kind):
-                self._numbers[place] = name
-            else:
-                if kind == "BLOB" or (kind == "" and self._objects is not None):
-                    self._converters[place] = _blob_or_text
-                elif self._objects is not None and not _is_for_numbers(kind):
-                    self._converters[place] = _storable
-                if name in required:
-                    self._required.append(place)
+            self._prepare_column(place, name, kind, name in required)
+
+    def _prepare_column(self, place: int, name: str, kind: str, is_required: bool) -> None:
+        """Note how the fields are converted for a column of this declared type."""
+        is_json = self._objects is not None
+        if needs_fitting(kind):
+            self._converters[place] = Fitted(name, kind, has_nulls=self._has_nulls).__getitem__
+            return
+        if not self._is_typed and _is_for_numbers(kind):
+            self._numbers[place] = name
+            return
+        if kind == "BLOB" or (kind == "" and is_json):
+            self._converters[place] = _blob_or_text
+        elif is_json and not _is_for_numbers(kind):
+            self._converters[place] = _storable
+        if is_required:
+            self._required.append(place)
 
     def add_column(self, name: str) -> None:
         """Add a column without a type, for a key of JSON objects."""
@@ -96,30 +102,38 @@ class RowMaker:
         `may_wait`."""
         if not may_wait and (self._objects is not None or self.records.at_hand() < number):
             return None
-        taken = self.records.take(number, self.width) if self._objects is None and self._is_begun else None
-        records: list[Record] = []
-        if taken is None:
-            if may_wait:
-                self._is_begun = True
-                records = list(islice(self._remaining, number))
-            if not records:
-                return None
-        count, record = (len(records), records.__getitem__) if taken is None else (taken.count, taken.origin)
+        # Taking many records at once is much faster. But it would pass by those that were already read.
+        if self._objects is None and self._is_begun:
+            taken = self.records.take(number, self.width)
+            if taken is not None:
+                return self._chunk(taken.count, taken.origin, lambda: self._pack(taken))
+        if not may_wait:
+            return None
+        self._is_begun = True
+        records = list(islice(self._remaining, number))
+        if not records:
+            return None
+        return self._chunk(len(records), records.__getitem__, lambda: self._pack_records(records))
+
+    def _chunk(self, count: int, record: Callable[[int], Any], convert: Callable[[], Pack]) -> Chunk:
         before = self.odd, self.rounded
         try:
-            if taken is not None:
-                return Chunk(self._pack(taken), count, record)
-            fields = list(chain.from_iterable(map(self._fields, records)))
-            return Chunk(Pack(self._values(fields), self.width, record), count, record)
-        except DataError:  # some are bad, and all are converted again, one by one
+            return Chunk(convert(), count, record)
+        except DataError:  # some are bad, and all will be converted and counted again, one by one
             self.odd, self.rounded = before
             return Chunk(None, count, record)
+
+    def _pack_records(self, records: Sequence[Record]) -> Pack:
+        """The rows for these records. Raises DataError."""
+        fields = list(chain.from_iterable(map(self._fields, records)))
+        return Pack(self._values(fields), self.width, records.__getitem__)
 
     def _pack(self, taken: Pack) -> Pack:
         """The same rows, with values of the right types. Raises DataError."""
         joined = taken if isinstance(taken, JoinedPack) else _joined(taken)
-        has_others = self._null is not None or self._converters
-        if joined is not None and not has_others and not (joined.has_nulls and self._required):
+        # Texts that need no conversion are sent as they are in the file, and SQLite reads the integers among them.
+        needs_conversion = self._null is not None or self._converters
+        if joined is not None and not needs_conversion and not (joined.has_nulls and self._required):
             reals = self._reals_in(joined)
             if reals is not None:
                 joined.reals = reals
@@ -159,8 +173,10 @@ class RowMaker:
         if there < self.width and self._is_typed:
             return [*fields, *[None] * (self.width - there)]
         if there != self.width:
-            advice = "" if self._has_nulls or not any(str(field)[:1] == '"' for field in fields) else _QUOTES
-            raise DataError(f"expected {self.width} fields but found {len(fields)}{advice}")
+            problem = f"expected {self.width} fields but found {len(fields)}"
+            if not self._has_nulls and any(str(field).startswith('"') for field in fields):  # only csv reads quotes
+                problem += _QUOTES
+            raise DataError(problem)
         return fields[:there]
 
     def _values(self, fields: Sequence[str | None]) -> Sequence[Value]:
@@ -169,7 +185,7 @@ class RowMaker:
             return self._converted(list(fields))
         try:
             _check_text("".join(fields))  # type: ignore[arg-type]
-        except TypeError:
+        except TypeError:  # some are NULL
             _check_text("".join(filter(None, fields)))
         values: list[Value] = list(fields)
         if self._null is not None:
@@ -201,7 +217,8 @@ class RowMaker:
         if _is_number(value):
             if any(mark in value for mark in ".eE"):
                 return float(value) if abs(float(value)) < inf else value
-            self.rounded += len(value) > _DIGITS and not -(1 << 63) <= int(value[:40]) < 1 << 63
+            if len(value) > _DIGITS and not -(1 << 63) <= int(value[:40]) < 1 << 63:
+                self.rounded += 1
             return value
         if value.lower().lstrip("+-") in ("inf", "infinity"):  # as sqlite3, PostgreSQL and earlier exports write it
             return float(value)

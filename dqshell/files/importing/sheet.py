@@ -106,21 +106,8 @@ def _read(source: ImportSource, name: str, skip_lines: int, width: int, tell: Te
     is_old = [int(part) for part in re.findall(r"\d+", __version__)] < [3, 1, 3]
     if is_old and getattr(book, "_timedelta_formats", True):  # the styles of cells that hold durations
         raise InterfaceError(f"openpyxl {__version__} is too old: it reads durations as dates", advice=_GET_IT)
-    sheets = book.worksheets
-    names = [sheet.title for sheet in sheets]
-    if name.isdecimal() and name not in names:
-        place = int(name) - 1
-    elif name:
-        place = names.index(name) if name in names else -1
-    else:
-        visible = [place for place, sheet in enumerate(sheets) if sheet.sheet_state == "visible"]
-        place = next((place for place in visible if _has_values(sheets[place])), [*visible, 0][0])
-        if len(names) > 1:
-            tell(f"the sheet {names[place]!r} is imported, one of {len(names)} (--sheet)")
-    if not 0 <= place < len(sheets):
-        raise InterfaceError(f"there is no sheet {name!r}", advice=f"There are: {', '.join(names)}.")
-    sheet = sheets[place]
-    with ZipFile(source.path) as archive, archive.open(sheet._worksheet_path) as part:  # type: ignore[attr-defined]
+    sheet = _chosen_sheet(book.worksheets, name, tell)
+    with ZipFile(source.path) as archive, archive.open(sheet._worksheet_path) as part:
         _check_formulas(part)
     sheet.reset_dimensions()  # some programs write wrong ones, and openpyxl would read no further
     below = partial(sheet.iter_rows, min_row=skip_lines + 1, values_only=True)
@@ -130,14 +117,35 @@ def _read(source: ImportSource, name: str, skip_lines: int, width: int, tell: Te
     yield from _records(enumerate((row[margin:] for row in below()), skip_lines + 1), is_ours, tell)
 
 
+def _chosen_sheet(sheets: Sequence[Any], name: str, tell: Tell) -> Any:
+    """The sheet with this name or number. Without one, the first visible sheet with values. Raises InterfaceError."""
+    names = [sheet.title for sheet in sheets]
+    if name and name in names:
+        return sheets[names.index(name)]
+    if name.isdecimal() and 1 <= int(name) <= len(sheets):
+        return sheets[int(name) - 1]
+    if name or not sheets:
+        raise InterfaceError(f"there is no sheet {name!r}", advice=f"There are: {', '.join(names)}.")
+    visible = [sheet for sheet in sheets if sheet.sheet_state == "visible"]
+    chosen = next(filter(_has_values, visible), (visible or sheets)[0])
+    if len(sheets) > 1:
+        tell(f"the sheet {chosen.title!r} is imported, one of {len(sheets)} (--sheet)")
+    return chosen
+
+
 def _margin(rows: Iterable[Sequence[object]], width: int) -> int:
     """How many blank columns there are left of the table. Those that it needs to have `width` columns are its own."""
-    first, end = None, 0
+    first: int | None = None  # the leftmost column with a value
+    end = 0  # behind the rightmost one
     for row in rows:
         look()
-        if filled := [place for place, value in enumerate(row) if value is not None]:
-            first, end = filled[0] if first is None else min(first, filled[0]), max(end, filled[-1] + 1)
-        if first == 0:
+        filled = [place for place, value in enumerate(row) if value is not None]
+        if not filled:
+            continue
+        if first is None or filled[0] < first:
+            first = filled[0]
+        end = max(end, filled[-1] + 1)
+        if first == 0:  # no other row can change that
             break
     return max(min(first or 0, end - width), 0)
 
@@ -155,7 +163,8 @@ def _records(rows: Iterable[tuple[int, Sequence[object]]], is_ours: bool, tell: 
         while values and values[-1] is None:
             values.pop()
         if values or (is_ours and row):
-            skipped += number - last - 1 if last else 0
+            if last:  # blank rows above the table are not worth a notice
+                skipped += number - last - 1
             last = number
             yield number, values
     if skipped:
@@ -168,11 +177,12 @@ def _checked(path: str) -> tuple[int, bool]:
     largest = 0
     with ZipFile(path) as archive:
         for part in archive.infolist():
-            is_text = part.filename == "xl/sharedStrings.xml"
-            if part.file_size > (_MOST_TEXTS if is_text else _MOST):
+            content, limit = "data", _MOST
+            if part.filename == "xl/sharedStrings.xml":
+                content, limit = "texts", _MOST_TEXTS
+            if part.file_size > limit:
                 raise InterfaceError(
-                    f"the spreadsheet has {part.file_size >> 20} MiB of {'texts' if is_text else 'data'}, which is too "
-                    "much",
+                    f"the spreadsheet has {part.file_size >> 20} MiB of {content}, which is too much",
                     advice="Save it as csv.",
                 )
             largest = max(largest, part.file_size)
@@ -205,9 +215,11 @@ def _as_value(cell: object) -> Value:
         return int(cell) if cell.is_integer() and abs(cell) < 1 << 53 else cell
     if isinstance(cell, timedelta):
         return _clock(cell)
-    if isinstance(cell, datetime) and cell.time() == time():
+    if not isinstance(cell, datetime):
+        return str(cell)
+    if cell.time() == time():  # a spreadsheet stores a date as its midnight
         return cell.date().isoformat()
-    return cell.isoformat(" ") if isinstance(cell, datetime) else str(cell)
+    return cell.isoformat(" ")
 
 
 def _clock(duration: timedelta) -> str:
@@ -215,4 +227,5 @@ def _clock(duration: timedelta) -> str:
     size = abs(duration)
     minutes, second = divmod(size.days * 86400 + size.seconds, 60)
     fraction = f".{size.microseconds:06}".rstrip("0") if size.microseconds else ""
-    return f"{'-' * (duration.days < 0)}{minutes // 60:02}:{minutes % 60:02}:{second:02}{fraction}"
+    sign = "-" if duration.days < 0 else ""
+    return f"{sign}{minutes // 60:02}:{minutes % 60:02}:{second:02}{fraction}"

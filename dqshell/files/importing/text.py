@@ -40,6 +40,7 @@ _MOST = 1 << 18  # bytes that are read at once
 # Letters that have the same code in Windows-1250, 1252, 1254 and Latin-1, and signs that all Windows encodings share.
 _LETTERS = "áâäçéëíîóôöúüßÁÂÄÇÉËÍÎÓÔÖÚÜ".encode("cp1252")
 _SIGNS = "€…“”’–—•™§©®°«»·±´×÷µ\xa0".encode("cp1252")
+_APOSTROPHE = 0x92
 _HIGH = re.compile(rb"[\x80-\xff]")
 
 
@@ -92,7 +93,9 @@ def unpacked(source: ImportSource) -> Peeked:
     for beginning, module in _COMPRESSED:
         if head.startswith(beginning):
             return Peeked(_Unpacked(name, import_module(module).open(peeked)))
-    return Peeked(_Unpacked(name, _only_member(source))) if head.startswith(b"PK\x03\x04") else peeked
+    if head.startswith(b"PK\x03\x04"):
+        return Peeked(_Unpacked(name, _only_member(source)))
+    return peeked
 
 
 def _only_member(source: ImportSource) -> BufferedIOBase:
@@ -204,9 +207,13 @@ def _checked(encoding: str) -> str:
 
 def _is_certain(data: bytes, at: int) -> bool:
     """Whether the byte has the same meaning in all common encodings, in this context."""
-    before, after = (data[place : place + 1] if place >= 0 else b"" for place in (at - 1, at + 1))
+    before = data[max(at - 1, 0) : at]
+    after = data[at + 1 : at + 2]
     byte = data[at]
     if byte in _LETTERS:
+        # Such a letter is plausible beside ASCII letters, but not as a capital after a small one.
         is_capital = bytes((byte,)).decode("cp1252").isupper()
         return (before.isalpha() or after.isalpha()) and not (is_capital and before.islower())
-    return byte in _SIGNS and (byte == 0x92 or not (before.isalpha() and after.isalpha()))
+    # Inside a word, the only plausible sign is the apostrophe.
+    is_in_word = before.isalpha() and after.isalpha()
+    return byte in _SIGNS and (byte == _APOSTROPHE or not is_in_word)

@@ -1,0 +1,63 @@
+"""Choose the node that a copy comes from, for `dump`, `.dump` and `backup`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import TypeVar
+
+from ...cluster.target import Target
+from ...copies.dump import dump
+from ...copies.followers import Followers
+from ...driver import Connection
+from ...errors import ConnectionDropped, NotLeader, ReadCutOff
+from ...output.console import Console
+from ..cluster.nodes import connect_to_leader, find_node
+from .arguments import is_node_address
+
+Copied = TypeVar("Copied")
+
+_ATTEMPTS = 3  # leaders to copy from, if the leadership moves each time
+
+
+def dump_files(
+    console: Console,
+    target: Target,
+    database: str,
+    node: str | None,
+    directory: str = "",
+    replace: bool = False,
+    unsafe: bool = False,
+    *,
+    readonly: bool,
+) -> list[str]:
+    """Copy a database's main file and WAL from `node` (None: the leader) into a directory. Returns paths and sizes.
+
+    `node` is an address, which need not belong to the cluster any more, an id, or a unique prefix of either. Raises as
+    `copies.dump.dump` does.
+    """
+    copy = partial(
+        dump, database=database, directory=directory, progress=console.progress, replace=replace, unsafe=unsafe
+    )
+    if node is None:
+        files = from_leader(console, target, partial(copy, leader_of=target))
+    else:
+        address = node if is_node_address(node) else find_node(console, target, node).address
+        with target.network.connect(address) as connection:
+            files = copy(connection, followers=Followers(target, console, readonly))
+    return [f"{path} {size}" for path, size in files]
+
+
+def from_leader(console: Console, target: Target, copy: Callable[[Connection], Copied]) -> Copied:
+    """Copy from the leader, again if the leadership moves during that, and once more if the network loses it."""
+    for attempt in range(1, _ATTEMPTS + 1):
+        with connect_to_leader(console, target, patient=attempt > 1) as connection:
+            try:
+                return copy(connection)
+            except (NotLeader, ReadCutOff) as error:
+                # Unless the network is to blame, the request may have crashed the node, and may crash the next one.
+                is_first_drop = attempt == 1 and isinstance(error.__cause__, ConnectionDropped)
+                if attempt == _ATTEMPTS or not (isinstance(error, NotLeader) or is_first_drop):
+                    raise
+                console.notice(f"{error.node}: {error.message}; copying again")
+    raise AssertionError("the last attempt ends")

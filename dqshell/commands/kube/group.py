@@ -1,0 +1,32 @@
+"""The command `kube` itself, which only leads to its subcommands."""
+
+from __future__ import annotations
+
+import click
+
+from ...errors import InterfaceError
+from ..framework.call import Call
+from ..framework.options import connection_options
+from ..framework.parsing import Command, Kind
+from . import options
+
+
+@click.command(cls=Command)
+@click.argument("words", type=Kind("WORD"), nargs=-1, metavar="COMMAND")
+@options.namespace_option
+@options.database_option
+@options.directory_option
+@options.at_option
+@connection_options
+def kube(call: Call, *words: str) -> None:
+    """Work with Kubernetes' objects in the datastore of MicroK8s or Canonical Kubernetes. No API server is needed.
+
+    Commands that only read also take --directory, so they work when the cluster is dead. Resources, their short names,
+    -n, -A and -o are as in kubectl.
+
+    Examples:
+      sudo dqshell -C microk8s kube top
+      dqshell kube get pods -A --directory backup.db
+    """
+    what = f"kube has no command {words[0]!r}" if words else "kube needs a command"
+    raise InterfaceError(what, advice="Its commands are top, get, history, export, delete, undelete and restore.")
