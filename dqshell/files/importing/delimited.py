@@ -73,22 +73,25 @@ class DelimitedRecords(RecordsInLines):
         self._is_over = False
         column, quote = re.escape(separators.column), re.escape(separators.quote)
         quoted = f"({quote})[^{quote}]*(?:{quote}{quote}[^{quote}]*)*{quote}" if quote else "()"
-        self._beginnings = re.compile(f"{' *' * separators.has_blanks}(?:{quoted})?[^{column}]*{column}")
+        blanks = " *" if separators.has_blanks else ""
+        # Finds each field's opening quote, or "". Python's csv does not tell whether an empty field was quoted.
+        self._beginnings = re.compile(f"{blanks}(?:{quoted})?[^{column}]*{column}")
         csv.field_size_limit(records.MAX_RECORD)
         self._fields = self._split() if self._is_ascii else csv.reader(self._texts(), **separators.options)
 
     def __next__(self) -> Record:
         while True:
-            line = self._lines.number - (self._parts > 0)
+            line = self._lines.number
+            if self._parts:  # the record begins in the line that was read last
+                line -= 1
             self._record.clear()
             try:
                 fields: list[Field] = next(self._fields)  # type: ignore[arg-type]
                 if _NUL != "\0":
                     fields = [str(field).replace(_NUL, "\0") for field in fields]
             except (csv.Error, MemoryError) as error:
-                reason = "a field is too long: is a quote not closed?" if "limit" in str(error) else error
-                raise InterfaceError(f"line {line}: {reason or 'a field does not fit into memory'}") from None
-            if self._is_over:
+                raise InterfaceError(f"line {line}: {_reason_of(error)}") from None
+            if self._is_over:  # csv has asked for a line after the last one, so a quote is still open
                 return line, OpenFields(fields, line + "".join(fields[:-1]).count("\n"))  # type: ignore[arg-type]
             if self.keeps_empty or len(fields) > 1 or (fields and str(fields[0]).strip()):
                 break
@@ -130,6 +133,7 @@ class DelimitedRecords(RecordsInLines):
         return [field or ("" if quote else None) for field, quote in zip(fields, quotes, strict=True)]
 
     def take(self, most: int, width: int) -> Pack | None:
+        """Split many lines at once. Returns None if one of them is not an ordinary record of `width` fields."""
         lines = self._lines.peek(most)
         if not lines or self._parts or self._separators.has_blanks:
             return None
@@ -143,7 +147,7 @@ class DelimitedRecords(RecordsInLines):
                 return None
         if list(map(bytes.count, lines, repeat(self._column))).count(width - 1) < len(lines):
             return None
-        if width == 1 and not self.keeps_empty and not all(map(bytes.strip, lines)):
+        if width == 1 and not self.keeps_empty and not all(map(bytes.strip, lines)):  # a blank line must be skipped
             return None
         has_nulls = self.has_nulls and self._column * 2 in b"".join((self._column, joined, self._column))
         first = self._lines.skip(len(lines))
@@ -155,6 +159,7 @@ class DelimitedRecords(RecordsInLines):
         return JoinedPack(joined, self._column, width, len(lines), record, has_nulls)
 
     def _take_quoted(self, most: int, width: int) -> Pack | None:
+        """The same for lines with quotes, where a record may span several of them."""
         texts = map(add, map(text_of, self._lines.rest()), repeat("\n"))
         reader = csv.reader(texts, strict=True, **self._separators.options)
         try:
@@ -174,3 +179,9 @@ class DelimitedRecords(RecordsInLines):
             return line, fields[begin : begin + width]
 
         return Pack(fields, width, record)
+
+
+def _reason_of(error: csv.Error | MemoryError) -> str:
+    if "limit" in str(error):  # csv.field_size_limit
+        return "a field is too long: is a quote not closed?"
+    return str(error) or "a field does not fit into memory"

@@ -6,6 +6,7 @@ import csv
 import subprocess
 from io import BytesIO, TextIOWrapper
 from typing import TYPE_CHECKING
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import given, settings
@@ -135,6 +136,12 @@ def test_a_field_that_is_never_closed_does_not_fill_the_memory(monkeypatch: pyte
         list(DelimitedRecords(BytesIO(b'a,b\n"open,' + b"x,y\n" * 1000), CSV))
     with pytest.raises(InterfaceError, match="record of more than"):
         list(DelimitedRecords(BytesIO(b"x" * 10_000_000), CSV))
+
+
+def test_a_field_that_does_not_fit_into_memory_is_named_as_the_reason() -> None:
+    file = Mock(read=Mock(side_effect=MemoryError))
+    with pytest.raises(InterfaceError, match="line 1: a field does not fit into memory"):
+        next(DelimitedRecords(file, CSV))
 
 
 @needs_sqlite3
