@@ -58,7 +58,8 @@ def plan(session: Session, source: SqliteFile, force: bool) -> Restore:
     """Compare the file with the database. Raises Refused if something must not be replaced."""
     if any(table.name == UNFINISHED for table in source.tables):
         raise Refused(f"{source.path} holds only part of an earlier restore: it has a table {UNFINISHED}")
-    restore = Restore(source, session, [] if session.is_missing() else _tables_and_views(session))
+    present = [] if session.is_missing() else _tables_and_views(session)
+    restore = Restore(source, session, present)
     if session.kind.may(COMPARES_BEGINNINGS):
         _check_name(session)
     if not restore.replaces:

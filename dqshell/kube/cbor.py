@@ -47,20 +47,22 @@ class _Reader:
             raise Undecodable("it has CBOR that Kubernetes does not write")
         argument = self.take(1 << minor - 24) if minor >= 24 else bytes([minor])
         number = int.from_bytes(argument, "big")
-        if major in (_POSITIVE, _NEGATIVE):
-            return number if major == _POSITIVE else -1 - number
         if major in (_BYTES, _TEXT):
             text = self.take(number)
-            return (b64encode(text) if tag == _AS_BASE64 else text).decode("utf-8", "replace")
+            if tag == _AS_BASE64:
+                text = b64encode(text)
+            return text.decode("utf-8", "replace")
+        if major in (_POSITIVE, _NEGATIVE):
+            return number if major == _POSITIVE else -1 - number
         if major == _ARRAY:
             return [self.item(depth + 1) for _ in range(number)]
-        if major == _TAG:
-            return self.item(depth + 1, number)
         if major == _MAP:
             pairs = [(self.item(depth + 1), self.item(depth + 1)) for _ in range(number)]
             if not all(isinstance(key, str) for key, _ in pairs):
                 raise Undecodable(_NOT_JSON)
             return dict(pairs)
+        if major == _TAG:
+            return self.item(depth + 1, number)
         return _simple_or_float(minor, argument)
 
 

@@ -52,7 +52,9 @@ class Compaction:
         return self.lag > (_HARMLESS if self.waiting > _OVERDUE else _TOO_MANY)
 
     def __str__(self) -> str:
-        span = f", the writes of {self.waiting / 60:,.0f} minutes" if self.waiting and self.waiting >= 90 else ""
+        span = ""
+        if self.waiting and self.waiting >= 90:
+            span = f", the writes of {self.waiting / 60:,.0f} minutes"
         if self.is_behind:
             return f"compaction is {self.lag:,} revisions behind{span}"
         return f"{self.lag:,} revisions wait for compaction{span}"
@@ -69,4 +71,6 @@ def compaction_of(query: Query) -> Compaction:
 def health_problems(query: Query) -> list[str]:
     """What `health` says about a database that has Kubernetes' table. Raises Error."""
     found = compaction_of(query)
-    return [f"Kubernetes' {found}: dqshell kube top says what to do"] if found.is_behind else []
+    if not found.is_behind:
+        return []
+    return [f"Kubernetes' {found}: dqshell kube top says what to do"]

@@ -18,11 +18,13 @@ from ..errors import (
     Interrupted,
     NodeUnreachable,
     OutcomeUnknown,
+    Partial,
     PartlyDone,
     Refused,
     reason_of,
 )
 from ..system.interrupts import look
+from ..wording import counted
 from .kine import Kine, NewestRow
 from .values import LARGEST, dig, too_large
 
@@ -90,7 +92,9 @@ class Etcd:
             raise OutcomeUnknown(f"{self.url} does not answer as the JSON gateway of etcd 3.4 or later") from None
         if response.status != 200 or not dig(answer, "header"):
             message = f"{self.url} answers: {dig(answer, 'message', of=str) or response.reason}"
-            raise (_Rejected if 400 <= response.status < 500 else OutcomeUnknown)(message)
+            if 400 <= response.status < 500:
+                raise _Rejected(message)
+            raise OutcomeUnknown(message)
         return dict(answer)
 
     def _count(self) -> tuple[int, int]:
@@ -153,9 +157,14 @@ def _batches(kine: Kine) -> Iterator[list[tuple[NewestRow, bytes]]]:
 
 
 def _unfinished(error: Cancelled | Error, copied: EtcdCopy) -> Error:
-    done = f"etcd is incomplete, with {copied.keys:,} keys"
+    """The error for a copy that has stopped. Its cause concerns only one request, and may be about the cluster."""
+    partial = Partial(done=f"{counted(copied.keys, 'key')} copied")
+    stopped: Error
     if isinstance(error, OutcomeUnknown):
-        return OutcomeUnknown(f"{error.message}; {done} or more", advice=_START_OVER)
-    if isinstance(error, (Cancelled, Interrupted)):
-        return Interrupted(f"interrupted; {done}", advice=_START_OVER)
-    return PartlyDone(f"{error.message}; {done}", advice=_START_OVER)
+        stopped = OutcomeUnknown(error.message)
+        partial = Partial(partial.done, unknown="the last request")
+    elif isinstance(error, (Cancelled, Interrupted)):
+        stopped = Interrupted("interrupted")
+    else:
+        stopped = PartlyDone(error.message)
+    return stopped.amended(detail="etcd is incomplete", partial=partial, advice=_START_OVER)

@@ -40,7 +40,9 @@ _Dumper.add_representer(str, _Dumper.text)
 
 def as_yaml(found: object) -> str:
     text: str = yaml.dump(found, Dumper=_Dumper, allow_unicode=True, default_flow_style=False)
-    return text.removesuffix("...\n") if text.endswith("\n...\n") else text  # that would end a list, too
+    if text.endswith("\n...\n"):  # YAML's end of a document, which would also end the list that this is a part of
+        return text.removesuffix("...\n")
+    return text
 
 
 def as_json(found: object) -> str:

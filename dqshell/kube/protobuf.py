@@ -46,7 +46,9 @@ def varint(data: bytes, at: int) -> tuple[int, int]:
         number |= (byte & 127) << 7 * shift
         if byte < 128:
             return number, at + shift + 1
-    raise Undecodable("it is cut off" if at + 10 > len(data) else "it has a number of more than 64 bits")
+    if at + 10 > len(data):
+        raise Undecodable("it is cut off")
+    raise Undecodable("it has a number of more than 64 bits")
 
 
 def fields(data: bytes) -> Iterator[tuple[int, Any]]:

@@ -134,7 +134,8 @@ def _needed(places: Sequence[DataPlace], at: str | None, past: Past | None) -> S
     if past and past.since is not None:
         return during(places, f"@{max(past.since - _MARGIN, 0):.0f}", last)
     if past:
-        return during(places, None, last, past.entries if first == last else None)  # a time is no entry to count from
+        entries = past.entries if first == last else None  # a time is no entry to count from
+        return during(places, None, last, entries)
     return places if at is None else during(places, first, last)
 
 
@@ -185,9 +186,13 @@ def _renewals(log: Log, database: str) -> Iterator[_Renewal]:
         for change in step.changes:
             row = change.after
             if change.change == INSERT and row and is_kine(change.table, row):
-                values = [one if isinstance(one := row[name], bytes) else b"" for name in ("value", "old_value")]
-                if (then := renewal(str(row["name"]), *values)) is not None:
+                then = renewal(str(row["name"]), _blob(row["value"]), _blob(row["old_value"]))
+                if then is not None:
                     yield _Renewal(step.event.index, then)
+
+
+def _blob(value: object) -> bytes:
+    return value if isinstance(value, bytes) else b""
 
 
 def _add_compacted(connection: sqlite3.Connection, log: Log, database: str, last: int) -> dict[int, int]:

@@ -94,7 +94,10 @@ def survey(kine: Kine, is_running: bool, progress: Callable[[str], None], has_re
     `is_running`: it is a cluster, not a file. Without `has_revisions`, the ids tell nothing of the writes.
     """
     begun = monotonic()
-    usage = Usage(compaction_of(kine.query) if has_revisions else Compaction(0, 0, None), *page_bytes(kine))
+    compaction = Compaction(0, 0, None)
+    if has_revisions:
+        compaction = compaction_of(kine.query)
+    usage = Usage(compaction, *page_bytes(kine))
     soundness = Soundness()
     for number, (head, value) in enumerate(kine.with_values(_counted(usage, kine.heads()))):
         if number % 1000 == 0:

@@ -154,7 +154,7 @@ def is_being_deleted(found: Object) -> bool:
 
 
 def short_size(size: float) -> str:
-    """A size in the output of `kube top`, which programs may read: "512 B", "2.1 KB"."""
+    """A size within a result, whose form must stay because programs may read it: "512 B", "2.1 KB"."""
     if size < 1000:
         return f"{size:.0f} B"
     return readable_size(size)
@@ -162,13 +162,15 @@ def short_size(size: float) -> str:
 
 def label(value: bytes) -> str | None:
     """A few words in place of a value: "<Pod shop/web-1, 2.1 KB>". None if it is not one of Kubernetes."""
-    size = readable_size(len(value))
+    size = short_size(len(value))
     if how := encryption(value):
         return f"<encrypted ({how}), {size}>"
     try:
         found = decode(value).object
     except Undecodable as error:
-        return f"<undecodable: {error}, {size}>" if value.startswith(PROTOBUF) else None
+        if not value.startswith(PROTOBUF):
+            return None  # nothing shows that it was meant to be an object
+        return f"<undecodable: {error}, {size}>"
     names = [dig(found, "metadata", field, of=str) for field in ("namespace", "name")]
     title = f"{found['kind']} {'/'.join(name for name in names if name)}".rstrip()
     return f"<{title}, {size}>"

@@ -127,7 +127,9 @@ def _rows(usage: Usage) -> list[Sequence[Cell]]:
 
 def _summary(usage: Usage) -> list[str]:
     total, compaction = usage.total, usage.compaction
-    rate = "no lease tells the rate of writes" if usage.rate is None else f"{usage.rate:,.1f} writes a second"
+    rate = "no lease tells the rate of writes"
+    if usage.rate is not None:
+        rate = f"{usage.rate:,.1f} writes a second"
     lines = [
         f"{counted(total.objects, 'object')} in {counted(total.rows, 'row')}, {counted(usage.gap_rows, 'gap row')}",
         f"{short_size(usage.size)}: {short_size(usage.current)} current values, "

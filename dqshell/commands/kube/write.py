@@ -138,7 +138,9 @@ def _carry_out(call: Call, kine: Kine, plan: plans.WritePlan) -> ExitCode:
     """Show a plan, ask, and write it. Raises Error."""
     console, is_dry = call.console, call.values["dry_run"]
     check_reads(kine.session, console)
-    shown = plan.steps[:_SHOWN] if console.is_for_a_person and not is_dry else plan.steps
+    shown = plan.steps
+    if console.is_for_a_person and not is_dry:
+        shown = shown[:_SHOWN]
     for step in shown:
         console.line(f"{step.action} {split(step.name)}")
     if more := len(plan.steps) - len(shown):

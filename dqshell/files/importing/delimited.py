@@ -154,7 +154,9 @@ class DelimitedRecords(RecordsInLines):
 
         def record(place: int) -> Record:
             fields = text_of(lines[place]).split(self._separators.column)
-            return first + place, [field or None for field in fields] if has_nulls else list(fields)
+            if has_nulls:
+                return first + place, [field or None for field in fields]
+            return first + place, list(fields)
 
         return JoinedPack(joined, self._column, width, len(lines), record, has_nulls)
 

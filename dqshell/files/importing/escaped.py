@@ -16,7 +16,8 @@ from .records import Readable, RecordsInLines, text_of
 Record = tuple[int, str]  # the line in which it begins, and its text
 
 _END = b"\\."  # a line that PostgreSQL writes behind the last record
-_ESCAPE = r"\\([0-7]{1,3}|.)"
+_ESCAPE = re.compile(r"\\([0-7]{1,3}|.)", re.DOTALL)
+_MYSQL_ESCAPE = re.compile(r"\\(0|[0-7]{1,3}|.)", re.DOTALL)
 _ESCAPED = {"b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "v": "\v"}
 
 
@@ -28,7 +29,7 @@ class EscapedRecords(RecordsInLines):
         self._column = column.encode()
         end = re.escape(column)
         self._field = re.compile(rf"([^\\{end}]*(?:\\.[^\\{end}]*)*){end}", re.DOTALL)
-        self._escape = re.compile(_ESCAPE.replace("(", "(0|", 1) if is_mysql else _ESCAPE, re.DOTALL)
+        self._escape = _MYSQL_ESCAPE if is_mysql else _ESCAPE
 
     def __next__(self) -> Record:
         while True:
@@ -53,7 +54,9 @@ class EscapedRecords(RecordsInLines):
         if f"\\{column}" in text:
             return list(map(self._value, self._field.findall(text + column)))
         fields: list[str | None] = text.split(column)  # type: ignore[assignment]
-        return [field and self._value(field) for field in fields] if "\\" in text else fields
+        if "\\" not in text:
+            return fields
+        return [field and self._value(field) for field in fields]
 
     def _value(self, field: str) -> str | None:
         if "\\" not in field:

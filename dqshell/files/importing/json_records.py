@@ -289,7 +289,9 @@ def _with_digits(value: Any, text: str) -> Any:
     """The record that was parsed from the text. If there are objects or arrays in it, which are stored as text, all its
     numbers are Digits, because Python would round some."""
     is_flat = text.find("{", 1) < 0 and text.find("[", 1) < 0
-    return value if is_flat or not _INEXACT.search(text) else _decoder(Digits).decode(text)
+    if is_flat or not _INEXACT.search(text):
+        return value
+    return _decoder(Digits).decode(text)
 
 
 @cache

@@ -76,8 +76,10 @@ class DotImport:
         if self._verbose >= 2 or (self._verbose and self._is_by_mode):
             row, column = c_literal(self._separators.row.encode()), c_literal(self._separators.column.encode())
             self._console.line(f"Column separator {column}, row separator {row}")
-        is_common = self._separators.row == "\n" or not self._separators.quote
-        found = (DelimitedRecords if is_common else _OtherRows)(source, self._separators)
+        if self._separators.row == "\n" or not self._separators.quote:  # without quotes, Python's csv is not needed
+            found = DelimitedRecords(source, self._separators)
+        else:
+            found = _OtherRows(source, self._separators)
         found.keeps_empty = True
         for _ in range(self._skip):
             next(found, None)

@@ -163,7 +163,9 @@ class RowMaker:
         if self._objects is not None:
             return self._objects.row(record[1])
         fields = self.records.fields(record)
-        return fields if len(fields) == self.width else self._without_extra_fields(fields)
+        if len(fields) == self.width:
+            return fields
+        return self._without_extra_fields(fields)
 
     def _without_extra_fields(self, fields: Sequence[str | None]) -> Sequence[str | None]:
         """Remove empty fields beyond the last column, which spreadsheets add."""
@@ -294,4 +296,6 @@ def _blob_or_text(field: Value) -> Value:
 
 def _storable(value: Value) -> Value:
     """An integer of more than 64 bits becomes a text."""
-    return str(value) if isinstance(value, int) and not -(1 << 63) <= value < 1 << 63 else value
+    if isinstance(value, int) and not -(1 << 63) <= value < 1 << 63:
+        return str(value)
+    return value

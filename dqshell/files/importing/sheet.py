@@ -210,7 +210,9 @@ def _as_value(cell: object) -> Value:
     if cell is None or isinstance(cell, int):
         return cell
     if isinstance(cell, str):
-        return _ESCAPE.sub(lambda found: chr(int(found[1], 16)), cell) if "_x" in cell else cell
+        if "_x" not in cell:
+            return cell
+        return _ESCAPE.sub(lambda found: chr(int(found[1], 16)), cell)
     if isinstance(cell, float):
         return int(cell) if cell.is_integer() and abs(cell) < 1 << 53 else cell
     if isinstance(cell, timedelta):
