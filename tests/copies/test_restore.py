@@ -449,7 +449,8 @@ def test_a_restore_that_stops_tells_how_many_rows_there_are(
         run(cluster, path, database, progress=interrupt_halfway)
     [(there,)] = fetch(cluster, database, "SELECT (SELECT count(*) FROM t) + (SELECT count(*) FROM parents)")
     assert there == 20_000 + 3
-    assert caught.value.message.startswith(f"the restore stopped after {there} of 50003 rows: interrupted; ")
+    assert caught.value.message == Facts("the restore stopped: interrupted", f"done before: {there} of 50003 rows")
+    assert caught.value.stays
 
 
 def test_batches_that_stop_say_so_in_the_database(

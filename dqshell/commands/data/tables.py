@@ -11,10 +11,12 @@ from ...config.schema import number
 from ...errors import ExitCode, InterfaceError
 from ...files import exporting
 from ...files.header_mark import mark_headerless
-from ...files.importing import run
+from ...files.importing.plan import ImportPlan
 from ...files.importing.reading import form_of
+from ...files.importing.run import Import
 from ...files.importing.source import ImportSource
 from ...files.importing.tokens import Tokens
+from ...output.console import Console
 from ...output.output_file import kind_of
 from ...render.settings import Settings
 from ...sql.executor import check_reads
@@ -30,7 +32,7 @@ from ..framework.options import (
 )
 from ..framework.parsing import Command, Kind
 from ..sql.kubernetes import warn_of_import
-from .copies import check_order
+from .arguments import check_order
 
 # Names that results must not get, because the files would be something else. A format can be chosen for the last ones.
 _OTHERS = frozenset(
@@ -134,7 +136,9 @@ def import_(
         skip_lines=skip_lines,
         sheet=sheet,
     )
-    plan = run.ImportPlan(
+    if on_error is None:
+        on_error = "skip" if reject else "stop"
+    plan = ImportPlan(
         file,
         table,
         form=form,
@@ -143,7 +147,7 @@ def import_(
         skip=skip,
         null=null,
         batch=batch,
-        stops=(on_error or ("skip" if reject else "stop")) == "stop",
+        stops=on_error == "stop",
         reject=reject,
         types=types,
     )
@@ -152,7 +156,7 @@ def import_(
     with source, call.session(database, asks=False) as session:
         warn_of_import(call.console, session, table)
         with Tokens(session):
-            return run.Import(session, call.console, plan).run(source)
+            return Import(session, call.console, plan).run(source)
 
 
 def settings_for(path: str, mode: str = "") -> Settings:
@@ -209,15 +213,10 @@ def export(
     path = None if output in ("-", "/dev/stdout") else output  # the file may have other writers
     if (table is None) is (query is None):
         raise InterfaceError("name a table, or use --query SQL")
+    _check_output(path, private, format)
     if path is None:
-        if private:
-            raise InterfaceError("--private needs a file: -o FILE")
-        if format == "xlsx":
-            raise InterfaceError("a spreadsheet must be a file: -o FILE.xlsx")
         settings = call.console.settings
     else:
-        if os.path.isdir(path):
-            raise InterfaceError(f"--output: {path!r} is a directory")
         call.values["format"] = None  # it is that of the file
         settings = settings_for(path, format or "")
         if headers:
@@ -240,7 +239,25 @@ def export(
         else:
             size = exporting.export_to_file(export, settings, path, check, private)
             if size is not None:
-                lacks_header = not settings.headers and settings.mode in _WITH_HEADER
-                if lacks_header and size:
-                    mark_headerless(path)
-                console.notice(f"{path}: {size:,} bytes" + ", without a header (-H adds one)" * lacks_header)
+                _report_file(console, path, size, settings)
+
+
+def _check_output(path: str | None, private: bool, format: str | None) -> None:
+    """Raise InterfaceError if an export cannot go to this file, or to standard output if that is None."""
+    if path is None:
+        if private:
+            raise InterfaceError("--private needs a file: -o FILE")
+        if format == "xlsx":
+            raise InterfaceError("a spreadsheet must be a file: -o FILE.xlsx")
+    elif os.path.isdir(path):
+        raise InterfaceError(f"--output: {path!r} is a directory")
+
+
+def _report_file(console: Console, path: str, size: int, settings: Settings) -> None:
+    """Report an exported file. If it has no header, mark it, so that an import does not take its first row for one."""
+    notice = f"{path}: {size:,} bytes"
+    if not settings.headers and settings.mode in _WITH_HEADER:
+        notice += ", without a header (-H adds one)"
+        if size:
+            mark_headerless(path)
+    console.notice(notice)

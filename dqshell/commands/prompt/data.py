@@ -61,8 +61,9 @@ def _import_detected(
     shell: Shell, file: str, table: str, options: dict[str, Any], header: bool, columns: list[str]
 ) -> None:
     """Import as `dqshell import` does, which detects the format."""
+    from ...files.importing.plan import ImportPlan
     from ...files.importing.reading import form_of
-    from ...files.importing.run import Import, ImportPlan
+    from ...files.importing.run import Import
     from ...files.importing.source import ImportSource
     from ...files.importing.table import TargetTable
 
@@ -93,7 +94,8 @@ def _dump(shell: Shell, *words: str, **options: object) -> None:
       .dump people 'ship%'
       .dump 10.0.0.1:9001 library
     """
-    from ..data.copies import dump_files, is_node_address
+    from ..data.arguments import is_node_address
+    from ..data.fetching import dump_files
 
     if len(words) in (1, 2) and is_node_address(words[0]):
         address, *name = words
