@@ -9,7 +9,6 @@ import pytest
 
 from dqshell.driver import Connection, Session
 from dqshell.errors import ConnectionLost, ExitCode, IntegrityError, Outcome
-from dqshell.wording import counted
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -67,7 +66,8 @@ def test_what_stays_is_told(sql: str, table: str, left: list[int], in_transactio
     assert error.outcome is (Outcome.APPLIED if left and not in_transaction else Outcome.NOT_APPLIED)
     assert error.stays is bool(left)
     assert error.exit_code is ExitCode.FAILED
-    assert (f"done before: {counted(len(left), 'row')} changed" in error.message) is bool(left)
+    said = f"{'1 row was' if len(left) == 1 else f'{len(left)} rows were'} changed, and this stays"
+    assert (said in error.message) is bool(left)
     if in_transaction:
         assert session.transaction.is_open
         assert error.message.endswith(" in the transaction") is bool(left)
@@ -123,7 +123,7 @@ def test_an_error_that_ends_the_transaction_leaves_nothing_and_no_doubt(session:
     session.run("INSERT INTO t VALUES (1)")
     session.run("BEGIN")
     error = violation(session, "INSERT OR ROLLBACK INTO t VALUES (1)")
-    assert (error.stays, error.partial) == (False, None)
+    assert "stays" not in error.message
     assert not session.transaction.is_open
 
 

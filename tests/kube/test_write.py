@@ -13,7 +13,7 @@ import pytest
 
 from dqshell.commands.kube import write
 from dqshell.driver import Session
-from dqshell.errors import ConnectionLost, NotLeader
+from dqshell.errors import ConnectionLost, NotLeader, interrupted_behind
 from dqshell.kube import writing
 from dqshell.kube.values import decode
 from dqshell.output.console import Console
@@ -237,7 +237,7 @@ def test_a_backup_that_lacks_something_would_delete_it_and_is_refused(
     assert live.rows() == before
 
 
-@pytest.mark.parametrize(("failure", "code", "words"), [(ConnectionLost, 5, "UNKNOWN"), (NotLeader, 1, "others not")])
+@pytest.mark.parametrize(("failure", "code", "words"), [(ConnectionLost, 5, "UNKNOWN"), (NotLeader, 1, "not done")])
 def test_a_failure_in_the_middle_says_how_much_was_written(
     live: Running, file: File, monkeypatch: pytest.MonkeyPatch, failure: type[Exception], code: int, words: str
 ) -> None:
@@ -252,8 +252,22 @@ def test_a_failure_in_the_middle_says_how_much_was_written(
     with monkeypatch.context() as patch:
         patch.setattr(writing, "_insert", fail_the_second)
         done = live.kube("restore", file.path, "-y", code=code)
-    assert f"{live.revision() - 2} of 40 changes were written" in done.first
+    assert f"done before: {live.revision() - 2} of 40 changes" in done.first
     assert words in done.first
     live.kube("restore", file.path, "-y")
     assert live.current() == file.current()
     assert live.revision() == 42
+
+
+def test_a_statement_that_was_applied_before_an_interrupt_is_not_called_undone(live: Running, file: File, monkeypatch):
+    file.put(*[_map(f"shop/m{number}") for number in range(40)])
+    insert = writing._insert
+
+    def interrupt_behind_it(kine, batch, _):
+        insert(kine, batch, writing.Written())
+        raise interrupted_behind("INSERT")
+
+    monkeypatch.setattr(writing, "_insert", interrupt_behind_it)
+    done = live.kube("restore", file.path, "-y", code=130)
+    assert "those of one more statement" in done.first
+    assert "not done" not in done.first

@@ -8,11 +8,11 @@ does not count what triggers did before the first row.
 
 from __future__ import annotations
 
-from ...errors import DatabaseError, Effect, Partial, ProgrammingError
+from ...errors import DatabaseError, Effect, ProgrammingError
 from ...sqltext.quoting import fold
 from ...sqltext.statement import BEGIN, ROLLBACK, Statement
 from ...sqltext.tokens import tokens
-from ...wording import counted
+from ...wording import counted, plural
 from ..node.connection import Connection
 from .releases import OURS
 
@@ -40,10 +40,12 @@ def with_remains(
         return error if in_transaction else error.amended(Effect.PART_IN_DOUBT)
     # Inside a transaction, nothing is applied before its end, so the outcome stays "not applied".
     if changed:
-        rows = counted(int(changed), "row")
+        # This is a detail, because a Partial would be replaced by that of a larger work, such as executemany.
+        count = int(changed)
+        stays = f"before that {counted(count, 'row')} {plural(count, 'was', 'were')} changed, and this stays"
         if in_transaction:
-            return error.amended(partial=Partial(f"{rows} changed in the transaction"))
-        return error.amended(Effect.APPLIED, partial=Partial(f"{rows} changed"))
+            return error.amended(detail=f"{stays} in the transaction", stays=True)
+        return error.amended(Effect.APPLIED, detail=stays, stays=True)
     if not is_in_doubt:
         return error
     if in_transaction:

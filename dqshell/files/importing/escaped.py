@@ -16,7 +16,8 @@ from .records import Readable, RecordsInLines, text_of
 Record = tuple[int, str]  # the line in which it begins, and its text
 
 _END = b"\\."  # a line that PostgreSQL writes behind the last record
-_ESCAPE = r"\\([0-7]{1,3}|.)"
+_ESCAPE = re.compile(r"\\([0-7]{1,3}|.)", re.DOTALL)
+_MYSQL_ESCAPE = re.compile(r"\\(0|[0-7]{1,3}|.)", re.DOTALL)
 _ESCAPED = {"b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "v": "\v"}
 
 
@@ -28,7 +29,7 @@ class EscapedRecords(RecordsInLines):
         self._column = column.encode()
         end = re.escape(column)
         self._field = re.compile(rf"([^\\{end}]*(?:\\.[^\\{end}]*)*){end}", re.DOTALL)
-        self._escape = re.compile(_ESCAPE.replace("(", "(0|", 1) if is_mysql else _ESCAPE, re.DOTALL)
+        self._escape = _MYSQL_ESCAPE if is_mysql else _ESCAPE
 
     def __next__(self) -> Record:
         while True:
@@ -53,12 +54,19 @@ class EscapedRecords(RecordsInLines):
         if f"\\{column}" in text:
             return list(map(self._value, self._field.findall(text + column)))
         fields: list[str | None] = text.split(column)  # type: ignore[assignment]
-        return [field and self._value(field) for field in fields] if "\\" in text else fields
+        if "\\" not in text:
+            return fields
+        return [field and self._value(field) for field in fields]
 
     def _value(self, field: str) -> str | None:
-        return field if "\\" not in field else None if field == "\\N" else self._escape.sub(_unescaped, field)
+        if "\\" not in field:
+            return field
+        if field == "\\N":
+            return None
+        return self._escape.sub(_unescaped, field)
 
     def take(self, most: int, width: int) -> Pack | None:
+        """Split many lines at once. Returns None if one of them is not an ordinary record."""
         lines = self._lines.peek(most)
         joined = self._column.join(lines)
         if b"\r" in joined:
@@ -68,13 +76,13 @@ class EscapedRecords(RecordsInLines):
             return None
         if _END in joined and _END in lines:
             return None
-        if b"\\" + self._column in joined + self._column:
+        if b"\\" + self._column in joined + self._column:  # an escaped separator, or an escaped line end
             return None
         if list(map(bytes.count, lines, repeat(self._column))).count(width - 1) < len(lines):
             return None
         try:
             fields = self._split(text_of(joined)) if b"\\" in joined else None
-        except DataError:
+        except DataError:  # reading one by one finds the bad record
             return None
         first = self._lines.skip(len(lines))
 
@@ -90,7 +98,9 @@ def _unescaped(escape: re.Match[str]) -> str:
     code = escape[1]
     if code in "89" or (code.isalpha() and code not in _ESCAPED):
         raise DataError(f"\\{code} is not an escape: to read backslashes as data, use --quote '\"'")
-    return chr(int(code, 8) & 0xFF) if code[0] in "01234567" else _ESCAPED.get(code, code)
+    if code[0] in "01234567":
+        return chr(int(code, 8) & 0xFF)
+    return _ESCAPED.get(code, code)
 
 
 def _goes_on(line: bytes) -> bool:

@@ -9,7 +9,7 @@ from itertools import islice
 from math import isfinite
 
 from ...driver import Session, Value
-from ...driver.bulk.insert import MAX_PARAMS
+from ...driver.bulk.batch import MAX_PARAMS
 from ...driver.sessions.schema_changes import change_schema
 from ...errors import DataError, InterfaceError, ProgrammingError, ReadCutOff
 from ...render.values import real_text
