@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 from ..sql.script import is_complete as is_complete_sql
 from ..sqltext.splitter import Splitter
-from ..sqltext.tokens import tokens
+from ..sqltext.tokens import read_tokens, tokens
 from .keywords import VERBS
 
 _LEAVE = frozenset(("exit", "quit", "\\q", ":q"))
@@ -111,4 +111,9 @@ def ended(text: str) -> tuple[str, bool] | None:
         return None
     if found["go"] or found["vertical"]:
         return f"{sql};", bool(found["vertical"])
-    return f".watch {found['seconds'] or 2} {' '.join(sql.split())}", False
+    # A dot-command has one line. So comments are left out, and a text with several lines cannot be a part of it.
+    words = read_tokens(sql)
+    if any("\n" in word for word in words):
+        return None
+    one_line = "".join(f" {word}" if word.is_apart else word for word in words).lstrip()
+    return f".watch {found['seconds'] or 2} {one_line}", False

@@ -40,12 +40,10 @@ def ask(session: Session, sql: str, params: Sequence[Value] = ()) -> Sequence[Se
 
 def ask_aside(session: Session, sql: str, params: Sequence[Value] = ()) -> list[Any]:
     """The rows of a query that only serves a hint; none if it fails. An interrupt takes effect later."""
-    unconfirmed = session.reads.unconfirmed
     try:
-        return session.run(sql, params).fetchall()
+        with session.own_reads():
+            return session.run(sql, params).fetchall()
     except Error as error:
         if isinstance(error, Interrupted):
             note()
         return []
-    finally:
-        session.reads.unconfirmed = unconfirmed  # the user sees nothing of this answer

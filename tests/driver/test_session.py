@@ -484,3 +484,12 @@ def test_a_leader_of_another_cluster_is_announced_or_refused_and_then_opens_noth
         monkeypatch.undo()
         trusting.run("SELECT 1")
     assert "belongs to ANOTHER cluster" in notices.heard[0]
+
+
+def test_settings_that_begin_with_the_same_comment_all_reach_the_next_connection(cluster, database):
+    with Session(cluster.addresses, database, create=True) as session:
+        session.run("CREATE TABLE t (a)")
+        session.run("/* a=b */ PRAGMA cache_size = 123")
+        session.run("/* a=b */ PRAGMA recursive_triggers = ON")
+        session.reconnect("for the test")
+        assert session.run("SELECT * FROM pragma_cache_size, pragma_recursive_triggers").fetchall() == [(123, 1)]

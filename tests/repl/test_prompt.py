@@ -90,6 +90,7 @@ def test_backslash_g_ends_a_statement_and_asks_for_one_column_a_line() -> None:
     assert ended("SELECT 1\\G") == ended("SELECT 1 \\gx ;") == ("SELECT 1;", True)
     assert ended("SELECT 1\\g") == ("SELECT 1;", False)
     assert ended("SELECT\n1\\watch 3") == (".watch 3 SELECT 1", False)
+    assert ended("SELECT -- why\n'a  b' \\watch") == (".watch 2 SELECT 'a  b'", False)
     assert ended("SELECT 'a\\G") is None, "it is in a string"
     assert ended("SELECT 1") is None
     assert is_complete("SELECT 1\\G")

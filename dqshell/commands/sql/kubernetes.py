@@ -26,17 +26,14 @@ _FOR_PEOPLE = ("auto", "table", "box", "column", "line", "list")  # modes
 
 def is_kubernetes(session: Session) -> bool:
     """Whether the session's database has Kubernetes' table. Raises Error."""
-    unconfirmed = session.reads.unconfirmed
     if session.is_missing():
         return False
-    try:
+    with session.own_reads():
         if not session.run("SELECT 1 FROM sqlite_master WHERE name = 'kine' COLLATE NOCASE").fetchall():
             return False
         from ...kube.kine import has_kine
 
         return has_kine(session)
-    finally:
-        session.reads.unconfirmed = unconfirmed  # the user sees nothing of these answers
 
 
 def _warn(console: Console, dangers: Sequence[Danger]) -> bool:

@@ -78,7 +78,7 @@ class Link:
         self.strangers: list[str] = []
         self.connection: Connection | None = None
         self.address: str | None = None
-        self.settings: dict[str, Statement] = {}
+        self.settings: dict[tuple[str, str], Statement] = {}  # by schema and name
         self._servers = list(servers)
         self._asked: set[str] = set()  # strangers that belong to this cluster, or to none
         self._database = database
@@ -338,12 +338,12 @@ class Link:
         """Remember a PRAGMA for later connections, unless it ends with the transaction or is ignored inside one."""
         if name == "defer_foreign_keys" or (name == "foreign_keys" and in_transaction):
             return
-        key = "".join(setting.sql.lower().partition("=")[0].partition("(")[0].split())  # includes the schema's name
+        key = setting.pragma_schema, name
         self.settings.pop(key, None)  # keeps the order in which they were set last
         self.settings[key] = setting
 
     def _restore_settings(self, connection: Connection) -> None:
-        for name, setting in list(self.settings.items()):
+        for key, setting in list(self.settings.items()):
             try:
                 check_statement(setting, self.kind)  # the new server may have another version
                 try:
@@ -351,7 +351,7 @@ class Link:
                 except RowsExpected:
                     connection.exec(setting.sql)
             except (ProgrammingError, NotSupportedError, EndangersServer) as error:
-                del self.settings[name]
+                del self.settings[key]
                 self.listener.notice(f"not set any more: {setting.sql} ({error.message})")
 
 

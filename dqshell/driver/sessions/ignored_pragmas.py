@@ -16,15 +16,13 @@ def without_effect(session: Session, statement: Statement) -> str:
         return ""
     if name == "encoding" and argument not in ("utf-8", "utf8"):
         return "PRAGMA encoding has no effect: the database exists already"
-    unconfirmed = session.reads.unconfirmed
     try:
-        if name == "auto_vacuum":
-            return _check_auto_vacuum(session, argument)
-        return _check_name(session, name)
+        with session.own_reads():
+            if name == "auto_vacuum":
+                return _check_auto_vacuum(session, argument)
+            return _check_name(session, name)
     except DatabaseError:  # not the fault of the PRAGMA, which was run
         return ""
-    finally:
-        session.reads.unconfirmed = unconfirmed  # the user sees nothing of these answers
 
 
 def _check_auto_vacuum(session: Session, argument: str | None) -> str:
