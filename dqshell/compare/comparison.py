@@ -1,36 +1,25 @@
-"""Find out whether all nodes have the same data: running ones, while others write, and stopped ones.
+"""Find out whether running nodes have the same data as their leader, while others write.
 
-Followers apply transactions a little later than the leader, and two copies are never made at the same moment. But nodes
-write whole pages. So a page is right if both copies agree, or if the node writes it again between two copies. A page is
-odd if it stays the same, and the leader never has it: then it differs, unless the node lags behind. A node that has
-just started writes pages from its own log, which may be damaged. So we compare it again after it has applied that log.
-
-Before a node is called different, it must show that it does not lag: see lag.py.
+Each node is copied again and again, until the copies allow a verdict: evidence.py explains how it is reached.
 """
 
 from __future__ import annotations
 
 import os
 from array import array
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, closing, contextmanager, suppress
-from dataclasses import dataclass
-from itertools import zip_longest
-from struct import error as struct_error
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager, suppress
 from time import monotonic
 
 from ..cluster.target import Target
 from ..copies.dump import Lags, NotSafe, fetch
 from ..copies.followers import Followers
-from ..datadir.data_places import DataPlace
 from ..driver import SPARE, Connection, Listener
 from ..driver.node.crashes import may_ask_another
 from ..errors import Abandoned, DatabaseError, Error, Interrupted, NoLeader, ProgrammingError, TimedOut
 from ..past.btree import free_pages
-from ..past.changes import Change, RowChanges, rows_at
-from ..past.log import Log, open_log
-from ..past.moment import Moment, Pages
-from ..past.schema import ROOT
+from ..past.changes import RowChanges
+from ..past.moment import Pages
 from ..storage.damage import Damaged
 from ..storage.header import page_count, page_size
 from ..storage.pages import read_wal
@@ -38,35 +27,13 @@ from ..storage.source import ByteSource
 from ..system.atomic_file import scratch_file
 from ..system.interrupts import sleep
 from ..system.progress import ReportProgress
-from .lag import Signs, wait_for_mark
-
-SAME, DIFFERS, BEHIND, UNKNOWN = "same", "differs", "behind", "unknown"
+from .evidence import Evidence, Mark, Verdict
+from .lag import wait_for_mark
+from .results import BEHIND, DIFFERS, SAME, UNKNOWN, Compared, describe_difference
 
 _PAUSE = 0.1  # seconds between two copies
 _COPIES = 3  # of the node for each of the leader, whose time is worth more
-_LOOKS = 5  # that confirm a difference; a page may alternate between two contents, and be copied at the wrong moments
 _SCHEMA_VERSION = slice(40, 44)  # in the first page
-_MOST = 1000  # pages whose rows are compared
-
-
-@dataclass
-class Compared:
-    """The result for one node or directory, compared with `other`.
-
-    pages    the number of pages that differ
-    places   the tables and indexes that these belong to
-    changes  the rows that differ: `before` as the other one has them, `after` as this one does
-    problem  why the state is not SAME, if no page tells
-    """
-
-    database: str
-    node: str
-    other: str
-    state: str = SAME
-    pages: int = 0
-    places: Sequence[str] = ()
-    changes: Sequence[Change] = ()
-    problem: str = ""
 
 
 class _NodeCopy(Pages):
@@ -133,14 +100,15 @@ class Comparison:
         self._connect = connect
         self._progress = progress
         self._leader = connect()
-        self._first = self._leader.address
+        self._first_leader = self._leader.address
 
     def close(self) -> None:
         self._leader.close()
 
     def others(self) -> list[str]:
         """The addresses of all other nodes that have data."""
-        return [one.address for one in self._leader.cluster() if one.role != SPARE and one.address != self._first]
+        members = self._leader.cluster()
+        return [one.address for one in members if one.role != SPARE and one.address != self._first_leader]
 
     def compare(self, address: str) -> Compared:
         """Compare one of the others with the leader. If it leads by now, compare the first leader with it.
@@ -155,13 +123,16 @@ class Comparison:
                 self._leader = self._connect()
             result = Compared(self._database, address, self._leader.address)
             if address == self._leader.address:
-                result.node = self._first
+                result.node = self._first_leader
             try:
                 with closing(_NodeCopy()) as node, closing(_NodeCopy()) as leader:
                     was_ready = self._compare(result, node, leader, end)
-                if result.state == SAME and not was_ready and monotonic() >= end:
-                    result.state, result.problem = BEHIND, "it was still catching up"
                 if was_ready or result.state != SAME:
+                    return result
+                # A node that has just started writes pages from its own log, which may be damaged, and that has cleared
+                # them. So it is compared again, now that it has applied that log.
+                if monotonic() >= end:
+                    result.state, result.problem = BEHIND, "it was still catching up"
                     return result
             except _NotCopied as error:
                 result.state, result.problem = error.state, str(error)
@@ -175,74 +146,58 @@ class Comparison:
 
     def _compare(self, result: Compared, node: _NodeCopy, leader: _NodeCopy, end: float) -> bool:
         """Fill in the result. Returns whether the node had a leader and the database from the beginning."""
-        follows = self._copy_node(result.node, node, leader)
-        was_ready = follows and bool(node.hashes)
-        first = leader.hashes
-        pages = enumerate(zip_longest(node.hashes, first), 1)
-        odd = _without_free({number: page for number, (page, other) in pages if page != other}, leader)
-        signs = Signs(node.hashes, first)
-        confirmed, pause = 0, _PAUSE
-        has_mark, no_mark = False, ""  # the node has applied a mark; why none can be written
-        while odd or not follows:
-            for at in range(_COPIES):
-                sleep(pause)
-                follows = self._copy_node(result.node, node, leader if at == _COPIES - 1 else None)
-                pages_now = {number: _at(node.hashes, number) for number in odd}
-                odd = {number: page for number, page in pages_now.items() if page in (None, odd[number])}
-                if follows and not odd:
-                    return was_ready
-            odd = {number: page for number, page in odd.items() if _at(leader.hashes, number) != page}
-            odd = _without_free(odd, leader)
-            lasting = [number for number in odd if follows and _at(leader.hashes, number) == _at(first, number)]
-            signs.see(node.hashes, leader.hashes)
-            is_current = has_mark or signs.is_current
-            confirmed += is_current
-            left = end - monotonic()
-            is_over = left <= 0 and not (is_current and lasting)
-            is_suspect = bool(lasting) and (confirmed >= _LOOKS or (is_over and not signs.is_catching_up))
-            if is_suspect and not has_mark and not no_mark:
-                is_idle = leader.hashes == first
-                try:
-                    has_mark = self._has_mark(result.node, node, may_overwrite=1 not in odd)
-                except _NoMark as error:
-                    no_mark = str(error)
-                if has_mark:  # it may have caught up only now, so look again
-                    confirmed, pause = _LOOKS - 1 if is_idle else 0, _PAUSE
-                    continue
-                is_over = is_over or not no_mark
-            if is_suspect and (has_mark or (no_mark and signs.fresh >= _LOOKS)):
-                _describe(result, lasting, node, RowChanges(leader))
+        address = result.node
+        has_leader = self._copy_node(address, node, leader)
+        was_ready = has_leader and bool(node.hashes)
+        evidence = Evidence(node.hashes, leader.hashes, has_leader, lambda: free_pages(leader.read))
+        pause = _PAUSE
+        why_no_mark = ""
+        while not evidence.is_same:
+            self._look(address, node, leader, evidence, pause)
+            time_left = end - monotonic()
+            verdict = evidence.verdict(is_time_over=time_left <= 0)
+            if verdict is Verdict.NEEDS_MARK:
+                mark, why_no_mark = self._write_mark(address, node, may_overwrite=1 not in evidence.odd)
+                evidence.add_mark(mark)
+                verdict = evidence.verdict(is_time_over=time_left <= 0)
+            if verdict is not Verdict.LOOK_AGAIN:
+                _record(result, verdict, evidence, node, leader, why_no_mark)
                 break
-            if is_suspect and no_mark and left <= 0:
-                _describe(result, lasting, node, RowChanges(leader))
-                _doubt(result, no_mark)
-                break
-            if is_over and (odd or not follows):
-                result.state = BEHIND
-                result.problem = "it lacks recent transactions" if follows else "it knows no leader"
-                break
-            pause = _PAUSE if is_current else min(2 * pause, max(left / _COPIES, _PAUSE))
+            pause = _PAUSE if evidence.is_up_to_date else _longer(pause, time_left)
         return was_ready
 
-    def _has_mark(self, address: str, node: _NodeCopy, may_overwrite: bool) -> bool:
-        """Write a mark, and return whether the node applies it in time. Raises _NoMark, _NotCopied."""
+    def _look(self, address: str, node: _NodeCopy, leader: _NodeCopy, evidence: Evidence, pause: float) -> None:
+        """Copy the node several times, and with the last of these the leader. Stop as soon as it is the same."""
+        for number in range(1, _COPIES + 1):
+            sleep(pause)
+            has_leader = self._copy_node(address, node, leader if number == _COPIES else None)
+            evidence.add_copy(node.hashes, has_leader)
+            if evidence.is_same:
+                return
+        evidence.add_look(node.hashes, leader.hashes)
+
+    def _write_mark(self, address: str, node: _NodeCopy, may_overwrite: bool) -> tuple[Mark, str]:
+        """Write a mark, and wait for the node. Returns what became of it, and the reason if it was impossible.
+
+        `may_overwrite`: the first page is not among the evidence. Raises _NotCopied.
+        """
 
         def schema_version() -> int:
             self._copy_node(address, node, None)
             return int.from_bytes((node.read(1) or b"")[_SCHEMA_VERSION], "big")
 
         if self._readonly:
-            raise _NoMark("this session is read-only, and writes no mark")
+            return Mark.IMPOSSIBLE, "this session is read-only, and writes no mark"
         try:
             reader = schema_version if may_overwrite else None
             wait_for_mark(address, self._database, self._target, self._listener, reader)
         except TimedOut:
-            return False
+            return Mark.MISSED, ""
         except Error as error:
             if isinstance(error, (Interrupted, Abandoned)) or not may_ask_another(error):
                 raise
-            raise _NoMark(error.message) from None
-        return True
+            return Mark.IMPOSSIBLE, error.message
+        return Mark.APPLIED, ""
 
     def _copy_node(self, address: str, node: _NodeCopy, leader: _NodeCopy | None) -> bool:
         """Copy the database from a node, and from the leader at almost the same moment. Returns whether the node knows
@@ -251,21 +206,22 @@ class Comparison:
             connection = self._target.network.connect(address)
         with connection:
             with _errors_of_node():
-                follows = bool(connection.leader().address)
+                has_leader = bool(connection.leader().address)
 
             def take() -> None:
-                with _errors_of_node(), suppress(ProgrammingError):  # there is none
+                with _errors_of_node(), suppress(ProgrammingError):  # the node has no such database
                     try:
                         node.take(connection, self._database, self._progress, followers=self._followers)
                     except NotSafe as error:
-                        if follows or not error.is_passing:
+                        if has_leader or not error.is_passing:
                             raise
 
             if leader is None:
                 take()
             else:
+                # `take` runs as soon as the leader has made its copy, before that has arrived.
                 leader.take(self._leader, self._database, self._progress, self._target, take)
-        return follows
+        return has_leader
 
 
 class _NotCopied(Exception):
@@ -280,20 +236,36 @@ class _Behind(_NotCopied):
     state = BEHIND
 
 
-class _NoMark(Exception):
-    """No mark could be written."""
+def _longer(pause: float, time_left: float) -> float:
+    """The next pause for a node that lags: each copy keeps it busy. The next look must still end near the deadline."""
+    longest = max(time_left / _COPIES, _PAUSE)
+    return min(2 * pause, longest)
 
 
-def _doubt(result: Compared, why: str) -> None:
-    """Turn a difference into the result for a node that may only lag."""
-    where = f" in {', '.join(result.places)}" if result.places else ""
-    result.state, result.changes = UNKNOWN, ()
-    result.problem = f"it has other data{where}, but may only lag: {why}. Compare again while others write"
+def _record(
+    result: Compared, verdict: Verdict, evidence: Evidence, node: _NodeCopy, leader: _NodeCopy, why_no_mark: str
+) -> None:
+    """Put a final verdict into the result."""
+    if verdict is Verdict.SAME:
+        return
+    if verdict is Verdict.LAGS:
+        result.state = BEHIND
+        result.problem = "it lacks recent transactions" if evidence.has_leader else "it knows no leader"
+        return
+    if node.hashes:
+        describe_difference(result, evidence.lasting, node, RowChanges(leader))
+    else:
+        result.state, result.problem = DIFFERS, "it has no such database"
+    if verdict is Verdict.DIFFERS_OR_LAGS:
+        where = f" in {', '.join(result.places)}" if result.places else ""
+        result.state = UNKNOWN
+        result.changes = ()
+        result.problem = f"it has other data{where}, but may only lag: {why_no_mark}. Compare again while others write"
 
 
 @contextmanager
 def _errors_of_node() -> Iterator[None]:
-    """Tell them apart from those of the leader."""
+    """Turn errors of the compared node into _NotCopied, to tell them apart from those of the leader."""
     try:
         yield
     except (Interrupted, ProgrammingError):
@@ -304,74 +276,3 @@ def _errors_of_node() -> Iterator[None]:
         if not may_ask_another(error) or (isinstance(error, NotSafe) and not error.is_passing):
             raise  # it holds for all nodes
         raise _NotCopied(error.message) from None
-
-
-def _at(hashes: Sequence[int], number: int) -> int | None:
-    """The hash of a page; None if there is none."""
-    return hashes[number - 1] if number <= len(hashes) else None
-
-
-def _without_free(odd: dict[int, int | None], leader: _NodeCopy) -> dict[int, int | None]:
-    """The same pages without those that nothing reads."""
-    free = set(free_pages(leader.read)) if odd else ()
-    return {number: page for number, page in odd.items() if number not in free}
-
-
-def _describe(result: Compared, numbers: Sequence[int], own: Pages, other: RowChanges) -> None:
-    """Add to the result that these pages differ, which tables and indexes they belong to, and which rows differ."""
-    if isinstance(own, _NodeCopy) and not own.hashes:
-        result.state, result.problem = DIFFERS, "it has no such database"
-        return
-    result.state, result.pages = DIFFERS, len(numbers)
-    pages = {number: own.read(number) for number in numbers[:_MOST]}
-    with closing(other):
-        roots = dict.fromkeys(other.trees.root_of(number) for number in pages)
-        found = [other.schema.by_root.get(root) for root in roots if root not in (0, ROOT)]
-        places = [f"{one.kind} {one.name}" for one in found if one is not None]
-        result.places = places + ["the schema"] * (ROOT in roots) + ["long values"] * (0 in roots)
-        with suppress(Error, IndexError, ValueError, struct_error):  # the page is damaged
-            result.changes = other.take({number: page for number, page in pages.items() if page})
-
-
-def compare_directories(
-    places: Sequence[DataPlace], database: str | None, progress: ReportProgress
-) -> Iterator[Compared]:
-    """Compare the databases of stopped nodes as of the last entry that both have. Yields the result for each directory
-    except the newest, with which they are compared. Raises Error."""
-    with ExitStack() as stack:
-        logs = [stack.enter_context(open_log(place)) for place in places]
-        newest = max(logs, key=lambda log: (log.term, log.last))
-        with closing(Moment(newest, newest.last)) as moment:
-            names = sorted(name for name, pages in moment.databases.items() if pages.last)
-        if database is not None and database not in names:
-            advice = f"Its databases: {', '.join(names) or 'none'}."
-            raise ProgrammingError(f"{newest.place.shown} has no database {database!r}", advice=advice)
-        for name in names if database is None else [database]:
-            for log in logs:
-                if log is not newest:
-                    progress(f"comparing {name} in {log.place.shown}")
-                    yield _compare_logs(log, newest, name)
-
-
-def _compare_logs(log: Log, newest: Log, database: str) -> Compared:
-    result = Compared(database, log.place.shown, newest.place.shown)
-    index = _last_common(log, newest)
-    with closing(Moment(log, index, database)) as here, closing(Moment(newest, index, database)) as there:
-        if not (index and here.is_complete and there.is_complete):
-            result.state, result.problem = UNKNOWN, "the two have no entry in common at which both are complete"
-            return result
-        own, other = here.of(database), there.of(database)
-        odd = [number for number in range(1, max(own.last, other.last) + 1) if own.read(number) != other.read(number)]
-        free = set(free_pages(other.read)) if odd else ()
-        if used := [number for number in odd if number not in free]:
-            _describe(result, used, own, rows_at(there, database))
-    return result
-
-
-def _last_common(one: Log, other: Log) -> int:
-    """The last entry that both logs have. Up to one with the same index and term, two logs are equal."""
-    if one.term == other.term:
-        return min(one.last, other.last)
-    terms = {event.index: event.term for event in other.events}
-    same = [event.index for event in one.events if terms.get(event.index) == event.term]
-    return max(same, default=0)

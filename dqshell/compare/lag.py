@@ -19,34 +19,41 @@ from ..errors import Refused, TimedOut
 Hashes = Sequence[int]  # of the pages of a copy
 
 
-class Signs:
-    """What copies that are made one after another show. `node` and `leader` are the first ones.
+class LagSigns:
+    """What the writes of others show about a node's lag. `node` and `leader` are the first copies.
 
-    fresh          how many looks found the node with a page that the leader wrote since, and never had before
-    is_current     whether the last look found it with any page that the leader wrote since
-    is_catching_up whether it has just written a page that the leader had from the beginning
+    has_recent_page      at the last look, the node had a page that the leader has written since its first copy
+    looks_with_new_page  how many looks found it with such a page whose content no earlier look had seen
+    is_catching_up       between the last two looks, it wrote a page that the leader has had from the beginning
+
+    The first can be true by chance, if a page alternates between two contents. So only the second can replace a mark.
     """
 
     def __init__(self, node: Hashes, leader: Hashes) -> None:
-        self._first = leader
-        self._last = node
+        self._first_of_leader = leader
+        self._last_of_node = node
         self._seen: set[tuple[int, int | None]] = set()
-        self.fresh = 0
-        self.is_current = self.is_catching_up = False
+        self.has_recent_page = False
+        self.looks_with_new_page = 0
+        self.is_catching_up = False
 
     def see(self, node: Hashes, leader: Hashes) -> None:
         """Add a look."""
-        self.is_current = self.is_catching_up = is_fresh = False
-        for number, (page, last, other, first) in enumerate(zip_longest(node, self._last, leader, self._first)):
-            if other == first:
-                self.is_catching_up |= page != last
+        self.has_recent_page = self.is_catching_up = has_new_page = False
+        pages = zip_longest(node, self._last_of_node, leader, self._first_of_leader)
+        for number, (on_node, on_node_before, on_leader, on_leader_at_first) in enumerate(pages):
+            if on_leader == on_leader_at_first:
+                if on_node != on_node_before:
+                    self.is_catching_up = True
                 continue
-            self.is_current |= page == other
-            # A page that alternates between two contents matches by chance.
-            is_fresh |= page == other != last and (number, other) not in self._seen
-            self._seen.add((number, other))
-        self._last = node
-        self.fresh += is_fresh
+            if on_node == on_leader:
+                self.has_recent_page = True
+                if on_node != on_node_before and (number, on_leader) not in self._seen:
+                    has_new_page = True
+            self._seen.add((number, on_leader))
+        self._last_of_node = node
+        if has_new_page:
+            self.looks_with_new_page += 1
 
 
 def wait_for_mark(

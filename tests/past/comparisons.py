@@ -24,7 +24,8 @@ from typing import TYPE_CHECKING
 
 from dqshell.cluster.target import Target
 from dqshell.commands.cluster.nodes import connect_to_leader
-from dqshell.compare.comparison import DIFFERS, SAME, Comparison
+from dqshell.compare.comparison import Comparison
+from dqshell.compare.results import DIFFERS, SAME
 from dqshell.driver import Network, Session
 from dqshell.errors import Error
 from tests.conftest import UNHURRIED_MS, running_sandbox

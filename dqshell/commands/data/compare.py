@@ -8,7 +8,9 @@ from functools import partial
 
 import click
 
-from ...compare.comparison import BEHIND, DIFFERS, SAME, UNKNOWN, Compared, Comparison, compare_directories
+from ...compare.comparison import Comparison
+from ...compare.directories import compare_directories
+from ...compare.results import BEHIND, DIFFERS, SAME, UNKNOWN, Compared
 from ...datadir.data_places import find_data
 from ...errors import ExitCode, InterfaceError
 from ...system.shell_command import shell_command
@@ -107,7 +109,7 @@ def _lines(one: Compared) -> Iterator[str]:
         yield f"{about} DIFFERS from {one.other}: {where}"
         yield from [f"  {line}" for line in lines_of(one.changes[:_MOST_ROWS])]
         if len(one.changes) > _MOST_ROWS:
-            yield f"  and {len(one.changes) - _MOST_ROWS} more rows"
+            yield f"  and {counted(len(one.changes) - _MOST_ROWS, 'more row')}"
     elif one.state == BEHIND:
         yield f"{about} lags behind, so it was not compared: {one.problem}"
     else:
@@ -122,9 +124,13 @@ def _advice(found: Sequence[Compared], are_stopped: bool) -> str:
         return f"the others agree with each other, so {first.other} may be the wrong one: do not copy its data to them"
     if not any(one.state == SAME for one in alike):
         return "no two nodes agree, so dqshell cannot tell which is right: keep the data of all, and check the rows"
-    node, whose = ("ADDRESS", "the node of ") if are_stopped else (first.node, "")
-    remove, add = shell_command("dqshell", "remove", node), shell_command("dqshell", "add", node, "--role", "voter")
+    if are_stopped:  # then `node` is a directory, not an address
+        address, culprit = "ADDRESS", f"the node of {first.node}"
+    else:
+        address = culprit = first.node
+    remove = shell_command("dqshell", "remove", address)
+    add = shell_command("dqshell", "add", address, "--role", "voter")
     return (
-        f"back up first. Then give {whose}{first.node} new data: {remove}, delete its data directory, start it as a "
+        f"back up first. Then give {culprit} new data: {remove}, delete its data directory, start it as a "
         f"new node, {add} (or its former role)"
     )

@@ -1,0 +1,152 @@
+"""Decide from copies of a database whether a running node has the same data as the leader, lags behind, or differs.
+
+Followers apply transactions a little later than the leader, and two copies are never made at the same moment. So while
+others write, even the copies of a sound node are not equal to the leader's. But nodes write whole pages, and each page
+can be judged by itself.
+
+The pages that differ in the first two copies are *odd*. No page becomes odd later, and one is cleared as soon as
+
+  - the node writes it again, because then it has the content of a transaction from the leader;
+  - the leader has the same content; or
+  - it is free on the leader, so that nothing reads it.
+
+If none is left, the node is the SAME. An odd page is *lasting* if the leader, too, still has it as in its first copy.
+Only lasting pages count against the node: of a page that keeps changing, it may hold a version that we never saw.
+
+A lasting page looks the same whether the node has lost a change or still waits for it. A *mark* tells which: it is a
+test write, and a node that has applied it has applied everything before it (see lag.py). It is written only for a node
+that is *suspect*: lasting pages have survived several looks at which the node was up to date, or the time is over and
+the node is not catching up. A look is one more copy from the leader, with some from the node.
+
+    suspect  mark         further condition                             verdict
+    no                    there is time left                            LOOK_AGAIN
+    no                    it is up to date, and has lasting pages       LOOK_AGAIN, even after the time
+    no                    otherwise                                     LAGS
+    yes      NOT_WRITTEN                                                NEEDS_MARK
+    yes      MISSED                                                     LAGS
+    yes      APPLIED                                                    DIFFERS
+    yes      IMPOSSIBLE   the writes of others prove as much as a mark  DIFFERS
+    yes      IMPOSSIBLE   there is time left                            LOOK_AGAIN
+    yes      IMPOSSIBLE   otherwise                                     DIFFERS_OR_LAGS
+
+This module does no I/O. comparison.py makes the copies, and writes the mark.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from enum import Enum, auto
+from itertools import zip_longest
+
+from .lag import Hashes, LagSigns
+
+LOOKS = 5
+"""How many looks confirm a difference. One is not enough: a page may alternate between two contents, and be copied at
+the wrong moments."""
+
+
+class Verdict(Enum):
+    """What the evidence says about a node. The first two are not final."""
+
+    LOOK_AGAIN = auto()
+    NEEDS_MARK = auto()
+    SAME = auto()
+    LAGS = auto()
+    DIFFERS = auto()
+    DIFFERS_OR_LAGS = auto()
+
+
+class Mark(Enum):
+    """What became of the test write. It is tried at most once."""
+
+    NOT_WRITTEN = auto()
+    APPLIED = auto()  # by the node
+    MISSED = auto()  # the node did not apply it in time
+    IMPOSSIBLE = auto()  # the session is read-only, for example
+
+
+class Evidence:
+    """What the copies of one node and of the leader have shown so far. `node` and `leader` are the first ones.
+
+    `has_leader`: whether the node knew a leader at its last copy. If not, it receives no transactions, so it is called
+    neither the same nor different. `free_pages`: returns the pages that are free in the leader's latest copy.
+    """
+
+    def __init__(self, node: Hashes, leader: Hashes, has_leader: bool, free_pages: Callable[[], Iterable[int]]) -> None:
+        self._first = leader
+        self._free_pages = free_pages
+        self._signs = LagSigns(node, leader)
+        self._confirmations = 0  # looks at which the node was up to date
+        self._is_leader_idle = True
+        self._mark = Mark.NOT_WRITTEN
+        self.has_leader = has_leader
+        self.lasting: list[int] = []
+        # For each odd page, its hash on the node; None if the node lacks it.
+        pages = enumerate(zip_longest(node, leader), 1)
+        self.odd: dict[int, int | None] = {number: own for number, (own, other) in pages if own != other}
+        self._clear_free_pages()
+
+    @property
+    def is_same(self) -> bool:
+        return self.has_leader and not self.odd
+
+    @property
+    def is_up_to_date(self) -> bool:
+        """Whether the node seems to have applied everything that the leader had at its first copy."""
+        return self._mark is Mark.APPLIED or self._signs.has_recent_page
+
+    def add_copy(self, node: Hashes, has_leader: bool) -> None:
+        """Clear the pages that the node has written again. One that is gone from it was not written, and stays odd."""
+        self.has_leader = has_leader
+        now = {number: _hash_of(node, number) for number in self.odd}
+        self.odd = {number: page for number, page in now.items() if page in (None, self.odd[number])}
+
+    def add_look(self, node: Hashes, leader: Hashes) -> None:
+        """Compare the copy that was added last with one from the leader, made at almost the same moment."""
+        self.odd = {number: page for number, page in self.odd.items() if _hash_of(leader, number) != page}
+        self._clear_free_pages()
+        self.lasting = []
+        if self.has_leader:
+            self.lasting = [number for number in self.odd if _hash_of(leader, number) == _hash_of(self._first, number)]
+        self._is_leader_idle = leader == self._first
+        self._signs.see(node, leader)
+        if self.is_up_to_date:
+            self._confirmations += 1
+
+    def add_mark(self, mark: Mark) -> None:
+        self._mark = mark
+        if mark is Mark.APPLIED:
+            # The node may have caught up only now, so the earlier looks do not count. If nobody else writes, no page
+            # can alternate, and one more look is enough.
+            self._confirmations = LOOKS - 1 if self._is_leader_idle else 0
+
+    def verdict(self, is_time_over: bool) -> Verdict:
+        """The verdict after the last look or mark, by the table at the top of this file."""
+        if self.is_same:
+            return Verdict.SAME
+        # A node that is up to date does not lag. So the deadline does not cut short the looks that are still needed.
+        is_being_confirmed = self.is_up_to_date and bool(self.lasting)
+        must_end = is_time_over and not is_being_confirmed
+        is_stuck = must_end and not self._signs.is_catching_up
+        if self.lasting and (self._confirmations >= LOOKS or is_stuck):
+            return self._verdict_on_suspect(is_time_over)
+        return Verdict.LAGS if must_end else Verdict.LOOK_AGAIN
+
+    def _verdict_on_suspect(self, is_time_over: bool) -> Verdict:
+        if self._mark is Mark.NOT_WRITTEN:
+            return Verdict.NEEDS_MARK
+        if self._mark is Mark.MISSED:
+            return Verdict.LAGS
+        if self._mark is Mark.APPLIED or self._signs.looks_with_new_page >= LOOKS:
+            return Verdict.DIFFERS
+        return Verdict.DIFFERS_OR_LAGS if is_time_over else Verdict.LOOK_AGAIN
+
+    def _clear_free_pages(self) -> None:
+        if self.odd:  # otherwise, the free list need not be read
+            free = set(self._free_pages())
+            self.odd = {number: page for number, page in self.odd.items() if number not in free}
+
+
+def _hash_of(copy: Hashes, number: int) -> int | None:
+    """The hash of a page; None if the copy ends before it."""
+    return copy[number - 1] if number <= len(copy) else None

@@ -1,0 +1,56 @@
+"""The result of comparing one node with another, with the tables and rows that differ."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import closing, suppress
+from dataclasses import dataclass
+from struct import error as struct_error
+
+from ..errors import Error
+from ..past.changes import Change, RowChanges
+from ..past.moment import Pages
+from ..past.schema import ROOT
+
+SAME, DIFFERS, BEHIND, UNKNOWN = "same", "differs", "behind", "unknown"
+
+_MOST = 1000  # pages whose rows are compared
+
+
+@dataclass
+class Compared:
+    """The result for one node or directory, compared with `other`.
+
+    pages    the number of pages that differ
+    places   the tables and indexes that these belong to
+    changes  the rows that differ: `before` as the other one has them, `after` as this one does
+    problem  why the state is not SAME, if no page tells
+    """
+
+    database: str
+    node: str
+    other: str
+    state: str = SAME
+    pages: int = 0
+    places: Sequence[str] = ()
+    changes: Sequence[Change] = ()
+    problem: str = ""
+
+
+def describe_difference(result: Compared, numbers: Sequence[int], own: Pages, other: RowChanges) -> None:
+    """Add to the result that these pages differ, which tables and indexes they belong to, and which rows differ."""
+    result.state = DIFFERS
+    result.pages = len(numbers)
+    pages = {number: own.read(number) for number in numbers[:_MOST]}
+    with closing(other):
+        roots = dict.fromkeys(other.trees.root_of(number) for number in pages)
+        found = [other.schema.by_root.get(root) for root in roots if root not in (0, ROOT)]
+        places = [f"{one.kind} {one.name}" for one in found if one is not None]
+        if ROOT in roots:
+            places.append("the schema")
+        if 0 in roots:  # overflow pages belong to no tree
+            places.append("long values")
+        result.places = places
+        # The rows that differ are those that a transaction would change by writing our pages to the other node.
+        with suppress(Error, IndexError, ValueError, struct_error):  # the page is damaged
+            result.changes = other.take({number: page for number, page in pages.items() if page})
