@@ -11,11 +11,11 @@ values, and any moment can be rebuilt.
     clock       estimates the times of entries
     selection   chooses entries and changes, as a user names them
     times       reads times as people type them
+    lines       writes changed rows as lines for people
 
     undo        the SQL that takes transactions back
     opened      a database as of one entry, for SQLite and for a session
-    amendment   adds a transaction to the log of a stopped node
-    comparison  whether all nodes have the same data
+    log_writer  adds a transaction to the log of a stopped node
 
     changes     the changed rows of a transaction
     following   the same for one table or row, without reading the other entries
@@ -23,7 +23,7 @@ values, and any moment can be rebuilt.
     schema      the tables of a database, and their rows
     btree       decodes pages
 
-Begin with a place, which `cluster.data_places.find_data` finds in a directory or an archive:
+Begin with a place, which `datadir.data_places.find_data` finds in a directory or an archive:
 
     with open_log(place) as log:
         log.first, log.last                      # the entries that it has

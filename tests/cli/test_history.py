@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.commands.past.lines import lines_of
 from dqshell.past.changes import Change
+from dqshell.past.lines import lines_of
 from dqshell.storage.configuration import Configuration, StoredMember, encode_configuration
 from dqshell.storage.segments import CONFIGURATION
 from tests.addresses import NOBODY

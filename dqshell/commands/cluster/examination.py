@@ -121,8 +121,8 @@ def explain(error: ConfigurationError, call: Call) -> None:
 def _causes(call: Call, view: View | None, product: products.Product | None, directory: str) -> list[str]:
     from ...datadir.causes import causes  # a healthy cluster needs none of these
     from ...datadir.data_places import find_data
+    from ...sandbox.installed import installed_version
     from ...system.atomic_file import explained
-    from ..datadir.inspection import installed_version
 
     progress = call.console.progress
     with find_data([directory]) as places, explained("read", directory, sudo=True):

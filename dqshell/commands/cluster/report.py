@@ -25,14 +25,14 @@ from ...driver.quirks.releases import identify
 from ...errors import ConfigurationError, Error, Interrupted, Refused, reason_of
 from ...output.report import without_keys
 from ...past.history import cluster_history
+from ...past.lines import lines_of
 from ...past.log import open_log
 from ...render.values import markdown_cell, sanitize
+from ...sandbox.installed import installed_version
 from ...wording import readable_size
-from ..datadir.inspection import installed_version
 from ..framework.call import Call
 from ..framework.options import connection_options
 from ..framework.parsing import Command, Kind
-from ..past.lines import lines_of
 from .examination import examine
 from .metrics import STEP, open_database
 from .metrics import size as measured

@@ -13,13 +13,13 @@ from ...compare.directories import compare_directories
 from ...compare.results import BEHIND, DIFFERS, SAME, UNKNOWN, Compared
 from ...datadir.data_places import find_data
 from ...errors import ExitCode, InterfaceError
+from ...past.lines import lines_of
 from ...system.shell_command import shell_command
 from ...wording import counted
 from ..cluster.nodes import connect_to_leader
 from ..framework.call import Call
 from ..framework.options import show_options
 from ..framework.parsing import Command, Kind
-from ..past.lines import lines_of
 
 _MOST_ROWS = 10  # shown for each node
 

@@ -17,6 +17,7 @@ from ...driver import ROLE_NAMES
 from ...errors import ExitCode
 from ...output.console import Cell, Fields
 from ...past.reach import Reach, reach_of
+from ...sandbox.installed import installed_version
 from ...system.atomic_file import cannot
 from ...system.shell_command import shell_command
 from ...wording import readable_size
@@ -73,16 +74,6 @@ def inspect(call: Call, *directories: str, format: str | None) -> ExitCode:
             console.line("If a majority is lost for good, run this on the machine with the newest data:")
             console.line(f"  {command}")
     return ExitCode.FAILED if any(one.damage for one in inspections) else ExitCode.OK
-
-
-def installed_version() -> str:
-    """The version that libdqlite on this machine reports; "" if there is none."""
-    from ...sandbox.node import NodeError, library_version
-
-    try:
-        return library_version()
-    except NodeError:
-        return ""
 
 
 def _row(one: Inspection, reach: Reach | None) -> dict[str, Cell]:

@@ -17,6 +17,7 @@ from ...errors import Error, ExitCode, InterfaceError, ProgrammingError
 from ...output.console import Console
 from ...past.changes import UNKNOWN, UNREADABLE
 from ...past.history import HistoryEntry
+from ...past.lines import masked, step_lines
 from ...past.log import Log, open_rest
 from ...past.reach import reach_of
 from ...past.selection import HiddenEntries, Selection, product_of, tables_at_end
@@ -28,7 +29,6 @@ from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import data_options, directory_option, one_of, output_options
 from ..framework.parsing import Command, Kind
-from .lines import masked, step_lines
 from .summary import show_summary
 from .undo import print_undo, read_span
 

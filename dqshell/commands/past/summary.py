@@ -10,7 +10,7 @@ from heapq import nlargest
 from ...output.console import Cell, Console
 from ...past.changes import DELETE, INSERT, UPDATE, Key
 from ...past.history import HistoryEntry
-from .lines import shown_value
+from ...past.lines import shown_value
 
 _MOST_ROWS = 10  # by entries, and as many by bytes
 

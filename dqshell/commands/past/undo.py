@@ -10,10 +10,10 @@ from ...errors import Refused
 from ...kube.guards import check_undo
 from ...output.console import Console
 from ...past.changes import UPDATE, Change
+from ...past.lines import masked
 from ...past.log import open_newest
 from ...past.selection import during, is_noise, product_of
 from ...past.undo import Span, read_undone, undo
-from .lines import masked
 
 
 def read_span(text: str) -> Span:

@@ -13,12 +13,12 @@ from ...datadir.data_places import find_data
 from ...datadir.packed import PackedFolder
 from ...errors import ConfigurationError, InterfaceError, Refused
 from ...output.console import Console
-from ...past.amendment import Amendment
+from ...past.lines import lines_of
 from ...past.log import Log, open_newest
+from ...past.log_writer import Amendment
 from ...past.opened import FileNode, is_sqlite_file, open_file, open_moment
 from ...past.selection import ESTIMATE, during, entry_of
 from ..framework.dot_command import DotCommandSpec, Shell
-from ..past.lines import lines_of
 from ..prompt.catalog import COMMANDS, ClusterCommand
 
 _SHOWN = 20  # changed rows

@@ -9,13 +9,13 @@ from dataclasses import replace
 from itertools import groupby
 from time import strftime
 
-from ...past.changes import SCHEMA, UNKNOWN, UNREADABLE, Change, Fields, Key, changed_columns
-from ...past.history import MEMBERS, HistoryEntry
-from ...past.reach import shown_time
-from ...products import Product
-from ...render.values import blob_literal, cell_width, real_text, sanitize
-from ...sqltext.quoting import text_literal
-from ...system.interrupts import look
+from ..products import Product
+from ..render.values import blob_literal, cell_width, real_text, sanitize
+from ..sqltext.quoting import text_literal
+from ..system.interrupts import look
+from .changes import SCHEMA, UNKNOWN, UNREADABLE, Change, Fields, Key, changed_columns
+from .history import MEMBERS, HistoryEntry
+from .reach import shown_time
 
 _LONGEST = 60  # characters of a value on a terminal
 _MOST_KEYS = 10
