@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import closing
+from dataclasses import dataclass, field
 from itertools import pairwise
 
 from ..datadir.inspect import read_and_check
@@ -17,8 +18,16 @@ from .accepted_gaps import accepted_among
 from .survey import part_of
 
 
+@dataclass
+class Problems:
+    """What is wrong with an archive. `has_damaged_file`: one of its own files cannot be unpacked."""
+
+    texts: list[str] = field(default_factory=list)
+    has_damaged_file: bool = False
+
+
 def check_archive(
-    files: PackedFolder, problems: list[str], progress: ReportProgress
+    files: PackedFolder, problems: Problems, progress: ReportProgress
 ) -> Iterator[tuple[int, int, float, float]]:
     """Read everything, and let SQLite check the databases at the end of each part.
 
@@ -29,25 +38,42 @@ def check_archive(
     for run in files.runs():
         first, last = run[0].first, run[-1].last
         if before and not accepted_among(files.path, [(before + 1, first - 1)]):
-            problems.append(f"{entries(before + 1, first - 1)} are missing")
+            problems.texts.append(f"{entries(before + 1, first - 1)} are missing")
         before = last
         bases = [one.index for one in files.bases(run)]
-        if first == 1:
+        if first == 1:  # then the empty state before it serves as a snapshot
             bases = [0, *(one for one in bases if one)]
         if not bases:
-            problems.append(f"{entries(first, last)} have no snapshot")
+            problems.texts.append(f"{entries(first, last)} have no snapshot")
             continue
-        known = len(problems)
-        problems += _check_files(files, run, bases[0])
-        for base, end in pairwise([*bases, last]):
-            progress(f"checking entries {base + 1} to {end}")
-            with closing(Copies()) as copies:
-                found = read_and_check(files.during(base, end), copies, progress)
-            problems += [f"{_name(files, one.file)}: {one.what}" for one in found.damage if one.kind != "behind"]
-        if len(problems) > known:
+        known = len(problems.texts)
+        _check_run(files, run, bases, problems, progress)
+        if len(problems.texts) > known:
             continue
         part = part_of(files, run)
         yield min(max(bases[0], first), last), last, part.since, part.until
+
+
+def _check_run(
+    files: PackedFolder,
+    run: Sequence[ClosedSegment],
+    bases: Sequence[int],
+    problems: Problems,
+    progress: ReportProgress,
+) -> None:
+    """Check the files of a run, and rebuild its databases from each snapshot in `bases` up to the next one."""
+    for text in _check_files(files, run, bases[0]):
+        problems.texts.append(text)
+        problems.has_damaged_file = True
+    for base, end in pairwise([*bases, run[-1].last]):
+        progress(f"checking entries {base + 1} to {end}")
+        with closing(Copies()) as copies:
+            found = read_and_check(files.during(base, end), copies, progress)
+        for one in found.damage:
+            if one.kind != "behind":
+                problems.texts.append(f"{_name(files, one.file)}: {one.what}")
+            if one.kind == "unreadable":
+                problems.has_damaged_file = True
 
 
 def _check_files(files: PackedFolder, run: Sequence[ClosedSegment], base: int) -> Iterator[str]:
@@ -58,7 +84,7 @@ def _check_files(files: PackedFolder, run: Sequence[ClosedSegment], base: int) -
             if segment.last <= base:
                 files.open(segment.file).close()
         except OSError as error:
-            if error.errno:
+            if error.errno:  # an error of the system; those for damage have no number
                 raise
             if segment.last <= base:  # the others are reported with their moments
                 yield f"{segment.file}{SUFFIX}: {str(error).rpartition(f'{SUFFIX}: ')[2]}"

@@ -13,7 +13,7 @@ from ..datadir.packed import LAST
 from ..datadir.packed_file import Mark
 from ..errors import Error
 from ..past.log import elections, open_log
-from ..storage.chain import chain
+from ..storage.chain import Chain, chain
 from ..storage.configuration import decode_snapshot_meta
 from ..storage.contents import Fingerprint
 from ..storage.damage import Damaged, Finding, entries
@@ -33,7 +33,7 @@ _Entries = dict[int, Fingerprint]  # by index
 _FIRST_FILES = "metadata1", "metadata2", "info.yaml", LOCK
 
 
-class _Parted(Exception):
+class _Diverged(Exception):
     """The node has other entries than the archive."""
 
 
@@ -55,7 +55,7 @@ def copy_new(directory: DataPlace, store: Store, copied: ArchiveRun, oldest: flo
         with explained("copy", directory.shown, sudo=True), closing(HeldFolder(directory.path)) as files:
             try:
                 _Copier(directory.shown, files, store, copied, oldest).run()
-            except _Parted:
+            except _Diverged:
                 if _take_back(directory.shown, files, store, copied):
                     _Copier(directory.shown, files, store, copied, oldest, is_compared=True).run()
     except Damaged as error:
@@ -63,6 +63,13 @@ def copy_new(directory: DataPlace, store: Store, copied: ArchiveRun, oldest: flo
 
 
 class _Copier:
+    """One attempt to copy what is new. Raises _Diverged.
+
+    Nothing may be added to the archive until it is known that the node's log continues it. For that, the archive's last
+    mark, `before`, has a term and a checksum of its last entries, from `before.since` on. The node's log is read from
+    there: `term` and `sum` become the same values for the node, and `checked` says that they were compared.
+    """
+
     def __init__(
         self, shown: str, files: Folder, store: Store, copied: ArchiveRun, oldest: float, is_compared: bool = False
     ) -> None:
@@ -84,9 +91,7 @@ class _Copier:
 
     def run(self) -> None:
         since = self.before.since if self.before else 0
-        used = [one for one in self.chain.used if one.last >= since] or self.chain.used[-1:]
-        needed = replace(self.chain, covered=0 if used else self.chain.covered, used=used, older=())
-        self.reader = LogReader(self.files, needed, self.damage.append, self.take)
+        self.reader = LogReader(self.files, self.chain_from(since), self.damage.append, self.take)
         self.reader.read()
         self.flush()
         last = max(self.reader.next - 1, self.chain.covered)
@@ -98,7 +103,7 @@ class _Copier:
             if not self.damage:  # there is only a snapshot
                 self.begin(self.chain.covered + 1)
                 self.write_snapshot(self.snapshots[-1])
-        elif not self.checked:
+        elif not self.checked:  # nothing was new
             self.check()
         if self.before and last >= self.before.entry and not self.damage:
             self.fill_gaps()
@@ -106,6 +111,13 @@ class _Copier:
             self.copy_snapshot()
         if self.damage:
             raise self.damaged(self.damage[0].file, f"{self.damage[0].what}; everything before was copied")
+
+    def chain_from(self, first: int) -> Chain:
+        """The node's log without the segments that end before this entry."""
+        # Open segments have no numbers in their names, so the last closed one is always needed to place them.
+        used = [one for one in self.chain.used if one.last >= first] or self.chain.used[-1:]
+        covered = 0 if used else self.chain.covered
+        return replace(self.chain, covered=covered, used=used, older=())
 
     def damaged(self, file: str, what: str) -> Error:
         return Error(f"{self.shown} is damaged: {file}: {what}", advice="Use the directory of another node.")
@@ -148,6 +160,7 @@ class _Copier:
         """Copy the entries that the archive lacks before its last one, as far as the node has them."""
         runs = self.store.files.runs()
         gaps = [(one[-1].last + 1, other[0].first - 1) for one, other in pairwise(runs)]
+        # Before the archive's beginning, take only what --keep would not remove again, unless it lacks a snapshot.
         young = [one.first for one in self.chain.used if self.files.modified(one.file) > self.oldest + SLACK]
         begin = min(young, default=LAST) if self.store.files.bases(runs[0]) else self.chain.first
         for first, last in [(begin, runs[0][0].first - 1), *gaps]:
@@ -161,9 +174,7 @@ class _Copier:
             if first <= entry.index <= last and not self.damage:
                 found[entry.index] = entry
 
-        used = [one for one in self.chain.used if one.last >= first] or self.chain.used[-1:]
-        needed = replace(self.chain, covered=0 if used else self.chain.covered, used=used, older=())
-        reader = LogReader(self.files, needed, self.damage.append, take)
+        reader = LogReader(self.files, self.chain_from(first), self.damage.append, take)
         reader.read()
         following = self.store.files.times([one for one in self.store.files.segments() if one.first > last][:1])
         for segment in reader.segments:
@@ -182,15 +193,15 @@ class _Copier:
         else:
             self.checked = True
             self.check_cluster()
-            missing, is_one = entries(self.before.entry + 1, index - 1), self.before.entry + 2 == index
-            if any(one.index == index - 1 for one in self.snapshots):
+            first, last = self.before.entry + 1, index - 1
+            if any(one.index == last for one in self.snapshots):
                 what = "never reached this node, which received a snapshot instead: archive another node, too"
-            elif is_one:
+            elif first == last:
                 what = "was removed before it was copied: run it more often"
             else:
                 what = "were removed before they were copied: run it more often"
-            self.copied.gap = self.before.entry + 1
-            self.copied.lacks.append(f"{missing} {what}")
+            self.copied.gap = first
+            self.copied.lacks.append(f"{entries(first, last)} {what}")
         if terms := elections(self.files):
             self.store.write_term(max(terms), terms[max(terms)])
 
@@ -200,14 +211,14 @@ class _Copier:
         before = self.before
         if before and self.chain.first <= before.since <= before.entry:
             if (self.term, self.sum) != (before.term, before.sum) and not self.is_compared:
-                raise _Parted
+                raise _Diverged
         elif before:  # the node has removed what could be compared
             self.check_cluster()
 
     def check_behind(self, last: int) -> None:
         """Check a node with fewer entries than the archive."""
         if _agreement(*_entries(self.files, self.store)) < last:
-            raise _Parted
+            raise _Diverged
         self.copied.notes.append(f"{self.shown} ends with entry {last}, before the archive")
 
     def check_cluster(self) -> None:
@@ -215,6 +226,7 @@ class _Copier:
         assert self.before
         ours, theirs = _members(self.store.files), _members(self.files)
         is_older = (self.reader.term or self.snapshots[-1].term) < self.before.term
+        # The first node of every cluster has the same id, so prefer the members that have joined later.
         joined = [{one for one in members if one[0] not in FIRST_IDS} for members in (ours, theirs)]
         if all(joined):
             ours, theirs = joined
@@ -271,7 +283,8 @@ def _take_back(shown: str, files: Folder, store: Store, copied: ArchiveRun) -> b
         last, committed = log.last, log.committed
     if agreed == last:  # only the mark was wrong, which has no checksum in format 1
         return True
-    their_term, our_term = (next((log[at][0] for at in log if at > agreed), 0) for log in (theirs, ours))
+    their_term, our_term = _term_after(theirs, agreed), _term_after(ours, agreed)
+    # Within one cluster, only a leader of a later term replaces entries, and never committed ones.
     if agreed < committed or their_term == our_term:
         raise _other_cluster(shown, store)
     if their_term < our_term:
@@ -286,6 +299,11 @@ def _entries(files: Folder, store: Store) -> tuple[_Entries, _Entries]:
     """The entries of a node, and those with the same numbers in the archive."""
     theirs = read_directory(files).entries
     return theirs, read_directory(store.files.during(min(theirs, default=0), LAST)).entries
+
+
+def _term_after(log: _Entries, index: int) -> int:
+    """The term of the first entry after this one, or 0."""
+    return next((log[at][0] for at in log if at > index), 0)
 
 
 def _agreement(theirs: _Entries, ours: _Entries) -> int:

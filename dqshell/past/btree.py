@@ -25,6 +25,7 @@ INNER_INDEX, INNER_TABLE, LEAF_INDEX, LEAF_TABLE = 2, 5, 10, 13
 _INNER = (INNER_INDEX, INNER_TABLE)
 LEAVES = (LEAF_INDEX, LEAF_TABLE)
 _TYPES = (INNER_INDEX, INNER_TABLE, LEAF_INDEX, LEAF_TABLE)
+_HEADER = 100  # the bytes of the database's header, on page 1
 _MOST = 1 << 21  # pages in one chain; a damaged one may have no end
 
 
@@ -41,7 +42,7 @@ class Cell(NamedTuple):
 
 def type_of(page: bytes, number: int) -> int:
     """The type of a b-tree page. Other pages may look like one."""
-    return page[100 if number == 1 else 0]
+    return page[_HEADER if number == 1 else 0]
 
 
 def is_inner(page: bytes, number: int) -> bool:
@@ -50,7 +51,7 @@ def is_inner(page: bytes, number: int) -> bool:
 
 def children(page: bytes, number: int) -> list[int]:
     """The pages below this one. Raises ValueError."""
-    at = 100 if number == 1 else 0
+    at = _HEADER if number == 1 else 0
     if page[at] not in _INNER:
         return []
     return [unpack_from(">I", page, offset)[0] for offset in (*_offsets(page, at), at + 8)]
@@ -58,12 +59,12 @@ def children(page: bytes, number: int) -> list[int]:
 
 def child_with(page: bytes, number: int, rowid: int) -> int:
     """The page below this inner page of a table where this rowid belongs."""
-    at = 100 if number == 1 else 0
+    at = _HEADER if number == 1 else 0
     offsets = _offsets(page, at)
 
     def greatest(offset: int) -> int:
         value = varint(page, offset + 4)[0]
-        return value - (value >> 63 << 64)
+        return value - (value >> 63 << 64)  # rowids are signed
 
     place = bisect_left(offsets, rowid, key=greatest)
     return int(unpack_from(">I", page, offsets[place] if place < len(offsets) else at + 8)[0])
@@ -71,20 +72,22 @@ def child_with(page: bytes, number: int, rowid: int) -> int:
 
 def cells(page: bytes, number: int) -> list[Cell]:
     """The rows on a page. Raises ValueError if it is not a page of a b-tree."""
-    at = 100 if number == 1 else 0
+    at = _HEADER if number == 1 else 0
     kind = page[at]
     if kind == INNER_TABLE:
         return []
     if kind not in _TYPES:
         raise ValueError(f"page {number} does not belong to a table")
     in_table = kind == LEAF_TABLE
-    skipped = 4 if kind == INNER_INDEX else 0
+    skipped = 4 if kind == INNER_INDEX else 0  # the number of the child
     size = len(page)
+    # The limits for the part of a record that stays on its page; the file format calls them X and M.
     most = size - 35 if in_table else (size - 12) * 64 // 255 - 23
     least = (size - 12) * 32 // 255 - 23
     found = []
     for offset in _offsets(page, at):
         begin = offset + skipped
+        # This runs for each row, so integers of one byte are read without a call of `varint`.
         length, here = page[begin], begin + 1
         if length > 127:
             length, here = varint(page, begin)
@@ -99,6 +102,7 @@ def cells(page: bytes, number: int) -> list[Cell]:
                 here += 1
         overflow = 0
         if length > most:
+            # So much stays here that the last overflow page is full, unless that is more than `most`.
             length = least + (length - least) % (size - 4)
             here += length if length <= most else least
             overflow = unpack_from(">I", page, here)[0]
@@ -120,12 +124,13 @@ def leaf(cells: list[Cell], size: int) -> tuple[bytes, int]:
     offsets: list[int] = []
     end = size
     for cell in cells:
-        begin = end - max(len(cell.data), 4)
+        begin = end - max(len(cell.data), 4)  # SQLite gives no cell less room
         if begin < 8 + 2 * len(offsets) + 2:
             break
         offsets.append(begin)
         end = begin
     count = len(offsets)
+    # The header has 0 for an offset of 65536.
     head = pack(f">BxxHHx{count}H", kind, count, end % 65536, *offsets)
     body = b"".join([cell.data.ljust(4, b"\0") for cell in reversed(cells[:count])])
     return head.ljust(end, b"\0") + body, count
@@ -159,7 +164,7 @@ def next_page(page: bytes | None) -> int:
 
 
 def free_pages(read: Read) -> Iterator[int]:
-    """The pages on the free list."""
+    """The pages on the free list: a chain of trunk pages, each of which lists more free pages."""
     first = read(1)
     number = int.from_bytes(first[FREE_LIST : FREE_LIST + 4], "big") if first else 0
     for _ in range(_MOST):

@@ -91,28 +91,57 @@ class RowChanges:
         def after(number: int) -> bytes | None:
             return written.get(number) or before(number)
 
-        old = new = self.schema
-        is_first = False
-        if ROOT in written and version(written[ROOT]) != version(before(ROOT)):
-            new = self.read_schema(after)
-            is_first = before(ROOT) is None and not self.is_complete
-            if is_first:  # it is not new, only unknown so far
-                old = new
-                self.trees.add(new.roots, before)
-        found = _Found(old, new, written)
-        found.has_strangers = is_first
-        roots = found.exchanged()
-        whole = [number for number in self.trees.pages() if self.trees.root_of(number) in roots] if roots else []
-        owners = {number: self.trees.root_of(number) for number in [*written, *whole]}
-        left = self.trees.change(written, old.roots, new.roots, before)
-        for number, root in {**owners, **left}.items():
+        found = self._begin(written, after)
+        self._collect_rows(found, written, after)
+        old, new = found.old, found.new
+        changes = list(_changed_definitions(old, new, found.renamed))
+        if old is not new and not old.is_whole:  # what seems new may only have been unknown
+            changes = [one for one in changes if one.before]
+            found.unknown.update(found.after.keys() - found.before.keys())
+            found.has_unknown_table = True
+            self.trees.add(new.roots - old.roots, after)
+        for name in dict.fromkeys([*found.before, *found.after, *found.unknown]):
+            changes += self._changes_of(name, found, before, after)
+        if found.has_unknown_table:
+            changes.append(Change("", UNKNOWN, None, None, None))
+        # This comes last, because `before` reads these pages.
+        for number, page in written.items():
+            self.pages.write(number, page)
+        self.schema = new
+        return changes
+
+    def _begin(self, written: Mapping[int, bytes], after: Read) -> _TouchedRows:
+        """An empty collection for the rows of a transaction, with the schemas before and after it."""
+        before = self.pages.read
+        # SQLite counts the version in the first page up whenever the schema changes.
+        if ROOT not in written or version(written[ROOT]) == version(before(ROOT)):
+            return _TouchedRows(self.schema, self.schema, written)
+        new = self.read_schema(after)
+        if self.is_complete or before(ROOT) is not None:
+            return _TouchedRows(self.schema, new, written)
+        # The first page appears in the log for the first time. The schema is not new, only unknown so far.
+        self.trees.add(new.roots, before)
+        found = _TouchedRows(new, new, written)
+        found.has_unknown_table = True
+        return found
+
+    def _collect_rows(self, found: _TouchedRows, written: Mapping[int, bytes], after: Read) -> None:
+        """Add the rows of all pages that a transaction concerns to `found`. Moves `trees` to the state after it."""
+        before = self.pages.read
+        reassigned = self._pages_under(found.exchanged())
+        old_roots = {number: self.trees.root_of(number) for number in [*written, *reassigned]}
+        removed = self.trees.change(written, found.old.roots, found.new.roots, before)
+
+        for number, root in {**old_roots, **removed}.items():
             found.add_before(root, before(number), number)
-        for number in set(whole).difference(written):
+
+        for number in set(reassigned).difference(written):
             if page := before(number):
                 found.add_after(self.trees.root_of(number), page, number)
             else:
-                found.has_strangers = True
-        loose = {}
+                found.has_unknown_table = True
+
+        loose = {}  # in no tree: overflow pages, and free ones
         first = before(ROOT)
         size = page_count(first) if first else 1 << 32  # a page behind the end is new
         for number, page in written.items():
@@ -120,25 +149,17 @@ class RowChanges:
             found.add_after(root, page, number)
             if not root:
                 loose[number] = page
-            elif not (self.is_complete or owners[number] or self.pages.knows(number) or number > size):
+            elif not (self.is_complete or old_roots[number] or self.pages.knows(number) or number > size):
                 found.add_before(root, None, number)  # new in this table, or unknown so far
         if loose:
             self.holders.wrote(loose)
-            self._find_continued(found, loose, {*written, *whole}, after)
-        changes = list(_changed_definitions(old, new, found.renamed))
-        if old is not new and not old.is_whole:  # what seems new may only have been unknown
-            changes = [one for one in changes if one.before]
-            found.unknown.update(found.after.keys() - found.before.keys())
-            found.has_strangers = True
-            self.trees.add(new.roots - old.roots, after)
-        for name in dict.fromkeys([*found.before, *found.after, *found.unknown]):
-            changes += self._changes_of(name, found, before, after)
-        if found.has_strangers:
-            changes.append(Change("", UNKNOWN, None, None, None))
-        for number, page in written.items():
-            self.pages.write(number, page)
-        self.schema = new
-        return changes
+            self._find_continued(found, loose, {*written, *reassigned}, after)
+
+    def _pages_under(self, roots: set[int]) -> list[int]:
+        """All pages of the trees with these roots."""
+        if not roots:  # the usual case, in which the whole database need not be searched
+            return []
+        return [number for number in self.trees.pages() if self.trees.root_of(number) in roots]
 
     def compare(
         self, table: Definition, old: Iterable[int], new: Iterable[int], written: Mapping[int, bytes]
@@ -149,7 +170,7 @@ class RowChanges:
         def after(number: int) -> bytes | None:
             return written.get(number) or before(number)
 
-        found = _Found(self.schema, self.schema, written)
+        found = _TouchedRows(self.schema, self.schema, written)
         for number in old:
             found.add_before(table.root, before(number), number)
         for number in new:
@@ -159,29 +180,28 @@ class RowChanges:
                 found.continued.add((table.name, key))
         return self._changes_of(table.name, found, before, after)
 
-    def _find_continued(self, found: _Found, loose: Mapping[int, bytes], seen: Container[int], after: Read) -> None:
+    def _find_continued(
+        self, found: _TouchedRows, loose: Mapping[int, bytes], seen: Container[int], after: Read
+    ) -> None:
         """Find the rows of which only overflow pages were written.
 
         `loose`: the written pages that are in no tree. `seen`: the pages that `found` has already. Only any other has
         the same content and the same owner as before.
         """
-        rest = set(loose)
-        for name, side in found.after.items():
-            for key, cell in side.cells.items():
-                if rest and cell.overflow and (pages := rest.intersection(chain(cell, after))):
-                    found.continued.add((name, key))
-                    rest -= pages
+        # Most belong to rows on the written leaves, or are free. Only for the rest do we search the whole database.
+        rest = found.note_continued(loose, after)
         if rest:
             rest.difference_update(free_pages(after))
             first = after(ROOT)
             rest = {number for number in rest if not first or number <= page_count(first)}
+        # A leaf that is in no known tree belongs to a table whose inner pages are unknown.
         if not self.is_complete and any(type_of(loose[number], number) in LEAVES for number in rest):
-            found.has_strangers = True
+            found.has_unknown_table = True
         while rest:
             leaf = self.holders.find(rest.pop(), after, self.pages.last)
             page = after(leaf) if leaf else None
             if leaf is None or page is None:
-                found.has_strangers = True
+                found.has_unknown_table = True
                 continue
             root = self.trees.root_of(leaf)
             if leaf not in seen:
@@ -192,16 +212,16 @@ class RowChanges:
                     rest -= pages
                     found.continued.add((name, _identity(cell)))
 
-    def _changes_of(self, name: str, found: _Found, before: Read, after: Read) -> list[Change]:
+    def _changes_of(self, name: str, found: _TouchedRows, before: Read, after: Read) -> list[Change]:
         try:
             return list(self._compare(name, found, before, after))
         except Unreadable as error:
             return [Change(name, UNREADABLE, None, None, None, why=f"{error.message}. {error.advice}".strip())]
 
-    def _compare(self, name: str, found: _Found, before: Read, after: Read) -> Iterator[Change]:
+    def _compare(self, name: str, found: _TouchedRows, before: Read, after: Read) -> Iterator[Change]:
         """The changed rows of a table."""
         old, new = found.before.get(name), found.after.get(name)
-        same = set()
+        same = set()  # rows with the same bytes need not be decoded, unless they continue on a written page
         if old and new and (old.definition.root == new.definition.root or old.definition.sql == new.definition.sql):
             same = {key for key, cell in old.cells.items() if key in new.cells and new.cells[key].data == cell.data}
             same -= {key for one, key in found.continued if one == name}
@@ -210,15 +230,18 @@ class RowChanges:
         has_all_before = has_all_before and name not in found.unknown
         for identity in _sorted({**was, **now}):
             look()
-            (key, row, rowid), (later_key, later, later_rowid) = was.get(identity, _ABSENT), now.get(identity, _ABSENT)
+            key, row, rowid = was.get(identity, _ABSENT)
+            later_key, later, later_rowid = now.get(identity, _ABSENT)
             if row and later and not changed_columns(row, later):
                 continue
-            if (row is None and not has_all_before) or (later is None and not has_all_after):
-                change = UNKNOWN
-            else:
-                change = INSERT if row is None else DELETE if later is None else UPDATE
+            # A row that is missing on one side may be on a page of that side which is unknown.
             if row is None:
                 key = later_key
+                change = INSERT if has_all_before else UNKNOWN
+            elif later is None:
+                change = DELETE if has_all_after else UNKNOWN
+            else:
+                change = UPDATE
             yield Change(name, change, key, row, later, rowid if later_rowid is None else later_rowid)
         if not (has_all_before and has_all_after):
             yield Change(name, UNKNOWN, None, None, None)
@@ -255,33 +278,34 @@ class _Side:
     cells: dict[int | bytes, Cell] = field(default_factory=dict)
 
 
-class _Found:
+class _TouchedRows:
     """The rows on the pages of a transaction, by table. A renamed table has its new name.
 
-    continued      rows that continue on an overflow page which was written
-    unknown        tables with pages whose content before is unknown
-    has_strangers  a page belongs to an unknown table
+    old, new           the schemas before and after it
+    continued          rows that continue on an overflow page which was written
+    unknown            tables with pages whose content before is unknown
+    has_unknown_table  a page belongs to an unknown table
     """
 
     def __init__(self, old: Schema, new: Schema, written: Container[int]) -> None:
-        self._old = old
-        self._new = new
+        self.old = old
+        self.new = new
         self.renamed = old.renamed(new, written) if old is not new else {}
         self.before: dict[str, _Side] = {}
         self.after: dict[str, _Side] = {}
         self.continued: set[tuple[str, int | bytes]] = set()
         self.unknown: set[str] = set()
-        self.has_strangers = False
+        self.has_unknown_table = False
 
     def exchanged(self) -> set[int]:
         """The roots that belong to another table than before. All their rows count, whether written or not."""
-        if self._old is self._new:
+        if self.old is self.new:
             return set()
-        pairs = [(one, self._new.by_root.get(one.root)) for one in self._old.all.values() if one.has_rows]
+        pairs = [(one, self.new.by_root.get(one.root)) for one in self.old.all.values() if one.has_rows]
         return {was.root for was, now in pairs if now and now.name != self.renamed.get(was.name, was.name)}
 
     def add_before(self, root: int, page: bytes | None, number: int) -> None:
-        definition = self._old.by_root.get(root)
+        definition = self.old.by_root.get(root)
         if definition is None or not definition.has_rows:
             return
         name = self.renamed.get(definition.name, definition.name)
@@ -292,11 +316,21 @@ class _Found:
 
     def add_after(self, root: int, page: bytes, number: int) -> str:
         """Returns the name of the table, or "" if it is none."""
-        definition = self._new.by_root.get(root)
+        definition = self.new.by_root.get(root)
         if definition is None or not definition.has_rows:
             return ""
         _add(self.after, definition.name, definition, page, number)
         return definition.name
+
+    def note_continued(self, overflow: Iterable[int], after: Read) -> set[int]:
+        """Note which of the rows continue on these pages. Returns the pages that belong to none of them."""
+        rest = set(overflow)
+        for name, side in self.after.items():
+            for key, cell in side.cells.items():
+                if rest and cell.overflow and (pages := rest.intersection(chain(cell, after))):
+                    self.continued.add((name, key))
+                    rest -= pages
+        return rest
 
 
 def _add(sides: dict[str, _Side], name: str, definition: Definition, page: bytes, number: int) -> None:

@@ -34,7 +34,7 @@ class EntryClock:
         self._log = log
         self._elections = elections(log.files)
         self._begin = min([*self._elections.values(), *log.times], default=0.0)  # roughly that of the first segment
-        if len(log.times) > 1 and log.has_times:
+        if len(log.times) > 1 and log.has_times:  # take the first segment to have lasted as long as the second
             self._begin = 2 * log.times[0] - log.times[1]
         self._columns: dict[_Column | None, float] = {}  # the last value of each clock; infinite if it is none
         self._last = 0.0  # a time before which no further entry was written
@@ -51,6 +51,7 @@ class EntryClock:
             found.update(self._new_times(change, begin or self._begin, end))
         if event.elected and event.term in self._elections:
             found = {None: self._elections[event.term]}
+        # The end of the previous segment is a known time, too.
         if self._last < (begin or 0.0):
             self._last, self._at, self._source = begin or 0.0, self._log.ends[segment - 1], None
         found = {column: time for column, time in found.items() if time >= self._last - _SLACK}
@@ -60,7 +61,7 @@ class EntryClock:
             self._last, self._at = min(max(time, self._last), end), event.index
         elif segment and self._at <= self._log.ends[segment - 1] and isinstance(self._log.files, PackedFolder):
             return end  # at most one interval late, however long the node was idle before
-        elif self._last:
+        elif self._last:  # spread the entries evenly between the last known time and the end of their segment
             part = (event.index - self._at) / max(self._log.ends[segment] - self._at, 1)
             return self._last + (end - self._last) * part
         return self._last or end

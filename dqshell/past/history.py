@@ -26,7 +26,7 @@ ELECTION, MEMBERS = "election", "members"
 
 _PAGES_PER_ENTRY = 20  # to look at this many pages of a table takes as long as to decode an entry
 _NODE_KEEPS = 10_000  # entries, at most
-_HELD = 32  # steps
+_HELD = 32  # steps that wait for the next exact time, at most
 _VAGUE = 600.0  # seconds between two known times
 
 
@@ -94,29 +94,34 @@ class _Reader:
         self.index = 0
 
     def steps(self, first: int) -> Iterator[HistoryEntry]:
-        """Raises DamagedSegment."""
+        """Yield the steps from this entry on. Raises DamagedSegment."""
         self.index = first
-        events = self._log.events
-        begin = bisect_left(events, first, key=lambda event: event.index)
-        members = next((one.members for one in reversed(events[:begin]) if one.members is not None), self._log.members)
         with closing(Moment(self._log, first - 1, self._database)) as moment:
             try:
-                for event in events[begin:]:
-                    if event.index > self._last:
-                        break
-                    look()
-                    self.index = event.index
-                    if event.elected or event.members is not None:
-                        steps = list(_of_cluster(event, members, self._clock))
-                        yield from steps if self._table is None else ()
-                        members = event.members if event.members is not None else members
-                    frames = event.frames
-                    is_wanted = frames and self._database in (None, frames.database)
-                    if frames and is_wanted and (step := self._step(moment, event, frames.database)):
-                        yield step
+                yield from self._steps_after(moment, first)
             finally:
                 while self._rows:
                     self._rows.popitem()[1].close()
+
+    def _steps_after(self, moment: Moment, first: int) -> Iterator[HistoryEntry]:
+        events = self._log.events
+        begin = bisect_left(events, first, key=lambda event: event.index)
+        members = next((one.members for one in reversed(events[:begin]) if one.members is not None), self._log.members)
+        for event in events[begin:]:
+            if event.index > self._last:
+                break
+            look()
+            self.index = event.index
+            if event.elected or event.members is not None:
+                steps = list(_of_cluster(event, members, self._clock))  # even if they are not shown: it sets the clock
+                if self._table is None:
+                    yield from steps
+                if event.members is not None:
+                    members = event.members
+            if event.frames and self._database in (None, event.frames.database):
+                step = self._step(moment, event, event.frames.database)
+                if step:
+                    yield step
 
     def _step(self, moment: Moment, event: LogEvent, name: str) -> HistoryEntry | None:
         try:
@@ -126,6 +131,7 @@ class _Reader:
         except (IndexError, ValueError, struct_error, Unreadable) as error:
             why = error.message if isinstance(error, Unreadable) else f"the database {name!r} is damaged"
             changes, tables = [Change("", UNREADABLE, None, None, None, why=why)], frozenset()
+            # Later entries may be readable again, so the pages must move on all the same.
             for number, page in moment.new_pages(event).items():
                 moment.of(name).write(number, page)
             self._unreadable.add(name)
@@ -146,15 +152,18 @@ class _Reader:
         if isinstance(rows, Follower):
             return rows
         is_known = moment.is_complete or index > moment.known_from
-        if rows is None or (is_known and not rows.is_complete):
+        if rows is None or (is_known and not rows.is_complete):  # from a snapshot on, all pages are known
             if rows:
                 rows.close()
-            if is_known or name in self._unreadable:
-                rows = RowChanges(moment.of(name), None if is_known else {})
+            if is_known:
+                rows = RowChanges(moment.of(name))
+            elif name in self._unreadable:
+                rows = RowChanges(moment.of(name), places={})
             else:
                 rows = rows_at(moment, name)
             self._rows[name] = rows
         if self._table is not None and is_known and index >= self._follow_from:
+            # A Follower skips most entries, but to follow a whole table, it first reads all of its pages.
             is_worth_it = self._key is not None or rows.pages.last < _PAGES_PER_ENTRY * (self._last - index)
             if is_worth_it:
                 self._rows[name] = Follower(moment, rows, self._table, self._key)
@@ -180,7 +189,8 @@ def cluster_history(log: Log) -> Iterator[HistoryEntry]:
     members = log.members
     for event in log.events:
         yield from _of_cluster(event, members, clock)
-        members = event.members if event.members is not None else members
+        if event.members is not None:
+            members = event.members
 
 
 def _of_cluster(event: LogEvent, members: Sequence[StoredMember] | None, clock: EntryClock) -> Iterator[HistoryEntry]:

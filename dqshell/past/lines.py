@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from itertools import groupby
@@ -13,6 +13,7 @@ from ..products import Product
 from ..render.values import blob_literal, cell_width, real_text, sanitize
 from ..sqltext.quoting import text_literal
 from ..system.interrupts import look
+from ..wording import listed
 from .changes import SCHEMA, UNKNOWN, UNREADABLE, Change, Fields, Key, changed_columns
 from .history import MEMBERS, HistoryEntry
 from .reach import shown_time
@@ -27,32 +28,52 @@ def masked(change: Change, product: Product) -> Change:
     """A change without the secrets of a product. It still shows which of them differ."""
     if change.change == SCHEMA:
         return change
-    rows = [change.before or {}, change.after or {}]
-    secret = {name for row in rows for name in row if product.is_secret(change.table, name, row)}
-    secret = {name for name in secret if any(row.get(name) not in (None, "", b"") for row in rows)}
+    before, after = change.before or {}, change.after or {}
+    secret = _secret_columns(change.table, [before, after], product)
     if not secret:
         return change
-    differ = changed_columns(*rows) if all(rows) else []
+    differing = changed_columns(before, after) if before and after else []
+    old_masks = dict.fromkeys(secret, _MASK)
+    new_masks = {name: _OTHER_MASK if name in differing else _MASK for name in secret}
+    key = change.key
+    if _reveals(key, [row.get(name) for row in (before, after) for name in secret]):
+        key = _MASK
+    return replace(change, key=key, before=_hidden(change.before, old_masks), after=_hidden(change.after, new_masks))
 
-    def hidden(row: Fields | None, changed: str) -> Fields | None:
-        masks = {name: changed if name in differ else _MASK for name in secret}
-        return row and {name: masks.get(name, value) if value is not None else None for name, value in row.items()}
 
-    values = [row[name] for row in rows for name in secret if isinstance(row.get(name), (str, bytes))]
-    parts = change.key if isinstance(change.key, tuple) else (change.key,)
-    key = _MASK if any(part in values for part in parts) else change.key
-    return replace(change, key=key, before=hidden(change.before, _MASK), after=hidden(change.after, _OTHER_MASK))
+def _secret_columns(table: str, rows: Sequence[Fields], product: Product) -> set[str]:
+    """The columns that hold a secret in one of these rows. An empty value is none."""
+    names = {name for row in rows for name in row if product.is_secret(table, name, row)}
+    return {name for name in names if any(row.get(name) not in (None, "", b"") for row in rows)}
+
+
+def _reveals(key: Key, secrets: Sequence[Key]) -> bool:
+    """Whether a key contains one of these values. A number does not count: it may be equal by chance."""
+    parts = key if isinstance(key, tuple) else (key,)
+    return any(isinstance(part, (str, bytes)) and part in secrets for part in parts)
+
+
+def _hidden(row: Fields | None, masks: Mapping[str, str]) -> Fields | None:
+    """A row with masks in place of these columns. NULL stays visible."""
+    if row is None:
+        return None
+    return {name: None if value is None else masks.get(name, value) for name, value in row.items()}
 
 
 def step_lines(step: HistoryEntry, with_database: bool, width: int | None) -> Iterator[str]:
     """A line for each changed row, with the entry and the time. With a `width`, it may continue on further lines."""
     time = shown_time(step.time)
+    longest = None
     if width is not None:  # a terminal is narrow
         time = time.removeprefix(strftime("%Y-%m-%d "))
+        longest = _LONGEST
     where = f"{step.database}." if with_database and step.database else ""
-    for first, *parts in _described(step.changes, where, None if width is None else _LONGEST):
+    for first, *parts in _described(step.changes, where, longest):
         parts.insert(0, f"{step.event.index}  ~{time}  {first}")
-        yield from [" ".join(parts)] if width is None else _wrapped(parts, width)
+        if width is None:
+            yield " ".join(parts)
+        else:
+            yield from _wrapped(parts, width)
 
 
 def lines_of(changes: Iterable[Change], where: str = "", longest: int | None = _LONGEST) -> list[str]:
@@ -64,11 +85,14 @@ def _wrapped(parts: Sequence[str], width: int) -> Iterator[str]:
     """Break a line between its parts, or within one that is too long for any line."""
     line = ""
     for part in parts:
-        if line and cell_width(f"{line} {part}") > width:
+        if not line:
+            line = part
+        elif cell_width(f"{line} {part}") > width:
             yield line
             line = _INDENT + part
         else:
-            line = f"{line} {part}" if line else part
+            line = f"{line} {part}"
+        # On a very narrow terminal, the indent would take back what the break has gained.
         while cell_width(line) > width > 2 * len(_INDENT):
             end = next(end for end in range(width, 0, -1) if cell_width(line[:end]) <= width)
             yield line[:end]
@@ -77,7 +101,7 @@ def _wrapped(parts: Sequence[str], width: int) -> Iterator[str]:
 
 
 def _described(changes: Iterable[Change], where: str, longest: int | None) -> Iterator[list[str]]:
-    """Yield the parts of a line for each changed row."""
+    """Yield the parts of a line for each changed row. A line may be broken between them."""
     for (change, table), some in groupby(changes, lambda one: (one.change, one.table)):
         subject = f"{change} {where}{table}" if table else f"{change} {where[:-1]}".strip()
         if change == UNKNOWN:
@@ -85,33 +109,44 @@ def _described(changes: Iterable[Change], where: str, longest: int | None) -> It
             continue
         for one in some:
             look()
-            if change == MEMBERS:
-                address = (one.after or one.before or {})["address"]
-                roles = [each["role"] if each else "no member" for each in (one.before, one.after)]
-                parts = [f"{change} {address!s}:", " -> ".join(map(str, roles))]
-            elif change == SCHEMA:
-                parts = [f"{change} {where}{one.key!s}:", *str(one.after["sql"] if one.after else "dropped").split()]
-            elif change == UNREADABLE:
-                parts = [f"{subject}:", *one.why.split()]
-            else:
-                parts = [
-                    f"{subject} {shown_value(one.key, longest)}:" if table else f"{change}:",
-                    *_values(one, longest),
-                ]
-            yield list(map(sanitize, parts))  # names, too
+            parts = _parts_of(one, subject, where, longest)
+            yield list(map(sanitize, parts))  # names can contain control characters, too
+
+
+def _parts_of(one: Change, subject: str, where: str, longest: int | None) -> list[str]:
+    if one.change == MEMBERS:
+        address = (one.after or one.before or {})["address"]
+        return [f"{MEMBERS} {address!s}:", f"{_role(one.before)} -> {_role(one.after)}"]
+    if one.change == SCHEMA:
+        definition = str(one.after["sql"]) if one.after else "dropped"
+        return [f"{SCHEMA} {where}{one.key!s}:", *definition.split()]
+    if one.change == UNREADABLE:
+        return [f"{subject}:", *one.why.split()]
+    if not one.table:  # an election
+        return [f"{one.change}:", *_values(one, longest)]
+    return [f"{subject} {shown_value(one.key, longest)}:", *_values(one, longest)]
+
+
+def _role(member: Fields | None) -> str:
+    return str(member["role"]) if member else "no member"
 
 
 def _values(change: Change, longest: int | None) -> list[str]:
+    """The changed columns of an update, or else all columns, with commas between them."""
     before, after = change.before or {}, change.after or {}
     parts = []
     if before and after:
         for name in changed_columns(before, after):
             old, new = _difference(before.get(name), after.get(name), longest)
-            is_short = len(old) + len(new) < _LONGEST
-            parts += [f"{name} {old} -> {new},"] if is_short else [f"{name} {old}", f"-> {new},"]
+            if len(old) + len(new) < _LONGEST:
+                parts.append(f"{name} {old} -> {new},")
+            else:  # the new value may go on the next line
+                parts += [f"{name} {old}", f"-> {new},"]
     else:
         parts = [f"{name} {_shown(value, longest)}," for name, value in (before or after).items()]
-    return [*parts[:-1], *(last[:-1] for last in parts[-1:])]
+    if parts:
+        parts[-1] = parts[-1].removesuffix(",")
+    return parts
 
 
 def _difference(old: Key, new: Key, longest: int | None) -> list[str]:
@@ -129,8 +164,7 @@ def _unknown(changes: list[Change], longest: int | None) -> str:
     keys = [shown_value(one.key, longest) for one in changes if one.key is not None]
     if not keys:
         return "rows may have been deleted"
-    some = ", ".join(keys[:_MOST_KEYS]) + f" and {len(keys) - _MOST_KEYS} more" * (len(keys) > _MOST_KEYS)
-    return f"perhaps {some}; others may have been deleted"
+    return f"perhaps {listed(keys, _MOST_KEYS)}; others may have been deleted"
 
 
 def _shown(value: Key, longest: int | None) -> str:
@@ -151,8 +185,12 @@ def shown_value(value: Key, longest: int | None = _LONGEST) -> str:
         text = sanitize(text_literal(value).replace("\n", "\\n"))
     elif isinstance(value, bytes):
         text = blob_literal(value if longest is None else value[:longest])
+    elif isinstance(value, float):
+        text = real_text(value)
+    elif value is None:
+        text = "NULL"
     else:
-        text = "NULL" if value is None else real_text(value) if isinstance(value, float) else str(value)
+        text = str(value)
     return _cut(text, longest)
 
 

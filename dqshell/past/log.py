@@ -87,6 +87,7 @@ class Log:
 
     last: int
     _watch: StaleWatch
+    _reader: LogReader
 
     def __init__(self, place: DataPlace, files: Folder, is_lazy: bool = False) -> None:
         self.place = place
@@ -96,7 +97,7 @@ class Log:
         chosen = chain(files, self.snapshots[-1].index if self.snapshots else 0)
         reader = self._read(chosen, is_lazy)
         self.stale = self._watch.stale()
-        if self.stale:
+        if self.stale:  # this shows only after their entries were taken, so begin again without them
             opened = [name for name in chosen.opened if all(name != one.file for one in self.stale)]
             reader = self._read(replace(chosen, opened=opened), is_lazy)
         if self.last < chosen.covered:  # the last entries are damaged, but the snapshot has their result
@@ -106,25 +107,34 @@ class Log:
         self.ends: list[int] = []
         self.times: list[float] = []
         for segment in reader.segments:
-            if segment.last >= segment.first:
-                marks = files.marks(segment.file) if isinstance(files, PackedFolder) else []
-                times = {mark.entry: mark.time for mark in marks if segment.first <= mark.entry < segment.last}
-                for end, time in [*times.items(), (segment.last, files.modified(segment.file))]:
-                    self.segments.append(segment.file)
-                    self.ends.append(end)
-                    self.times.append(time)
+            for end, time in self._known_times(segment):
+                self.segments.append(segment.file)
+                self.ends.append(end)
+                self.times.append(time)
         self.times = plausible(self.times)
         self.members = self._earlier_members()
         self.loss = reader.loss(self.last, 0) if reader.ended else None
+
+    def _known_times(self, segment: Segment) -> list[tuple[int, float]]:
+        """The entries of a segment whose times its file tells: the last one, and in an archive that of each run."""
+        if segment.last < segment.first:
+            return []
+        times = {}
+        if isinstance(self.files, PackedFolder):
+            marks = self.files.marks(segment.file)
+            times = {mark.entry: mark.time for mark in marks if segment.first <= mark.entry < segment.last}
+        return [*times.items(), (segment.last, self.files.modified(segment.file))]
 
     def _read(self, chosen: Chain, is_lazy: bool) -> LogReader:
         self.first, self.last, self.term = chosen.first, chosen.first - 1, 0
         self.events: list[LogEvent] = []
         self.damage: list[Finding] = []
         self._watch = StaleWatch(self.files, self.snapshots)
-        self._reader = (_OutlineReader if is_lazy else LogReader)(self.files, chosen, self.damage.append, self._take)
-        if isinstance(self._reader, _OutlineReader):
-            self._reader.take_effect = self._add
+        if is_lazy:
+            self._reader = outlines = _OutlineReader(self.files, chosen, self.damage.append, self._take)
+            outlines.take_effect = self._add
+        else:
+            self._reader = LogReader(self.files, chosen, self.damage.append, self._take)
         self._reader.read()
         return self._reader
 
@@ -175,16 +185,20 @@ class Log:
     def left_out(self) -> list[str]:
         """A notice for each segment that is no part of the log, although it may have other transactions."""
         found = {one.file: one.what for one in (*self.stale, *self.damage) if one.kind in ("misplaced", "behind")}
-        for name in () if isinstance(self.files, PackedFolder) else self.files.names():
-            if not is_read_by_nodes(name) and (segment := segment_in(name)) and segment.last > self.last:
-                found[name] = "no node reads it under this name"
+        if not isinstance(self.files, PackedFolder):
+            for name in self.files.names():
+                segment = segment_in(name)
+                if segment and segment.last > self.last and not is_read_by_nodes(name):
+                    found[name] = "no node reads it under this name"
         return [f"{name} is left out: {why}" for name, why in found.items()]
 
     @property
     def certain_from(self) -> int:
         """The first entry whose old values are all known."""
+        if self.first == 1:
+            return 1
         bases = [one.index for one in self.snapshots if one.index >= self.first - 1]
-        return 1 if self.first == 1 else min(bases, default=self.last) + 1
+        return min(bases, default=self.last) + 1
 
     @property
     def follows_damage(self) -> bool:
@@ -207,7 +221,9 @@ class Log:
     def bounds(self, index: int) -> tuple[float | None, float]:
         """The times before and after which an entry was written."""
         at = self.segment_of(index)
-        return (self.times[at - 1] if at and self.has_times else None), self.times[at]
+        if at == 0 or not self.has_times:
+            return None, self.times[at]
+        return self.times[at - 1], self.times[at]
 
     @cached_property
     def has_times(self) -> bool:
@@ -222,7 +238,7 @@ class Log:
         entries before that.
         """
         members = next((one.members for one in reversed(self.events) if one.members), self.members) or ()
-        if sum(member.role == VOTER for member in members) == 1:
+        if sum(member.role == VOTER for member in members) == 1:  # it is a majority by itself
             return self.last
         last: dict[str, int] = {}
         found = max([one.index for one in self.snapshots], default=0)
@@ -257,7 +273,9 @@ def open_log(place: DataPlace, is_lazy: bool = False) -> Iterator[Log]:
 
 def open_newest(places: Sequence[DataPlace], is_lazy: bool = False) -> AbstractContextManager[Log]:
     """The same for the directory with the newest log."""
-    return open_log(max(places, key=_last_entry) if len(places) > 1 else places[0], is_lazy)
+    if len(places) == 1:  # to compare, each log must be read once more
+        return open_log(places[0], is_lazy)
+    return open_log(max(places, key=_last_entry), is_lazy)
 
 
 def open_rest(log: Log, first: int | None = None) -> AbstractContextManager[Log]:

@@ -9,6 +9,7 @@ from ..datadir.packed import LAST, PackedFolder
 from ..storage.chain import chain
 from ..storage.files import Folder
 from ..storage.names import complete_snapshots, open_segments
+from ..wording import plural
 
 _OPEN = 3  # open segments, of which some are only allocated
 _UNITS = (86400, "day"), (3600, "hour"), (60, "minute"), (1, "second")
@@ -40,17 +41,33 @@ def reach_of(files: Folder) -> Reach | None:
         names = files.names()
         snapshots = complete_snapshots(names)
         log = chain(files, snapshots[-1].index if snapshots else 0)
-        bases = [one for one in snapshots if one.index >= log.first - 1] if log.first > 1 else []
-        written = [one.file for one in log.used] + open_segments(names) or [one.file for one in bases]
-        if not written or log.cut_off or (log.first > 1 and not bases):
+        bases = []  # the snapshots that the log continues; a log that has entry 1 needs none
+        if log.first > 1:
+            bases = [one for one in snapshots if one.index >= log.first - 1]
+            if not bases:
+                return None
+        written = [one.file for one in log.used] + open_segments(names)
+        if not written:
+            written = [one.file for one in bases]
+        if not written or log.cut_off:
             return None
-        marks = files.marks(written[0]) if isinstance(files, PackedFolder) else []
-        begun = marks[0].time if marks else files.modified(written[0])
-        since = files.modified(bases[0].file) if bases else begun
-        until = min(max(map(files.modified, [*written[-_OPEN - 1 :], *(one.file for one in bases[-1:])])), time())
+        begun = _first_time(files, written[0])
+        certain, since = 1, begun
+        if bases:
+            certain, since = bases[0].index + 1, files.modified(bases[0].file)
+        newest = [*written[-_OPEN - 1 :], *(one.file for one in bases[-1:])]
+        until = min(max(map(files.modified, newest)), time())
     except OSError:
         return None
-    return Reach(log.first, bases[0].index + 1 if bases else 1, min(begun, since, until), min(since, until), until)
+    # Whatever a clock has done, the three times must be in order.
+    return Reach(log.first, certain, min(begun, since, until), min(since, until), until)
+
+
+def _first_time(files: Folder, name: str) -> float:
+    """The earliest time that a file tells. That of an archive has one for each run that added to it."""
+    if isinstance(files, PackedFolder) and (marks := files.marks(name)):
+        return marks[0].time
+    return files.modified(name)
 
 
 def shown_time(when: float) -> str:
@@ -61,4 +78,4 @@ def duration(seconds: float) -> str:
     """A duration in words, rounded down."""
     size, unit = next((one for one in _UNITS if seconds >= 2 * one[0]), _UNITS[-1])
     count = int(max(seconds, 0) // size)
-    return f"{count} {unit}{'s' * (count != 1)}"
+    return f"{count} {plural(count, unit)}"

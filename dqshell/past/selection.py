@@ -105,40 +105,56 @@ class Selection:
 
     def _steps(self, log: Log) -> tuple[Iterator[HistoryEntry], HiddenEntries] | None:
         """The selected changes; None if an archive has earlier entries that may be among them."""
-        first, last = self._range(log)
+        first, last = self._first_entry(log), self._last_entry(log)
         left_out = HiddenEntries()
         if self.last is None:
             return self._between(log, first, last, left_out), left_out
+        return self._last_steps(log, first, last, self.last)
+
+    def _last_steps(
+        self, log: Log, first: int, last: int, wanted: int
+    ) -> tuple[Iterator[HistoryEntry], HiddenEntries] | None:
+        """The same for the last `wanted` transactions that have something to show.
+
+        Entries can only be read forwards. So we begin `wanted` transactions before the end, and if the filters leave
+        too few of these, again much earlier.
+        """
         goes_back = self.since is None and isinstance(log.files, PackedFolder) and log.files.has_before(log.first)
         if goes_back:  # the part before the snapshot is known only together with the earlier entries
             first = max(first, log.certain_from)
-        transactions = [
-            event.index
-            for event in log.events
-            if event.frames and first <= event.index <= last and self.database in (None, event.frames.database)
-        ]
-        if goes_back and len(transactions) < self.last:
+        transactions = self._transactions(log, first, last)
+        if goes_back and len(transactions) < wanted:
             return None
         # A transaction that writes only the first page may have no change to show, like the one after a large commit.
         only_first_page = {event.index for event in log.events if _writes_only_first_page(event.frames)}
-        shows_all = self._takes_all and only_first_page.isdisjoint(transactions[-self.last :])
-        count = self.last
+        shows_all = self._takes_all and only_first_page.isdisjoint(transactions[-wanted:])
+        count = wanted
         while True:
             begin = transactions[-count] if count < len(transactions) else first
             left_out = HiddenEntries()
             steps = self._between(log, begin, last, left_out)
-            if shows_all and count == self.last:
+            if shows_all and count == wanted:
+                # Then the output can begin at once, unless the first step shows that heartbeats will be left out.
                 begun = list(islice(steps, 1))
                 steps = chain(begun, steps)
-                if not (left_out.noise or (self.hides_noise and any(product_of(one.tables) for one in begun))):
-                    return steps, left_out  # begin at once
-            found = deque(steps, self.last)
-            if len(found) == self.last:
+                may_hide = self.hides_noise and any(product_of(one.tables) for one in begun)
+                if not left_out.noise and not may_hide:
+                    return steps, left_out
+            found = deque(steps, wanted)
+            if len(found) == wanted:
                 left_out.forget_before(found[0].event.index)
                 return iter(found), left_out
             if begin == first:
                 return None if goes_back else (iter(found), left_out)
             count *= _MORE
+
+    def _transactions(self, log: Log, first: int, last: int) -> list[int]:
+        """The entries in this range that write to the selected database."""
+        return [
+            event.index
+            for event in log.events
+            if event.frames and first <= event.index <= last and self.database in (None, event.frames.database)
+        ]
 
     @property
     def _takes_all(self) -> bool:
@@ -151,13 +167,17 @@ class Selection:
 
     def _span(self) -> tuple[float, float]:
         """The times between which to show entries."""
-        since, until = self.since, self.until
-        begin = -inf if since is None or since.isdecimal() else _read(since, now())[0]
-        return begin, inf if until is None or until.isdecimal() or _is_now(until) else _end(since, until)
+        begin, end = -inf, inf
+        if self.since is not None and not self.since.isdecimal():
+            begin = _read(self.since, now())[0]
+        if self.until is not None and not self.until.isdecimal() and not _is_now(self.until):
+            end = _end(self.since, self.until)
+        return begin, end
 
     def _between(self, log: Log, first: int, last: int, left_out: HiddenEntries) -> Iterator[HistoryEntry]:
         begin, end = self._span()
         for step in history(log, first, last, self.database, self.table, self.key):
+            # Only an exact time proves that all later entries, or all earlier ones, are outside the span.
             if step.is_exact and step.time > end:
                 break
             if step.is_exact and step.time < begin:
@@ -176,11 +196,7 @@ class Selection:
         if self.without:
             changes = [one for one in changes if fold(one.table) not in map(fold, self.without)]
         if self._seeks_rows or self.table is not None:
-            vague = [one for one in changes if one.change == UNKNOWN and one.key is None]
-            vague = [one for one in vague if self._seeks_rows or not one.table]
-            changes = [one for one in changes if one not in vague and self._is_sought(one)]
-            if vague and not (self.key is not None and changes):
-                left_out.unknown.append(index)
+            changes = self._sought(changes, index, left_out)
         if self.hides_noise and (product := product_of(step.tables)):
             shown = [one for one in changes if not _is_noise(product, one)]
             if len(shown) < len(changes):
@@ -188,6 +204,17 @@ class Selection:
                 left_out.product = product.title
             return shown
         return changes
+
+    def _sought(self, changes: Sequence[Change], index: int, left_out: HiddenEntries) -> list[Change]:
+        """The changes of an entry that match the search. Notes the entry if rows that the log lacks may match."""
+        vague = [one for one in changes if one.change == UNKNOWN and one.key is None]
+        if not self._seeks_rows:  # for a whole table, "rows may have been deleted" is a result
+            vague = [one for one in vague if not one.table]
+        found = [one for one in changes if one not in vague and self._is_sought(one)]
+        has_the_row = self.key is not None and bool(found)
+        if vague and not has_the_row:
+            left_out.unknown.append(index)
+        return found
 
     def _is_sought(self, change: Change) -> bool:
         if change.change == UNREADABLE:
@@ -198,25 +225,28 @@ class Selection:
             return False
         return self.grep is None or _contains(change, self.grep.casefold())
 
-    def _range(self, log: Log) -> tuple[int, int]:
-        """The first and the last entry to show."""
-        first, last = log.first, log.last
-        if self.since is not None:
-            if self.since.isdecimal():
-                first = int(self.since)
-                is_before_gap = isinstance(log.files, PackedFolder) and log.files.has_before(first + 1)
-                first = log.check(max(first, log.first) if is_before_gap else first)
-            else:
-                begin = _read(self.since, now())[0]
-                first = next((end for end, at in zip(log.ends, log.times, strict=True) if at >= begin), log.last + 1)
-                first = max([log.first, *(one + 1 for one in log.ends if one < first)])
-        if self.until is not None and not _is_now(self.until):
-            if self.until.isdecimal():
-                last = log.check(int(self.until))
-            else:
-                end = _end(self.since, self.until)
-                last = max([index for index in log.ends if (log.bounds(index)[0] or 0.0) <= end], default=log.first - 1)
-        return first, last
+    def _first_entry(self, log: Log) -> int:
+        if self.since is None:
+            return log.first
+        if self.since.isdecimal():
+            first = int(self.since)
+            # If an archive has that entry before a gap, the list begins after the gap.
+            if isinstance(log.files, PackedFolder) and log.files.has_before(first + 1):
+                first = max(first, log.first)
+            return log.check(first)
+        # Only the last entry of a segment has a known time. So take all of the first segment that ends late enough.
+        begin = _read(self.since, now())[0]
+        end = next((end for end, at in zip(log.ends, log.times, strict=True) if at >= begin), log.last + 1)
+        return max([log.first, *(one + 1 for one in log.ends if one < end)])
+
+    def _last_entry(self, log: Log) -> int:
+        if self.until is None or _is_now(self.until):
+            return log.last
+        if self.until.isdecimal():
+            return log.check(int(self.until))
+        # Likewise, take all of the last segment that may have begun early enough.
+        end = _end(self.since, self.until)
+        return max([index for index in log.ends if (log.bounds(index)[0] or 0.0) <= end], default=log.first - 1)
 
 
 def _writes_only_first_page(frames: Frames | None) -> bool:
@@ -249,9 +279,9 @@ def _is_noise(product: products.Product, change: Change) -> bool:
     if change.change not in (INSERT, UPDATE, DELETE):
         return False
     before, after = change.before, change.after
-    return product.is_noise(
-        change.table, changed_columns(before, after) if before and after else [*(before or after or ())]
-    )
+    if before and after:
+        return product.is_noise(change.table, changed_columns(before, after))
+    return product.is_noise(change.table, list(before or after or ()))
 
 
 def _contains(change: Change, text: str) -> bool:
@@ -271,20 +301,35 @@ def during(
     entries."""
     found = []
     for place in places:
-        files = place.files
-        if isinstance(files, PackedFolder):
-            first, last = 0, LAST
-            if since is not None and _is_now(since):
-                first = LAST
-            elif since is not None:
-                first = int(since) - 1 if since.isdecimal() else files.entry_before(_read(since, now())[0])
-            if until is not None and not _is_now(until):
-                last = int(until) if until.isdecimal() else files.entry_after(_end(since, until))
-            if count is not None:
-                first = max(min(last, files.runs()[-1][-1].last) - count, 0)
-            place = DataPlace(place.path, place.shown, files.during(first, last))
+        if isinstance(place.files, PackedFolder):
+            first, last = _archived_range(place.files, since, until, count)
+            place = DataPlace(place.path, place.shown, place.files.during(first, last))
         found.append(place)
     return found
+
+
+def _archived_range(archive: PackedFolder, since: str | None, until: str | None, count: int | None) -> tuple[int, int]:
+    """The first and the last entry to read. The first one precedes those to show: it has their old values."""
+    if since is None:
+        first = 0
+    elif _is_now(since):
+        first = LAST
+    elif since.isdecimal():
+        first = int(since) - 1
+    else:
+        first = archive.entry_before(_read(since, now())[0])
+
+    if until is None or _is_now(until):
+        last = LAST
+    elif until.isdecimal():
+        last = int(until)
+    else:
+        last = archive.entry_after(_end(since, until))
+
+    if count is not None:
+        newest = archive.runs()[-1][-1].last
+        first = max(min(last, newest) - count, 0)
+    return first, last
 
 
 def entry_of(log: Log, text: str) -> int:
@@ -292,6 +337,7 @@ def entry_of(log: Log, text: str) -> int:
     if text.isdecimal():
         return log.check(int(text))
     time = inf if _is_now(text) else _read(text, now())[0]
+    # The files tell which segments had ended by then. In the next one, the estimates for its entries decide.
     known = [end for end, at in zip(log.ends, log.times, strict=True) if at <= time]
     found = max(known, default=log.first - 1)
     steps = history(log, found + 1, min([end for end in log.ends if end > found], default=log.last))
@@ -317,17 +363,21 @@ def _read(text: str, now: float) -> tuple[float, float]:
 def _end(since: str | None, until: str) -> float:
     """The end of a span. From 02:10 to 02:20 is today, even if it is only 02:15."""
     end = _read(until, now())[1]
-    if since is not None and not since.isdecimal() and end < (begin := _read(since, now())[0]):
-        end = _read(until, begin + SECONDS["d"])[1] if ":" in until else end
+    if since is None or since.isdecimal():
+        return end
+    begin = _read(since, now())[0]
+    if end < begin and ":" in until:  # a time of day that is still to come was read as yesterday's
+        return _read(until, begin + SECONDS["d"])[1]
     return end
 
 
 def _is_typed(key: Key, text: str) -> bool:
     """Whether the text means this key: plain, or as `history` shows it."""
+    if isinstance(key, bytes):  # 1f, \x1f or x'1f'
+        return text.lower().lstrip("\\x").strip("'") == key.hex()
     if not isinstance(key, tuple):
-        if isinstance(key, bytes):
-            return text.lower().lstrip("\\x").strip("'") == key.hex()
-        return text in (str(key), "NULL" if key is None else text_literal(str(key)))
+        literal = "NULL" if key is None else text_literal(str(key))
+        return text in (str(key), literal)
     parts = [part.strip() for part in _PART.findall(text.removeprefix("(").removesuffix(")") + ",")]
     is_plain = text == ",".join([one.hex() if isinstance(one, bytes) else str(one) for one in key])
     return is_plain or (len(parts) == len(key) and all(map(_is_typed, key, parts)))

@@ -21,6 +21,7 @@ _CLOCK = re.compile(r"(?<!\d)(\d{1,2}):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?(?:\s*([a
 _OFFSET = re.compile(r"(?:utc|gmt)?([+-])(\d\d?):?(\d\d)?(?: [a-z]{3,5})?$")
 _LATE_YEAR = re.compile(r"(:\d\d(?: [ap]m)?) ([a-z]{3,5}|[+-]\d+) (\d{4})$")  # as `date` prints it
 _ZONE = re.compile(r"(?<![a-z])(z|utc|gmt|[a-z]+/[a-z_/]+|[a-z]{3,5})$")
+# The groups are the year, the month as a number or by its name, and the day.
 _DATES = (
     re.compile(r"(?P<y>\d{4})[-/.](?P<m>\d{1,2})[-/.](?P<d>\d{1,2})"),
     re.compile(r"(?P<d>\d{1,2})\.(?P<m>\d{1,2})\.(?P<y>\d{4})?"),
@@ -60,6 +61,7 @@ def read_time(text: str, now: float) -> tuple[float, float]:
 
 def _take_zone(words: str) -> tuple[tzinfo | None, str]:
     """The zone at the end of the text, and the rest of it."""
+    # A zone follows a time of day. Otherwise, the end of 2026-12-24 would be an offset.
     if (found := _OFFSET.search(words)) and ":" in words[: found.start()]:
         offset = timedelta(hours=int(found[2]), minutes=int(found[3] or 0))
         return timezone(-offset if found[1] == "-" else offset), words[: found.start()].strip()
@@ -72,42 +74,66 @@ def _take_zone(words: str) -> tuple[tzinfo | None, str]:
     from zoneinfo import ZoneInfo
 
     name = found[1]
-    for one in (name.upper(), "/".join("_".join(map(str.capitalize, part.split("_"))) for part in name.split("/"))):
+    # The text is in lower case by now, but zones are called CET or America/New_York.
+    capitalized = "/".join("_".join(map(str.capitalize, part.split("_"))) for part in name.split("/"))
+    for one in (name.upper(), capitalized):
         with suppress(Exception):  # there are several for names that do not exist
             return ZoneInfo(one), rest
-    if name.upper() in time.tzname:
-        return timezone(-timedelta(seconds=time.timezone if name.upper() == time.tzname[0] else time.altzone)), rest
+    if name.upper() in time.tzname:  # the local zone's abbreviation, such as CEST
+        seconds_west = time.timezone if name.upper() == time.tzname[0] else time.altzone
+        return timezone(-timedelta(seconds=seconds_west)), rest
     raise ValueError(f"unknown time zone {name!r}; write it like +02:00 or Europe/Berlin")
 
 
 def _read_date(words: str, today: date) -> date:
     """The day. Raises ValueError."""
-    if words in ("today", "yesterday"):
-        return today - timedelta(words == "yesterday")
+    if words == "today":
+        return today
+    if words == "yesterday":
+        return today - timedelta(1)
     first, _, rest = words.partition(" ")
-    if first.rstrip(",.")[:3] in _DAYS and first[:1].isalpha() and first.rstrip(",.").endswith((*_DAYS, "day")):
+    if _is_weekday(first.rstrip(",.")):
         if not rest:
             return today - timedelta((today.weekday() - _DAYS.index(first[:3])) % 7)
-        words = rest
+        words = rest  # beside a date, the weekday says nothing more
     if found := _SLASHED.fullmatch(words):
-        one, other, year = map(int, found.groups())
-        if one <= 12 and other <= 12 and one != other:
-            raise ValueError(
-                f"{words!r} may be two days; write {year}-{one:02}-{other:02} or {year}-{other:02}-{one:02}"
-            )
-        return date(year, *((other, one) if one > 12 else (one, other)))
+        return _slashed_date(found)
     for pattern in _DATES:
-        if found := pattern.fullmatch(words):
-            parts = found.groupdict()
-            name = str(parts.get("n") or "")[:3]
-            if name and name not in _MONTHS:
-                continue
-            month = _MONTHS.index(name) + 1 if name else int(parts["m"])
-            if parts["y"]:
-                return date(int(parts["y"]), month, int(parts["d"]))
-            day = date(today.year, month, int(parts["d"]))
-            return day if day <= today else date(today.year - 1, month, int(parts["d"]))
+        found = pattern.fullmatch(words)
+        if found and (day := _matched_date(found.groupdict(), today)):
+            return day
     raise ValueError(f"{words!r} is not a day; write it like 2026-12-24")
+
+
+def _is_weekday(word: str) -> bool:
+    """Whether this is a word like "mon" or "monday"."""
+    return word[:3] in _DAYS and word.endswith((*_DAYS, "day"))
+
+
+def _slashed_date(found: re.Match[str]) -> date:
+    """The day in 24/12/2026 or 12/24/2026. Raises ValueError if it can be read in both orders."""
+    one, other, year = map(int, found.groups())
+    if one > 12:
+        return date(year, other, one)
+    if other <= 12 and one != other:
+        raise ValueError(
+            f"{found[0]!r} may be two days; write {year}-{one:02}-{other:02} or {year}-{other:02}-{one:02}"
+        )
+    return date(year, one, other)
+
+
+def _matched_date(parts: dict[str, str], today: date) -> date | None:
+    """The day in the groups of one of _DATES; None if the word in it is not a month. Raises ValueError."""
+    if "n" not in parts:
+        month = int(parts["m"])
+    elif parts["n"][:3] in _MONTHS:
+        month = _MONTHS.index(parts["n"][:3]) + 1
+    else:
+        return None
+    if parts["y"]:
+        return date(int(parts["y"]), month, int(parts["d"]))
+    day = date(today.year, month, int(parts["d"]))
+    return day if day <= today else date(today.year - 1, month, int(parts["d"]))
 
 
 def _at(day: date, clock: re.Match[str] | None, zone: tzinfo | None) -> tuple[float, float]:
@@ -116,9 +142,12 @@ def _at(day: date, clock: re.Match[str] | None, zone: tzinfo | None) -> tuple[fl
         begin, end = (datetime(one.year, one.month, one.day, tzinfo=zone) for one in (day, day + timedelta(1)))
         return begin.timestamp(), end.timestamp() - begin.timestamp() - 0.001
     hour, minute, second = int(clock[1]), int(clock[2]), int(clock[3] or 0)
-    if clock[5]:
-        hour = hour % 12 + 12 * (clock[5] == "p")
+    fraction, half_of_day = clock[4], clock[5]
+    if half_of_day:
+        hour %= 12  # 12 am is midnight
+    if half_of_day == "p":
+        hour += 12
     begin = datetime(day.year, day.month, day.day, hour, minute, second, tzinfo=zone)
-    if clock[4]:
-        return begin.timestamp() + float(f"0.{clock[4]}"), 0.0
+    if fraction:
+        return begin.timestamp() + float(f"0.{fraction}"), 0.0
     return begin.timestamp(), 0.999 if clock[3] else 59.999

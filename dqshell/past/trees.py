@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Mapping
 
 from .btree import Read, cells, children, is_inner, next_page
 
-_MOST_KEPT = 300
+_MOST_KEPT = 300  # inner pages whose children are remembered
 _NONE: frozenset[int] = frozenset()
 
 
@@ -66,45 +66,69 @@ class Trees:
     def change(
         self, written: Mapping[int, bytes], old_roots: Collection[int], new_roots: Collection[int], before: Read
     ) -> dict[int, int]:
-        """A transaction has written these pages. Returns the pages that it has removed from their trees, with the roots
-        of these.
+        """Update the trees for a transaction that has written these pages. Returns the pages that it has removed from
+        their trees, each with its former root.
 
         `before` reads the earlier content of a page.
         """
         inner = {number: set(children(page, number)) for number, page in written.items() if is_inner(page, number)}
-        were = {}
+        were_inner = self._earlier_children(written, before)
+        if not inner and not were_inner and old_roots == new_roots:
+            return {}  # leaves and overflow pages do not change the shape of a tree
+        self._remember_children(written, inner)
+        reached = self._reach(written, inner, new_roots, set(new_roots) - set(old_roots))
+
+        # The pages that have a new place, with the page above each.
+        placed = {root: root for root in new_roots if root in reached}
+        for number in reached & inner.keys():
+            placed.update(dict.fromkeys(inner[number] - were_inner.get(number, _NONE), number))
+
+        # The pages that have lost their place. Those that only moved to another parent are among the placed ones.
+        detached = [root for root in old_roots if root not in new_roots]
+        for number, below in were_inner.items():
+            if number in reached and number in inner:
+                detached += below - inner[number]
+            else:  # it was freed, or has become a leaf
+                detached += below
+        removed = self._with_descendants(detached, {*placed, *new_roots}, before)
+
+        # Only now may the trees change: the steps above read the old ones.
+        for number in removed:
+            self._set(number, 0)
+        for number, above in placed.items():
+            self._set(number, above)
+        return removed
+
+    def _earlier_children(self, written: Iterable[int], before: Read) -> dict[int, set[int]]:
+        """The children that each of these pages had, if it was an inner page of a tree."""
+        found = {}
         for number in written:
             page = before(number) if self.above(number) else None
             if page is not None and is_inner(page, number):
-                were[number] = self._below.get(number) or set(children(page, number))
-        if not inner and not were and old_roots == new_roots:
-            return {}
+                found[number] = self._below.get(number) or set(children(page, number))
+        return found
+
+    def _remember_children(self, written: Iterable[int], inner: Mapping[int, set[int]]) -> None:
+        """Keep the children of the written inner pages, so that the next transaction need not decode them again."""
         if len(self._below) > _MOST_KEPT:
             self._below.clear()
         for number in written:
             self._below.pop(number, None)
         self._below.update(inner)
-        reached = self._reach(written, inner, new_roots, set(new_roots) - set(old_roots))
-        placed = {root: root for root in new_roots if root in reached}
-        waiting = [root for root in old_roots if root not in new_roots]
-        for number in reached & inner.keys():
-            placed.update(dict.fromkeys(inner[number] - were.get(number, _NONE), number))
-        for number, below in were.items():
-            waiting += below - inner[number] if number in reached and number in inner else below
-        left: dict[int, int] = {}
+
+    def _with_descendants(self, tops: Iterable[int], staying: Collection[int], before: Read) -> dict[int, int]:
+        """These pages and all that were below them, each with its root. Leaves out the subtrees that are `staying`."""
+        found: dict[int, int] = {}
+        waiting = list(tops)
         while waiting:
             number = waiting.pop()
-            if number in placed or number in new_roots or number in left:
+            if number in staying or number in found:
                 continue
-            left[number] = self.root_of(number)
+            found[number] = self.root_of(number)
             page = before(number)
             if page is not None and is_inner(page, number):
                 waiting += children(page, number)
-        for number in left:
-            self._set(number, 0)
-        for number, above in placed.items():
-            self._set(number, above)
-        return left
+        return found
 
     def _reach(
         self,
@@ -118,6 +142,7 @@ class Trees:
         SQLite also writes pages that it has just freed, and they still look like pages of a tree. So we begin at the
         roots, and go only where something was written. `new`: roots that were none before.
         """
+        # Go up from each written page in the old trees, and note the way.
         below: dict[int, set[int]] = {}
         reached = new | {root for root in roots if not self.above(root)}
         for number in written:
@@ -128,6 +153,8 @@ class Trees:
                 below.setdefault(above, set()).add(number)
                 number = above
         reached &= set(roots)
+
+        # Go down again: through a written page by its new content, through any other by the noted way.
         waiting = list(reached)
         touched = written.keys() | below.keys()
         while waiting:
@@ -163,6 +190,7 @@ class Holders:
         if self._before is None:
             free = (one for one in range(2, last + 1) if not self._trees.above(one))
             self._before = {next_page(read(one)): one for one in free}
+        # Go back to the first page of the chain. A noted link may be outdated, so each one is checked.
         while before := self._before.get(number):
             if next_page(read(before)) != number or self._trees.above(before):
                 break
@@ -177,6 +205,6 @@ class Holders:
     def _has(self, leaf: int, number: int, read: Read) -> bool:
         """Whether a row on this leaf continues on the page `number`."""
         page = read(leaf) if self._trees.above(leaf) else None
-        if page is None or number.to_bytes(4, "big") not in page:
+        if page is None or number.to_bytes(4, "big") not in page:  # much cheaper than decoding its cells
             return False
         return any(cell.overflow == number for cell in cells(page, leaf))

@@ -8,11 +8,12 @@ import re
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from time import monotonic, time
+from typing import NoReturn
 
 import click
 
 from ...archive.accepted_gaps import accept, lacking
-from ...archive.checking import check_archive
+from ...archive.checking import Problems, check_archive
 from ...archive.copying import ArchiveRun, copy_new
 from ...archive.retention import remove_old, why_too_seldom
 from ...archive.store import MOVE_IT, Store, note_run
@@ -27,7 +28,7 @@ from ...render.values import sanitize
 from ...system.atomic_file import explained
 from ...system.interrupts import sleep
 from ...system.shell_command import shell_command
-from ...wording import readable_size
+from ...wording import counted, readable_size
 from ..data.copies import only_one
 from ..framework.call import Call
 from ..framework.options import data_options, one_of
@@ -87,24 +88,33 @@ def archive(
             raise InterfaceError(f"{given[0]} takes one folder, and does not copy")
         if not is_packed(to):
             raise Error(f"{to} is not an archive")
+        if verify:
+            return _verify(console, to)
         if accept_gaps:
             _accept_gaps(console, to)
-        return _verify(console, to) if verify else _describe(console, to, form, None)
+        return _describe(console, to, form, None)
     age = None if keep is None else _seconds(keep)
     directory = words[0] if len(words) == 2 else call.data_directories()[0]
-    if every is None:
-        return _describe(console, to, form, _archive(console, directory, to, age, None))
+    if every is not None:
+        _archive_regularly(console, directory, to, age, every, form)
+    return _describe(console, to, form, _archive(console, directory, to, age, None))
+
+
+def _archive_regularly(
+    console: Console, directory: str, to: str, age: float | None, every: int, form: str | None
+) -> NoReturn:
+    """Copy what is new `every` so many seconds, until the user stops it. Raises InterfaceError."""
     seen: object = None
-    while True:  # until the user stops it
+    while True:
         begun = monotonic()
         try:
             state = _state(directory)
             if state is None or state != seen:
                 _describe(console, to, form, _archive(console, directory, to, age, every))
                 seen = state
-            else:
+            else:  # nothing is new, but monitoring must see that the archive is up to date
                 note_run(to)
-        except InterfaceError:
+        except InterfaceError:  # wrong usage, which no later attempt mends
             raise
         except Error as error:  # the next attempt follows
             console.error(error)
@@ -125,7 +135,7 @@ def _archive(console: Console, directory: str, to: str, keep: float | None, ever
         oldest = 0.0 if keep is None else time() - keep
         try:
             copy_new(place, store, copied, oldest)
-        finally:
+        finally:  # what was copied before an error stays, so its notes count
             for note in copied.notes:
                 console.notice(note)
             for lack in copied.lacks:
@@ -135,8 +145,9 @@ def _archive(console: Console, directory: str, to: str, keep: float | None, ever
             console.tell("warning", why, shown=not copied.lacks)
         with explained("write", to):
             store.tidy()
-            for note in () if keep is None else remove_old(store, oldest, keep):
-                console.notice(note)
+            if keep is not None:
+                for note in remove_old(store, oldest, keep):
+                    console.notice(note)
     note_run(to)
     return copied
 
@@ -170,7 +181,7 @@ def _describe(console: Console, to: str, form: str | None, copied: ArchiveRun | 
         found = survey(PackedFolder(to))
     unaccepted = [gap for gap in found.gaps if gap not in found.accepted]
     for gap in unaccepted:
-        if copied is None or copied.gap != gap[0]:
+        if copied is None or copied.gap != gap[0]:  # the run has explained a new gap already
             console.tell("warning", f"the archive has a gap: {lacking(gap)}", shown=True)
     _advise_on_gaps(console, to, found)
     if form == "prometheus":
@@ -178,8 +189,10 @@ def _describe(console: Console, to: str, form: str | None, copied: ArchiveRun | 
             console.line(line)
     elif form == "json":
         console.line(json.dumps({"archive": to, **{name: value for name, _, value in _figures(found)}}))
+    elif copied:
+        console.line(f"{_line(to, found)}; {copied.new} new")
     else:
-        console.line(_line(to, found) + (f"; {copied.new} new" if copied else ""))
+        console.line(_line(to, found))
     return ExitCode.FAILED if unaccepted or (copied and copied.lacks) else ExitCode.OK
 
 
@@ -189,7 +202,7 @@ def _line(to: str, found: Survey) -> str:
     span = f"from {shown_time(part.since)} to {shown_time(part.until)}" if part.base else "no moment can be rebuilt"
     if part.since - part.begun >= 1:
         span += f" (changes since {shown_time(part.begun)})"
-    gaps = f", after {len(found.gaps)} gap{'s' * (len(found.gaps) > 1)}" if found.gaps else ""
+    gaps = f", after {counted(len(found.gaps), 'gap')}" if found.gaps else ""
     return f"{to}: {span}, entry {part.last}{gaps}, {readable_size(found.size)}"
 
 
@@ -229,27 +242,29 @@ def _state(directory: str) -> object:
 
 def _verify(console: Console, path: str) -> ExitCode:
     """Check everything in an archive. Returns FAILED if anything is damaged or missing. Raises Error."""
-    problems: list[str] = []
+    problems = Problems()
     with explained("read", path):
         for first, last, begin, end in check_archive(PackedFolder(path), problems, console.progress):
             span = f"entries {first} to {last}, {shown_time(begin)} to {shown_time(end)}"
             console.line(f"{path}: every moment can be rebuilt: {span}")
-    for problem in dict.fromkeys(problems):
+    for problem in dict.fromkeys(problems.texts):
         console.tell("warning", problem, shown=True)
     with suppress(OSError):  # damage has been reported above
         _advise_on_gaps(console, path, survey(PackedFolder(path)))
-    if any("damaged" in problem for problem in problems):
+    if problems.has_damaged_file:
         console.tell("hint", MOVE_IT, shown=True)
-    return ExitCode.FAILED if problems else ExitCode.OK
+    return ExitCode.FAILED if problems.texts else ExitCode.OK
 
 
 def _seconds(text: str) -> float:
     """The seconds in a duration like 30d. Raises InterfaceError."""
     found = re.fullmatch(r"([0-9]{1,9}) ?([a-zA-Z]+)", text.strip())
-    if found and found[2] == "M":
-        advice = f"Write {found[1]}mo for months, or {found[1]}m for minutes."
-        raise InterfaceError(f"--keep {text} is ambiguous", advice=advice)
-    unit = next((size for size, names in _UNITS if found and found[2].lower() in names.split()), 0)
-    if not (found and unit and int(found[1])):
-        raise InterfaceError(f"--keep: expected a duration like 12h, 30d, 8w or 6mo, not {text!r}")
-    return float(int(found[1]) * unit)
+    if found:
+        count, unit = found.groups()
+        if unit == "M":
+            advice = f"Write {count}mo for months, or {count}m for minutes."
+            raise InterfaceError(f"--keep {text} is ambiguous", advice=advice)
+        for seconds, names in _UNITS:
+            if unit.lower() in names.split() and int(count) > 0:
+                return float(int(count) * seconds)
+    raise InterfaceError(f"--keep: expected a duration like 12h, 30d, 8w or 6mo, not {text!r}")

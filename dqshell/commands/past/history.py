@@ -26,6 +26,7 @@ from ...products import Product, by_name
 from ...render.json_text import json_of
 from ...sqltext.quoting import fold
 from ...system.shell_command import shell_command
+from ...wording import plural
 from ..framework.call import Call
 from ..framework.options import data_options, directory_option, one_of, output_options
 from ..framework.parsing import Command, Kind
@@ -94,7 +95,8 @@ def history(
       dqshell history library --directory node1 --undo 5120..5123 | dqshell -s 10.0.0.1:9001 library
       dqshell history library --directory node1 -f json | jq '.[] | select(.change == "delete")'
     """
-    directory = call.data_directories()[0] if directory is None else directory
+    if directory is None:
+        directory = call.data_directories()[0]
     console = call.console
     hides_secrets = console.on_terminal and not show_secrets
     since, until = _minutes(console, since), _minutes(console, until)
@@ -106,34 +108,37 @@ def history(
         return ExitCode.OK
     if partial:
         raise InterfaceError("--partial needs --undo")
+    # Heartbeats are left out only of the plain list. A summary, a format, a table or a row must be complete.
     selection = replace(selection, hides_noise=not (heartbeats or summary or format or table or key))
     with find_data([directory]) as places, selection.open(places) as (log, found, left_out):
         for notice in log.left_out():
             console.notice(notice)
+        # Damage may be the reason why a database or a table is not found. It is reported at the end.
         is_damaged = log.loss or log.follows_damage
-        if log.last < log.first and not is_damaged:
-            raise Error(f"{directory} has no entries")
-        if database is not None and database not in log.databases() and not is_damaged:
-            advice = f"Its databases: {', '.join(log.databases()) or 'none'}."
-            raise ProgrammingError(f"{directory} has no changes of a database {database!r}", advice=advice)
-        watch = _Watch(log, hides_secrets, by_name(call.product))
-        steps = watch(found)
+        if not is_damaged:
+            _check_log(log, database, directory)
+        caveats = _Caveats(log, hides_secrets, by_name(call.product))
+        steps = caveats.watch(found)
         if summary:
             show_summary(console, steps, with_database=database is None)
         elif format is not None:
             _show_table(console, steps)
         else:
-            width = console.environment.width if console.is_for_a_person else None
-            for step in steps:
-                for line in step_lines(step, database is None, width):
-                    console.line(line)
-                console.shown()
-                if watch.transactions == 1:  # the next one may be far away
-                    console.flush()
-        if table is not None and not (left_out.has_table or left_out.near or watch.transactions or is_damaged):
+            _show_lines(console, steps, with_database=database is None)
+        was_table_seen = left_out.has_table or left_out.near or caveats.transactions
+        if table is not None and not was_table_seen and not is_damaged:
             _check_table(console, log, database, table)
         _tell_left_out(console, left_out)
-        return watch.tell(console, selection, directory)
+        return caveats.tell(console, selection, directory)
+
+
+def _check_log(log: Log, database: str | None, directory: str) -> None:
+    """Raise Error if the log is empty, or does not know the database."""
+    if log.last < log.first:
+        raise Error(f"{directory} has no entries")
+    if database is not None and database not in log.databases():
+        advice = f"Its databases: {', '.join(log.databases()) or 'none'}."
+        raise ProgrammingError(f"{directory} has no changes of a database {database!r}", advice=advice)
 
 
 def _minutes(console: Console, time: str | None) -> str | None:
@@ -148,6 +153,7 @@ def _check_table(console: Console, log: Log, database: str | None, table: str) -
     """Warn if there is no such table."""
     names = {name for tables in tables_at_end(log, database) for name in tables}
     if isinstance(log.files, PackedFolder) and fold(table) not in map(fold, names):
+        # Only a part of an archive was read, and the table may have been created later.
         with open_rest(log) as end:
             names.update(*tables_at_end(end, database))
     if fold(table).startswith("sqlite_"):
@@ -174,7 +180,7 @@ def _tell_left_out(console: Console, left_out: HiddenEntries) -> None:
         console.notice(f"times are estimates, so {some(near)} may belong to this span, too; see {options}")
 
 
-class _Watch:
+class _Caveats:
     """Passes the steps on, perhaps without their secrets. Then it tells what they lack, or what is not certain."""
 
     def __init__(self, log: Log, hides_secrets: bool, product: Product | None) -> None:
@@ -188,16 +194,18 @@ class _Watch:
         self._doubtful = 0  # the first one that may not be committed
         self.transactions = 0
 
-    def __call__(self, steps: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
+    def watch(self, steps: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
+        """Yield the steps, and note what must be said about them."""
         committed = self._log.committed
         for step in steps:
             self._is_empty = False
             self._has_unknown |= any(one.change == UNKNOWN for one in step.changes)
             if why := next((one.why for one in step.changes if one.change == UNREADABLE), ""):
                 self._unreadable[step.event.index] = why
-            self.transactions += bool(step.database)
-            if step.event.index > committed and step.database:
-                self._doubtful = self._doubtful or step.event.index
+            if step.database:  # otherwise, it is an election or a change of the members
+                self.transactions += 1
+                if step.event.index > committed and not self._doubtful:
+                    self._doubtful = step.event.index
             if self._hides_secrets and (product := product_of(step.tables) or self._product):
                 changes = [masked(one, product) for one in step.changes]
                 self._has_masked |= changes != list(step.changes)
@@ -206,39 +214,69 @@ class _Watch:
                 yield step
 
     def tell(self, console: Console, selection: Selection, directory: str) -> ExitCode:
-        """Returns FAILED if damage has made the list shorter. Raises Error if it has made rows unknown."""
+        """Say what the list lacks. Returns FAILED if damage has made it shorter. Raises Error if damage has made rows
+        unknown."""
         log = self._log
-        lost = [log.loss.described(selection.database)] if log.loss else []
         if self._is_empty:
             console.notice(f"no changes in entries {log.first} to {log.last} match")
         if self._has_masked:
             console.notice("secrets are masked; --show-secrets shows them")
         if self._doubtful:
             console.notice(f"entries from {self._doubtful} on may not be committed yet: only the leader knows")
+
+        lost = []
         if selection.reaches_back(log, self.transactions):
             if log.follows_damage:
-                lost.insert(0, f"the entries before {log.first}")
-            elif isinstance(log.files, PackedFolder) and (gap := log.files.missing()):
-                console.notice(
-                    f"there is a gap before entry {gap[1] + 1}; --until {gap[0] - 1} shows what was before it"
-                )
+                lost.append(f"the entries before {log.first}")
             else:
-                console.notice(f"the log begins with entry {log.first}: earlier changes were removed")
-        if not (lost or self._unreadable) and (reach := reach_of(log.files)):
-            console.notice(str(reach))
-        if self._has_unknown and not lost:
-            try:
-                log.check_snapshots("some rows are unknown")
-            except InterfaceError as error:  # the exit code is that for other damage
-                raise Error(error.message, advice=error.advice) from None
-        for index, why in list(self._unreadable.items())[:_MOST_NAMED]:
-            console.tell("warning", f"entry {index} cannot be read: {why}", shown=True)
-        if len(self._unreadable) > _MOST_NAMED:
-            console.tell("warning", f"{len(self._unreadable) - _MOST_NAMED} more entries cannot be read", shown=True)
+                console.notice(_why_it_begins(log))
+        if log.loss:
+            lost.append(log.loss.described(selection.database))
+
+        if not lost:
+            self._tell_reach(console)
+        self._tell_unreadable(console)
         if lost:
             console.say(f"warning: lost because of damage: {', and '.join(lost)}")
             console.say(f"hint: {shell_command('dqshell', 'inspect', directory)}")
         return ExitCode.FAILED if lost or self._unreadable else ExitCode.OK
+
+    def _tell_reach(self, console: Console) -> None:
+        """Say from where on old values are certain. Raises Error if a damaged snapshot has made some unknown."""
+        if not self._unreadable and (reach := reach_of(self._log.files)):
+            console.notice(str(reach))
+        if self._has_unknown:
+            try:
+                self._log.check_snapshots("some rows are unknown")
+            except InterfaceError as error:  # the exit code is that for other damage
+                raise error.converted(Error, advice=error.advice) from None
+
+    def _tell_unreadable(self, console: Console) -> None:
+        for index, why in list(self._unreadable.items())[:_MOST_NAMED]:
+            console.tell("warning", f"entry {index} cannot be read: {why}", shown=True)
+        more = len(self._unreadable) - _MOST_NAMED
+        if more > 0:
+            console.tell("warning", f"{more} more {plural(more, 'entry', 'entries')} cannot be read", shown=True)
+
+
+def _why_it_begins(log: Log) -> str:
+    """Why an undamaged log has no earlier entries."""
+    if isinstance(log.files, PackedFolder) and (gap := log.files.missing()):
+        first, last = gap
+        return f"there is a gap before entry {last + 1}; --until {first - 1} shows what was before it"
+    return f"the log begins with entry {log.first}: earlier changes were removed"
+
+
+def _show_lines(console: Console, steps: Iterable[HistoryEntry], *, with_database: bool) -> None:
+    width = console.environment.width if console.is_for_a_person else None
+    has_shown_rows = False
+    for step in steps:
+        for line in step_lines(step, with_database, width):
+            console.line(line)
+        console.shown()
+        if step.database and not has_shown_rows:  # the next transaction may be far away
+            console.flush()
+            has_shown_rows = True
 
 
 def _show_table(console: Console, steps: Iterable[HistoryEntry]) -> None:

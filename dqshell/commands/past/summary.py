@@ -46,10 +46,14 @@ def show_summary(console: Console, steps: Iterable[HistoryEntry], *, with_databa
                 rows[(step.database, one.table), one.key].add(1, size / counts[one.table])
 
     def cells(table: _Table, key: str | None, writes: _Writes) -> list[Cell]:
-        return [*table[not with_database :], key, writes.entries, writes.changes, round(writes.bytes)]
+        where = table if with_database else table[1:]
+        return [*where, key, writes.entries, writes.changes, round(writes.bytes)]
 
     busiest = nlargest(_MOST_ROWS, rows, key=lambda row: (rows[row].entries, rows[row].bytes))
     largest = nlargest(_MOST_ROWS, rows, key=lambda row: rows[row].bytes)
     found = [cells(one, None, tables[one]) for one in sorted(tables, key=lambda one: -tables[one].entries)]
     found += [cells(table, shown_value(key), rows[table, key]) for table, key in dict.fromkeys(busiest + largest)]
-    console.show(["database"] * with_database + ["table", "key", "entries", "changes", "bytes"], found)
+    columns = ["table", "key", "entries", "changes", "bytes"]
+    if with_database:
+        columns.insert(0, "database")
+    console.show(columns, found)
