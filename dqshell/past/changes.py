@@ -221,10 +221,7 @@ class RowChanges:
     def _compare(self, name: str, found: _TouchedRows, before: Read, after: Read) -> Iterator[Change]:
         """The changed rows of a table."""
         old, new = found.before.get(name), found.after.get(name)
-        same = set()  # rows with the same bytes need not be decoded, unless they continue on a written page
-        if old and new and (old.definition.root == new.definition.root or old.definition.sql == new.definition.sql):
-            same = {key for key, cell in old.cells.items() if key in new.cells and new.cells[key].data == cell.data}
-            same -= {key for one, key in found.continued if one == name}
+        same = found.unchanged(name)  # these need not be decoded
         was, has_all_before = self._decoded(old, same, before) if old else ({}, True)
         now, has_all_after = self._decoded(new, same, after) if new else ({}, True)
         has_all_before = has_all_before and name not in found.unknown
@@ -321,6 +318,16 @@ class _TouchedRows:
             return ""
         _add(self.after, definition.name, definition, page, number)
         return definition.name
+
+    def unchanged(self, name: str) -> set[int | bytes]:
+        """The rows of a table that have the same bytes on both sides, and do not continue on a written page."""
+        old, new = self.before.get(name), self.after.get(name)
+        if not old or not new:
+            return set()
+        if old.definition.root != new.definition.root and old.definition.sql != new.definition.sql:
+            return set()  # it is another table of the same name, in which the same bytes may mean something else
+        same = {key for key, cell in old.cells.items() if key in new.cells and new.cells[key].data == cell.data}
+        return same - {key for table, key in self.continued if table == name}
 
     def note_continued(self, overflow: Iterable[int], after: Read) -> set[int]:
         """Note which of the rows continue on these pages. Returns the pages that belong to none of them."""

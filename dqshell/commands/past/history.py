@@ -110,6 +110,15 @@ def history(
         raise InterfaceError("--partial needs --undo")
     # Heartbeats are left out only of the plain list. A summary, a format, a table or a row must be complete.
     selection = replace(selection, hides_noise=not (heartbeats or summary or format or table or key))
+    return _list_changes(call, directory, selection, hides_secrets, summary=summary, as_table=format is not None)
+
+
+def _list_changes(
+    call: Call, directory: str, selection: Selection, hides_secrets: bool, *, summary: bool, as_table: bool
+) -> ExitCode:
+    """Show the selected changes, and then what the list lacks. Raises Error."""
+    console = call.console
+    database, table = selection.database, selection.table
     with find_data([directory]) as places, selection.open(places) as (log, found, left_out):
         for notice in log.left_out():
             console.notice(notice)
@@ -121,7 +130,7 @@ def history(
         steps = caveats.watch(found)
         if summary:
             show_summary(console, steps, with_database=database is None)
-        elif format is not None:
+        elif as_table:
             _show_table(console, steps)
         else:
             _show_lines(console, steps, with_database=database is None)
