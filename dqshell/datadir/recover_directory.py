@@ -1,9 +1,10 @@
 """Replace a data directory by a recovered one in a single step, and keep the old one beside it.
 
-    DIR                 the directory that the node uses
-    DIR.new-TIME        the new directory while it is being made; worthless if that was killed
-    DIR.before-TIME     DIR as it was before a recovery
-    DIR.undone-TIME     a recovery that was undone
+    DIR                    the directory that the node uses
+    DIR.new-TIME           the new directory while it is being made; worthless if that was killed
+    DIR.before-TIME        DIR as it was before a recovery
+    DIR.undone-TIME        a recovery that was undone
+    DIR.before-TIME.aside  DIR for a moment, where the file system cannot exchange two names at once
 
 Everything is written and verified before anything in DIR changes. Then the system exchanges two names (renameat2 with
 RENAME_EXCHANGE). So at any moment, DIR is either the old directory or the new one. Until then, the file UNFINISHED
@@ -23,7 +24,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from time import gmtime, strftime
 from typing import BinaryIO
 
-from ..errors import Cancelled, Error, Interrupted, Outcome, Refused, reason_of
+from ..errors import Cancelled, Effect, Error, Interrupted, Refused, reason_of
 from ..storage.directory import read_directory
 from ..storage.files import Folder
 from ..storage.names import INCOMPLETE, LOCK, PUT_ASIDE, segment_in, snapshot_in
@@ -31,6 +32,7 @@ from ..storage.recovery import RecoveredLog, find_flaw
 from ..storage.source import PIECE
 from ..system.atomic_file import cannot, explained, lock, sync_directory
 from ..system.interrupts import look
+from ..system.shell_command import shell_command
 from .packed import SUFFIX
 
 UNFINISHED = "dqshell-unfinished"
@@ -58,15 +60,19 @@ def replace(directory: str, source: Folder, log: RecoveredLog, texts: Mapping[st
                 new = _unused_name(directory, NEW)
                 _make(new, directory, source, log, texts)
                 _verify(new, log)
-                os.rename(new, before)
+                os.rename(new, before)  # so that the exchange gives the old directory its final name
                 exchange(directory, before)
                 done = True
             finally:
-                # The new directory already has this name.
+                # `exchange` can also fail after it has exchanged the names. Then the mark has come along.
                 done = done or os.path.exists(os.path.join(directory, UNFINISHED))
                 _clean_up(directory)
-    except BaseException as error:
-        raise _explained(error, directory, before, done) from None
+    except (OSError, Cancelled) as cause:
+        error = _as_error(cause, directory, before)
+        if not done:
+            raise error.amended(detail=_unchanged(directory, before)) from None
+        state = f"{directory} is recovered; the old directory is {_first_existing(before, before + ASIDE)}"
+        raise error.amended(Effect.APPLIED, detail=state) from None
     return before
 
 
@@ -83,6 +89,7 @@ def _clean_up(directory: str) -> None:
     """Remove incomplete directories, and the mark of a completed one. Failures do no harm."""
     with suppress(OSError):
         for path in _beside(directory, BEFORE):
+            # It is renamed first: half removed and without its mark, it would pass for an old directory.
             if os.path.exists(os.path.join(path, UNFINISHED)):
                 os.rename(path, _unused_name(directory, NEW))
         for path in _beside(directory, NEW):
@@ -90,33 +97,68 @@ def _clean_up(directory: str) -> None:
         os.unlink(os.path.join(directory, UNFINISHED))
 
 
-def _explained(error: BaseException, directory: str, before: str, done: bool) -> BaseException:
-    """The error, extended by the state of the directory."""
-    state = f"{directory} is recovered; the old directory is {before}" if done else f"{directory} is as it was"
-    if isinstance(error, Cancelled):
-        error = Interrupted(f"interrupted; {state}")
-    elif isinstance(error, OSError):
-        do = "read" if str(error.filename).startswith(f"{directory}/") else "write"
-        advice = "Try sudo." if isinstance(error, PermissionError) else None
-        error = Error(f"cannot {do} {error.filename or before}: {reason_of(error)}; {state}", advice=advice)
-    if done and isinstance(error, Error):
-        error.outcome = Outcome.APPLIED
-    return error
+def _as_error(cause: OSError | Cancelled, directory: str, before: str) -> Error:
+    """The error for what has stopped a recovery."""
+    if isinstance(cause, Cancelled):
+        return Interrupted("interrupted")
+    # The node's own directory is only read. All writing happens beside it.
+    action = "read" if str(cause.filename).startswith(f"{directory}/") else "write"
+    advice = "Try sudo." if isinstance(cause, PermissionError) else None
+    return Error(f"cannot {action} {cause.filename or before}: {reason_of(cause)}", advice=advice)
+
+
+def _unchanged(directory: str, before: str) -> str:
+    """The state of a directory whose name was not exchanged with `before`."""
+    if os.path.lexists(before + ASIDE) and not os.path.lexists(directory):  # see `put_back`
+        return f"{directory} has the name {before + ASIDE} now, and gets its own back when you run this again"
+    return f"{directory} is as it was"
+
+
+def _first_existing(*paths: str) -> str:
+    """Which of several names a directory has got, if its renaming was cut short."""
+    return next(filter(os.path.lexists, paths), paths[0])
 
 
 def undo(directory: str, before: str) -> str:
     """Restore a directory as it was before a recovery. Returns the new path of the recovered one.
 
-    Raises Error; then nothing was changed.
+    Raises Error: then the directory is unchanged, unless the error's outcome says that it was applied.
     """
     directory = os.path.realpath(directory)
     with _claimed(directory):
         undone = _unused_name(directory, UNDONE)
         with explained("rename", before):
+            restored = os.stat(before)
+        try:
             exchange(directory, before)
             os.rename(before, undone)
             sync_directory(os.path.dirname(directory))
+        except OSError as cause:
+            error = cannot("rename", before, cause)
+            # Each of these steps can fail after the names were exchanged. Only the disk tells whether they were.
+            if not _is_at(directory, restored):
+                raise error.amended(detail=_unchanged(directory, before)) from None
+            raise _after_undo(error, directory, before, undone) from None
     return undone
+
+
+def _is_at(path: str, directory: os.stat_result) -> bool:
+    """Whether this directory has this path now."""
+    try:
+        return os.path.samestat(os.stat(path), directory)
+    except OSError:
+        return False
+
+
+def _after_undo(error: Error, directory: str, before: str, undone: str) -> Error:
+    """The error for an undo that has restored the directory, but could not finish."""
+    recovered = _first_existing(undone, before, before + ASIDE)
+    state = f"{directory} is in the state before the recovery; the recovered directory is {recovered}"
+    error = error.amended(Effect.APPLIED, detail=state)
+    if recovered == undone:
+        return error
+    rename = shell_command("mv", recovered, undone)
+    return error.amended(advice=f"Do not undo it again. Rename that one, or it is taken for an old directory: {rename}")
 
 
 @contextmanager
@@ -172,11 +214,15 @@ def _beside(directory: str, mark: str, end: str = "") -> list[str]:
 def exchange(one: str, other: str) -> None:
     """Exchange the names of two directories. Raises OSError."""
     renameat2 = getattr(ctypes.CDLL(None, use_errno=True), "renameat2", None)  # glibc has it
-    if renameat2 is None or renameat2(_HERE, os.fsencode(one), _HERE, os.fsencode(other), _EXCHANGE) != 0:
-        code = errno.ENOSYS if renameat2 is None else ctypes.get_errno()
-        if code not in _NOT_SUPPORTED:
-            raise OSError(code, os.strerror(code), one)
+    code = 0
+    if renameat2 is None:
+        code = errno.ENOSYS
+    elif renameat2(_HERE, os.fsencode(one), _HERE, os.fsencode(other), _EXCHANGE) != 0:
+        code = ctypes.get_errno()
+    if code in _NOT_SUPPORTED:
         _exchange_in_steps(one, other)
+    elif code:
+        raise OSError(code, os.strerror(code), one)
     sync_directory(os.path.dirname(one))
 
 
@@ -196,6 +242,7 @@ def _exchange_in_steps(one: str, other: str) -> None:
 
 
 def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Mapping[str, str | None]) -> None:
+    """Write the new directory: the files that are not dqlite's, the `texts`, and the log."""
     os.mkdir(new, 0o700)
     _write(os.path.join(new, UNFINISHED), b"", None)
     names = os.listdir(directory)
@@ -212,9 +259,10 @@ def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Ma
     ours = type(source) is Folder and os.path.realpath(source.path) == directory  # no archive of either kind
     for kept in log.kept:
         old, path = os.path.join(directory, kept.source), os.path.join(new, kept.name)
-        if kept.size or not (ours and _link(old, path)):
-            with source.open(kept.source) as file:
-                _copy_content(file, path, old if ours else model, kept.size)
+        if ours and not kept.size and _link(old, path):  # a whole file can be shared, which needs no space
+            continue
+        with source.open(kept.source) as file:
+            _copy_content(file, path, old if ours else model, kept.size)
     for name, content in log.written.items():
         _write(os.path.join(new, name), content, model)
     _take_access(new, directory)

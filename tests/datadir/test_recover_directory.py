@@ -7,6 +7,7 @@ import os
 import signal
 import subprocess
 import sys
+from itertools import count
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
@@ -90,6 +91,72 @@ def test_it_can_be_taken_back(home: Path) -> None:
     assert state(home) == "old"
     assert state(Path(undone)) == "new"
     assert copies_before(str(home)) == []
+
+
+@pytest.mark.parametrize("in_steps", [False, True])
+def test_an_undo_that_fails_says_which_directory_is_where(
+    home: Path, monkeypatch: pytest.MonkeyPatch, *, in_steps: bool
+) -> None:
+    if in_steps:
+        monkeypatch.setattr(recover_directory, "_EXCHANGE", 1 << 20)  # no such flag
+    seen = set()
+    for number in range(1, 7 if in_steps else 4):  # each rename, and each sync
+        data = populated(home.with_name(f"data{number}"))
+        before = recover(data)
+        with monkeypatch.context() as patch:
+            fail_once(patch, number)
+            with pytest.raises(Error, match="no space left") as failed:
+                undo(str(data), before)
+        error = failed.value
+        seen.add(error.outcome)
+        if state(data) == "new":
+            assert error.outcome is Outcome.NOT_APPLIED
+            assert f"{data} is as it was" in error.message
+            continue
+        assert error.outcome is Outcome.APPLIED
+        [recovered] = data.parent.glob(f"{data.name}.*")
+        assert state(recovered) == "new"
+        assert error.message.endswith(f" {recovered}")
+        # Under the name of an old directory, another undo would put the recovered one back.
+        assert (f"mv {recovered} {data}.undone-" in error.advice) == (".before-" in recovered.name)
+    assert seen == ({Outcome.NOT_APPLIED, Outcome.APPLIED} if in_steps else {Outcome.APPLIED})
+
+
+def fail_once(patch: pytest.MonkeyPatch, number: int) -> None:
+    """Let the Nth rename or sync fail."""
+    calls = count(1)
+
+    def failing(function: Callable[..., None]) -> Callable[..., None]:
+        return lambda *arguments: fail() if next(calls) == number else function(*arguments)
+
+    patch.setattr(os, "rename", failing(os.rename))
+    patch.setattr(os, "fsync", failing(os.fsync))
+
+
+def test_a_recovery_that_fails_at_the_last_rename_says_where_the_old_directory_is(
+    home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    rename = os.rename
+    monkeypatch.setattr(recover_directory, "_EXCHANGE", 1 << 20)
+    monkeypatch.setattr(os, "rename", lambda old, new: fail() if old.endswith(".aside") else rename(old, new))
+    with pytest.raises(Error) as failed:
+        recover(home)
+    [old] = home.parent.glob("data.*")
+    assert (state(home), state(old), failed.value.outcome) == ("new", "old", Outcome.APPLIED)
+    assert failed.value.message.endswith(f" {old}")
+
+
+def test_a_directory_that_has_lost_its_name_is_not_called_unchanged(
+    home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    rename, before = os.rename, recover(home)
+    with monkeypatch.context() as patch:
+        patch.setattr(recover_directory, "_EXCHANGE", 1 << 20)
+        patch.setattr(os, "rename", lambda old, new: fail() if new == str(home) else rename(old, new))
+        with pytest.raises(Error, match=f"has the name {before}.aside now"):
+            undo(str(home), before)
+    put_back(str(home))
+    assert state(home) == "new"
 
 
 def run_until(home: Path, number: int, event: Callable[[], None]) -> tuple[int, str]:
