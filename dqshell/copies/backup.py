@@ -33,7 +33,7 @@ from .followers import Followers
 
 if TYPE_CHECKING:
     from ..datadir.data_places import DataPlace
-    from ..storage.directory import DataDirectory
+    from ..storage.description import DataDirectory
 
 
 @dataclass(frozen=True)

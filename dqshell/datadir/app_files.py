@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from ..errors import reason_of
 from ..storage.configuration import StoredMember
 from ..storage.damage import Finding
-from ..storage.directory import DataDirectory
+from ..storage.description import DataDirectory
 from ..storage.files import Folder
 from ..storage.start import BOOTSTRAP_ID
 from ..system import small_files
@@ -68,25 +68,26 @@ def check_app_files(found: DataDirectory, member: StoredMember | None, shown: st
     if INFO not in found.foreign and CLUSTER not in found.foreign:
         return
     for name, other in ((INFO, CLUSTER), (CLUSTER, INFO)):
-        advice = _write_info(member) if name == INFO else _write_cluster(found.members)
+        remedy = _write_info(member) if name == INFO else _write_cluster(found.members)
         if name not in found.foreign:
-            yield Diagnosis(Finding(name, "missing", f"there is only {other}"), _NO_START, advice)
+            yield Diagnosis(Finding(name, "missing", f"there is only {other}"), _NO_START, *remedy)
             continue
         try:
             nodes = _read_nodes(found.files, name)
         except _Flawed as flaw:
             means = "The program does not start, or finds no node."
-            yield Diagnosis(Finding(name, "corrupt", str(flaw)), means, advice)
+            yield Diagnosis(Finding(name, "corrupt", str(flaw)), means, *remedy)
         except OSError as error:
             finding = Finding(name, "unreadable", f"it cannot be read: {reason_of(error)}")
-            advice = "Try sudo." if isinstance(error, PermissionError) else advice
-            yield Diagnosis(finding, "It was not checked.", advice)
+            if isinstance(error, PermissionError):
+                remedy = "Try sudo.", []
+            yield Diagnosis(finding, "It was not checked.", *remedy)
         else:
             if name == INFO:
                 yield from _check_info(nodes[0], found, member, shown)
             elif found.members and {one.address for one in nodes}.isdisjoint(one.address for one in found.members):
                 finding = Finding(name, "contradiction", "it lists the address of no member that the log has")
-                yield Diagnosis(finding, "The program finds no leader.", advice)
+                yield Diagnosis(finding, "The program finds no leader.", *remedy)
 
 
 def _check_info(node: _Node, found: DataDirectory, member: StoredMember | None, shown: str) -> Iterator[Diagnosis]:
@@ -97,7 +98,7 @@ def _check_info(node: _Node, found: DataDirectory, member: StoredMember | None, 
     if found.members and not listed and JOIN not in found.foreign:
         finding = Finding(INFO, "contradiction", f"its ID {node.id} is no member's")
         means = "The node never votes or leads: it was removed from the cluster, or the file is wrong."
-        yield Diagnosis(finding, means, _write_info(member))
+        yield Diagnosis(finding, means, *_write_info(member))
     elif listed and listed.address != node.address:
         what = f"it has the address {node.address}, but the log has {listed.address}"
         everyone = ",".join(one.address for one in found.members)
@@ -106,22 +107,24 @@ def _check_info(node: _Node, found: DataDirectory, member: StoredMember | None, 
         )
         advice = (
             f"Write {listed.address} into it again. If the node has really moved, and no recovery has recorded that on "
-            f"another node, stop all nodes, and run:\n{move}"
+            "another node, stop all nodes, and run:"
         )
         means = "The program and the other nodes look for the node at the address in the log."
-        yield Diagnosis(Finding(INFO, "contradiction", what), means, advice)
+        yield Diagnosis(Finding(INFO, "contradiction", what), means, advice, [move])
 
 
-def _write_info(member: StoredMember | None) -> str:
+def _write_info(member: StoredMember | None) -> tuple[str, list[str]]:
+    """The remedy for a wrong info.yaml, and the lines to type."""
     if member is None:
-        return f"Write the node's own Address, ID (decimal) and Role into {INFO}."
-    return f"Write this into {INFO}:\n{_info_text(member).rstrip()}"
+        return f"Write the node's own Address, ID (decimal) and Role into {INFO}.", []
+    return f"Write this into {INFO}:", _info_text(member).splitlines()
 
 
-def _write_cluster(members: Sequence[StoredMember]) -> str:
+def _write_cluster(members: Sequence[StoredMember]) -> tuple[str, list[str]]:
+    """The same for cluster.yaml."""
     if not members:
-        return f"Write a line '- Address: HOST:PORT' for each member into {CLUSTER}."
-    return f"Write this into {CLUSTER}:\n{_cluster_text(members).rstrip()}"
+        return f"Write a line '- Address: HOST:PORT' for each member into {CLUSTER}.", []
+    return f"Write this into {CLUSTER}:", _cluster_text(members).splitlines()
 
 
 def _read_nodes(files: Folder, name: str) -> list[_Node]:

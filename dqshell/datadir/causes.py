@@ -13,6 +13,7 @@ from ..products import Product
 from ..storage.names import METADATA
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
+from ..wording import counted
 from .data_owner import CLUSTER, INFO, owner_of, product_of, why_running
 from .data_places import DataPlace
 from .inspect import Inspection, inspect
@@ -34,13 +35,14 @@ def causes(
     if any(node.address == owner.address and node.is_online for node in view.nodes):
         return
     found = inspect(place, library, progress, named.name if named else None)
+    # The log may know the address better than the program's own files do.
     address = found.member.address if found.member else owner.address
     if any(node.address == address and node.is_online for node in view.nodes):
         return
     product = named or product_of(owner, found.found, place.shown, None)
     who = f"the node of this machine, {address}," if address else f"the node of {place.shown}"
     if view.leader_is_confirmed and address and all(one.address != address for one in view.members()):
-        join = f": {product.add_command()}" if product.add_command() else "."
+        join = _ending_with(product.add_command())
         yield f"{who} is not a member any more. Do not start it with this data; let it join as a new one{join}"
         return
     faults = [*_about_the_address(found, product, view, address), *_about_the_files(found, product, view, address)]
@@ -56,11 +58,13 @@ def _about_the_files(found: Inspection, product: Product, view: View, address: s
             yield f"has a full disk: {note.finding.what} at {directory}. {note.means} {note.advice}"
     refill = _refill(found, product, view, address)
     for one in found.damage[:_SHOWN]:
-        advice = "" if refill else one.advice.replace("\n", " ")
+        # If the others can send all data, that replaces the remedies for single files.
+        advice = "" if refill else " ".join([one.remedy, *one.to_type])
         file = os.path.join(directory, one.finding.file)
         yield f"has damage in {file}: {one.finding.what}. {one.means} {advice}".rstrip()
     if more := found.damage[_SHOWN:]:
-        yield f"has damage in {len(more)} more places. Run: {shell_command('dqshell', 'inspect', directory)}"
+        command = shell_command("dqshell", "inspect", directory)
+        yield f"has damage in {counted(len(more), 'more place')}. Run: {command}"
     if refill:
         yield f"can get all data from the others. {refill}"
 
@@ -78,7 +82,8 @@ def _refill(found: Inspection, product: Product, view: View, address: str) -> st
     is_loss = any(one.is_loss for one in found.damage)
     if not (view.leader_is_confirmed and member and metadata and metadata.term and is_loss and is_only_the_log):
         return ""
-    directory, service = os.path.realpath(found.place.path), product.service(found.place.path)
+    directory = os.path.realpath(found.place.path)
+    service = product.service(found.place.path)
     aside = f"{directory}.damaged-{strftime('%Y%m%d-%H%M%S', gmtime())}"
     steps = [
         service.stop if found.running else "",
@@ -90,8 +95,10 @@ def _refill(found: Inspection, product: Product, view: View, address: str) -> st
         product.dqshell("add", "--id", str(member.id), "--force", "--yes", member.address),
         service.start,
     ]
-    then = "" if service.start else "Keep it stopped, and start it after this. "
-    return f"{then}Run: {' && '.join(filter(None, steps))}"
+    commands = " && ".join(step for step in steps if step)
+    if service.start:
+        return f"Run: {commands}"
+    return f"Keep it stopped, and start it after this. Run: {commands}"
 
 
 def _about_the_address(found: Inspection, product: Product, view: View, address: str) -> Iterator[str]:
@@ -114,19 +121,25 @@ def _move(found: Inspection, product: Product, view: View, address: str) -> str:
         return f"Or stop all members, and give it the new one. {instead}"
     members = ",".join(member.address for member in found.found.members)
     words = ["recover", found.place.shown, "--keep", members, "--move", f"{address}=NEW_ADDRESS"]
-    ours = product.dqshell(*words, *["--force"] * bool(product.recovery_objection()))
-    return f"Or stop all members, and run: {product.recover_command(found.place.path) or ours}"
+    if product.recovery_objection():
+        words.append("--force")
+    command = product.recover_command(found.place.path) or product.dqshell(*words)
+    return f"Or stop all members, and run: {command}"
 
 
 def _about_the_process(found: Inspection, product: Product, address: str) -> str:
     service = product.service(found.place.path)
     if found.running:
-        restart = f": {service.restart}" if service.restart else "."
+        restart = _ending_with(service.restart)
         return f"runs ({found.reason}), and no fault was found in its files. See its log, or restart it{restart}"
     if taken := why_running(found.place.path, [address]):
         return f"may be kept from its port: {taken}. Look with: ss -ltnp"
-    start = f": {service.start}" if service.start else "."
-    return f"is stopped, and no fault was found in its files. Start it{start}"
+    return f"is stopped, and no fault was found in its files. Start it{_ending_with(service.start)}"
+
+
+def _ending_with(command: str) -> str:
+    """The end of a sentence that tells what to do: the product's command for it, if it has one."""
+    return f": {command}" if command else "."
 
 
 def is_of_this_machine(address: str) -> bool:

@@ -20,7 +20,7 @@ from dataclasses import dataclass, field
 
 from .. import products
 from ..products import PLAIN, Product
-from ..storage.directory import DataDirectory
+from ..storage.description import DataDirectory
 from ..storage.files import Folder, HeldFolder
 from ..storage.names import LOCK
 from ..system import small_files

@@ -19,6 +19,7 @@ from ..storage.names import is_read_by_nodes
 from ..storage.source import PIECE
 from ..system.atomic_file import cannot, explained, free_space, scratch_file
 from ..system.interrupts import look
+from ..wording import readable_size
 from .packed import PackedFolder, is_packed
 from .recover_directory import is_put_aside
 
@@ -168,7 +169,8 @@ class _Archive:
     def _copy(self, tar: tarfile.TarFile, member: tarfile.TarInfo) -> int:
         """Append a file to the temporary one. Returns where it begins there."""
         if member.size + _SPARE > free_space(self.file):
-            raise OSError(errno.ENOSPC, f"the disk has too little space for {member.name}: {member.size / 1e6:.0f} MB")
+            size = readable_size(member.size)
+            raise OSError(errno.ENOSPC, f"the disk has too little space for {member.name}: {size}")
         start = self.file.seek(0, os.SEEK_END)
         source = tar.extractfile(member)
         assert source is not None

@@ -7,16 +7,19 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass
 
+from ..cluster.quorum import majority
 from ..driver import VOTER
 from ..driver.quirks.releases import ABORTS_ON_WAL, READS_ONE_COMPRESSION, Releases
 from ..storage.configuration import StoredMember
 from ..storage.damage import Finding
-from ..storage.directory import DataDirectory, Position, read_directory
+from ..storage.description import DataDirectory, Position, Snapshot
+from ..storage.directory import read_directory
 from ..storage.files import Folder
 from ..storage.names import LOCK
 from ..storage.pages import SizeCollector
 from ..storage.start import Start
 from ..system.progress import ReportProgress
+from ..wording import readable_size
 from .app_files import check_app_files, check_both_missing, unknown_files
 from .data_owner import Owner, owner_of, product_of, steady, why_running
 from .data_places import DataPlace
@@ -68,12 +71,16 @@ def inspect(
     owner = owner_of(place.files)
     with steady(place.files) as (files, reason), closing(Copies()) as copies:
         # The databases of a running node are not copied for SQLite, because that could slow it.
-        sizes = SizeCollector() if reason else copies
-        found = read_directory(files, sizes) if reason else read_and_check(files, copies, progress)
+        sizes: SizeCollector = copies
+        if reason:
+            sizes = SizeCollector()
+            found = read_directory(files, sizes)
+        else:
+            found = read_and_check(files, copies, progress)
         member = own_member(found, owner)
         explain = Diagnostician(found, member, place.shown)
         damage, start = explain.diagnose_all(), explain.start
-    found.files = place.files
+    found.files = place.files  # those of `steady` are closed now
     damage += check_app_files(found, member, place.shown)
     notes = [remark(finding, found) for finding in [*found.notes, *unknown_files(found)]]
     notes += check_both_missing(found, owner, member)
@@ -81,20 +88,12 @@ def inspect(
         finding = Finding("", "unchecked", "SQLite did not check the databases")
         notes.append(Diagnosis(finding, "There is too little free space to copy them.", "Set TMPDIR to a larger disk."))
     if found.snapshot:
-        version = library()
-        release = Releases(version, version)
-        if found.snapshot.wal and version and release.may(ABORTS_ON_WAL):
-            finding = Finding(found.snapshot.file, "format", "it has a WAL, as nodes before dqlite 1.17 wrote it")
-            means = f"Nodes abort on it at every start with libdqlite {version}, which this machine has."
-            damage.append(Diagnosis(finding, means, "Install another release of libdqlite."))
-        if not found.snapshot.compressed and product_of(owner, found, place.shown, cluster).compresses:
-            finding = Finding(found.snapshot.file, "format", "it is not compressed")
-            means = (
-                "Nodes do not start from it with dqlite 1.18.3 or later, unless their program turns compression off."
-            )
-            advice = "An older dqlite starts, and writes a new one after some 1,000 changes."
-            may_start = not version or not release.may(READS_ONE_COMPRESSION)
-            (notes if may_start else damage).append(Diagnosis(finding, means, advice))
+        compresses = product_of(owner, found, place.shown, cluster).compresses
+        for diagnosis, is_fatal in _check_format(found.snapshot, library(), compresses):
+            if is_fatal:
+                damage.append(diagnosis)
+            else:
+                notes.append(diagnosis)
     running: bool | None = bool(reason)
     if place.path:
         notes += _check_free_space(found)
@@ -102,6 +101,23 @@ def inspect(
             reason = why_running(place.path, [member.address])  # older nodes have no lock
             running = None if reason else False
     return Inspection(place, found, member, running, reason, sizes.bytes, damage, notes, start, owner.names)
+
+
+def _check_format(snapshot: Snapshot, version: str, compresses: bool) -> Iterator[tuple[Diagnosis, bool]]:
+    """Yield what keeps some releases from loading a sound snapshot, and whether this machine has one of them.
+
+    `version`: that of libdqlite here, or "". `compresses`: the node's program leaves compression on.
+    """
+    release = Releases(version, version)
+    if snapshot.wal and version and release.may(ABORTS_ON_WAL):
+        finding = Finding(snapshot.file, "format", "it has a WAL, as nodes before dqlite 1.17 wrote it")
+        means = f"Nodes abort on it at every start with libdqlite {version}, which this machine has."
+        yield Diagnosis(finding, means, "Install another release of libdqlite."), True
+    if not snapshot.compressed and compresses:
+        finding = Finding(snapshot.file, "format", "it is not compressed")
+        means = "Nodes do not start from it with dqlite 1.18.3 or later, unless their program turns compression off."
+        advice = "An older dqlite starts, and writes a new one after some 1,000 changes."
+        yield Diagnosis(finding, means, advice), bool(version) and release.may(READS_ONE_COMPRESSION)
 
 
 def read_and_check(files: Folder, copies: Copies, progress: ReportProgress) -> DataDirectory:
@@ -137,8 +153,8 @@ def _check_free_space(found: DataDirectory) -> Iterator[Diagnosis]:
     free = disk.f_bavail * disk.f_frsize
     needed = 2 * _SEGMENT + max([one.size for one in found.snapshots], default=0)
     if free < needed:
-        finding = Finding("", "full", f"the disk has {free / 1e6:.1f} MB of free space")
-        yield Diagnosis(finding, f"The node needs {needed / 1e6:.0f} MB to continue.", "Make room before it starts.")
+        finding = Finding("", "full", f"the disk has {readable_size(free)} of free space")
+        yield Diagnosis(finding, f"The node needs {readable_size(needed)} to continue.", "Make room before it starts.")
 
 
 def compare(inspections: Sequence[Inspection]) -> Inspection:
@@ -174,10 +190,10 @@ def only_in(one: DataDirectory, newest: DataDirectory) -> tuple[int, int] | None
     """The entries that only the first directory has. Two logs are equal up to any entry with the same term in both."""
     index = one.last.index
     while index > 0:
-        terms = one.term_at(index), newest.term_at(index)
-        if terms[0] is None or (terms[1] is None and index <= newest.last.index):
+        own, other = one.term_at(index), newest.term_at(index)
+        if own is None or (other is None and index <= newest.last.index):
             break  # the entry is in a snapshot, which has no terms
-        if terms[0] == terms[1]:
+        if own == other:
             break
         index -= 1
     return (index + 1, one.last.index) if index < one.last.index else None
@@ -193,14 +209,14 @@ def find_odd_entries(directories: Sequence[DataDirectory]) -> list[Finding | Non
     for index in sorted(set().union(*(one.entries for one in directories))):
         contents = [one.entries.get(index) for one in directories]
         known = [content for content in contents if content]
-        if len({term for term, _ in known}) < len(set(known)):
-            what = f"entry {index} differs from the other directories, although its term is the same"
-            return [
-                Finding(_file_of(one, index), ODD_ENTRY, what)
-                if content and 2 * known.count(content) <= len(known)
-                else None
-                for one, content in zip(directories, contents, strict=True)
-            ]
+        if len({term for term, _ in known}) == len(set(known)):  # each term has one content
+            continue
+        what = f"entry {index} differs from the other directories, although its term is the same"
+        findings: list[Finding | None] = []
+        for one, content in zip(directories, contents, strict=True):
+            is_odd = content is not None and known.count(content) < majority(len(known))
+            findings.append(Finding(_file_of(one, index), ODD_ENTRY, what) if is_odd else None)
+        return findings
     return [None] * len(directories)
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from ..cluster.quorum import majority
 from ..driver import VOTER
 from ..storage.damage import entries
-from ..storage.directory import DataDirectory
+from ..storage.description import DataDirectory
 from .app_files import unknown_files
 from .diagnosis import ODD_ENTRY, WRONG_PAGES
 from .inspect import age, only_in
@@ -21,33 +21,52 @@ def describe_losses(source: str, directories: Mapping[str, tuple[int, DataDirect
     `directories`: the id of the node and the content of each, by its shown name. `source`: the one that is used.
     """
     found = directories[source][1]
-    end = found.lost.last if found.lost else found.last.index
     lines = _some("damaged", [f"{source}/{one.file}: {one.what}" for one in found.damage])
     lines += _some("unknown file", [f"{source}/{one.file}, which is not used" for one in unknown_files(found)])
-    lost = [f"lost: {found.lost.described()}, because of the damage"] if found.lost else []
-    lost += [f"lost: {one.described()} in {source}/{one.file}, which the log lacks" for one in found.left_out]
-    if any(one.kind == WRONG_PAGES for one in found.damage):
-        lost.append("perhaps lost: rows of the damaged databases, which stay damaged")
-    if any(one.kind == ODD_ENTRY for one in found.damage):
-        lost.append("perhaps lost: a transaction, because the directories disagree")
-    dropped = []
-    voters, whole = _voters(found), _whole_voters(found, directories.values())
+    voters = _voters(found)
+    whole = _whole_voters(found, directories.values())
     is_complete = len(whole) >= majority(len(voters))
+
+    lost = _lost_in_source(source, found)
+    dropped = []
     for shown, (_, other) in directories.items():
         if alone := only_in(other, found):
-            if age(other) > age(found):
+            if age(other) > age(found):  # a newer log is passed over only if it is damaged
                 lost.append(f"lost: {entries(*alone)} of {shown}, whose data is damaged")
             else:
                 dropped.append(f"dropped: entries {alone[0]} to {alone[1]} of {shown}, which were not committed")
+        # Without a majority of whole logs, what cannot be read in another one may have been committed.
         if other is not found and not is_complete:
-            if other.lost and other.lost.last > end:
-                lost.append(f"perhaps lost: {entries(end + 1, other.lost.last)}, which are damaged in {shown}")
-            lost += [f"perhaps lost: {one.described()} in {shown}/{one.file}" for one in other.dropped]
+            lost += _perhaps_lost_in(shown, other, found)
+
+    voters_read = voters & {id for id, _ in directories.values()}
     if is_complete and not lost:
         lost.append("lost: nothing that was committed, because a majority of the voters was read")
-    elif not lost or len(voters & {id for id, _ in directories.values()}) < majority(len(voters)):
+    elif not lost or len(voters_read) < majority(len(voters)):
         lost.append(f"perhaps lost: the last changes, because only {len(whole)} of {len(voters)} voters could be read")
     return lines + lost + dropped
+
+
+def _lost_in_source(shown: str, source: DataDirectory) -> list[str]:
+    """What the directory that is used has lost by itself."""
+    lost = []
+    if source.lost:
+        lost.append(f"lost: {source.lost.described()}, because of the damage")
+    lost += [f"lost: {one.described()} in {shown}/{one.file}, which the log lacks" for one in source.left_out]
+    kinds = {one.kind for one in source.damage}
+    if WRONG_PAGES in kinds:
+        lost.append("perhaps lost: rows of the damaged databases, which stay damaged")
+    if ODD_ENTRY in kinds:
+        lost.append("perhaps lost: a transaction, because the directories disagree")
+    return lost
+
+
+def _perhaps_lost_in(shown: str, other: DataDirectory, source: DataDirectory) -> list[str]:
+    """What damage hides in another directory, and the source does not have."""
+    lost = []
+    if other.lost and other.lost.last > source.end:
+        lost.append(f"perhaps lost: {entries(source.end + 1, other.lost.last)}, which are damaged in {shown}")
+    return lost + [f"perhaps lost: {one.described()} in {shown}/{one.file}" for one in other.dropped]
 
 
 def lacks_of_a_backup(found: DataDirectory, database: str) -> list[str]:
@@ -76,5 +95,8 @@ def _whole_voters(found: DataDirectory, read: Iterable[tuple[int, DataDirectory]
 
 
 def _some(label: str, texts: Sequence[str]) -> list[str]:
-    more = [f"{len(texts) - _SHOWN} more"] if texts[_SHOWN:] else []
-    return [f"{label}: {text}" for text in (*texts[:_SHOWN], *more)]
+    """A line for each of the first texts, and one with the number of the others."""
+    lines = [f"{label}: {text}" for text in texts[:_SHOWN]]
+    if len(texts) > _SHOWN:
+        lines.append(f"{label}: {len(texts) - _SHOWN} more")
+    return lines

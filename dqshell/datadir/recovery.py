@@ -15,11 +15,12 @@ from ..errors import Error, InterfaceError
 from ..products import PLAIN, Product
 from ..products.facts import Recovered, Tables
 from ..storage.configuration import StoredMember
-from ..storage.directory import DataDirectory
+from ..storage.description import DataDirectory
 from ..storage.recovery import recover_log
 from ..system.atomic_file import explained
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
+from ..wording import plural
 from . import recover_directory
 from .app_files import JOIN, address_line, belongs_to_app, new_app_files
 from .data_owner import APP, BARE, CLUSTER, INFO, Owner, owner_of, product_of, why_running
@@ -61,8 +62,10 @@ class Recovery:
     the new cluster, with the target's node as the only voter, which leads immediately, and the remaining ones as
     stand-bys. Lost members are spares if the product must remove them itself.
 
-    `losses`: data that is or may be lost. `dangers`: reasons not to do it. `corrected`: the product's own files that
-    were changed, too; None if that failed, or was not tried yet.
+    losses     data that is or may be lost
+    dangers    reasons not to do it
+    running    reasons to believe that a node runs; each is a danger
+    corrected  the product's own files that were changed, too; None if that failed, or was not tried yet
     """
 
     product: Product
@@ -73,6 +76,7 @@ class Recovery:
     after: tuple[StoredMember, ...]
     losses: list[str] = field(default_factory=list)
     dangers: list[str] = field(default_factory=list)
+    running: list[str] = field(default_factory=list)
     corrected: list[str] | None = None
 
     @property
@@ -151,21 +155,8 @@ def plan(homes: Sequence[Home], keep: Sequence[str], moves: Mapping[str, str], c
     `keep` and the keys of `moves` name members by address, id, name, or a prefix. `cluster`: the product that the
     user named. Raises InterfaceError, Refused.
     """
-    for home, odd in zip(homes, find_odd_entries([home.found for home in homes]), strict=True):
-        if odd:
-            home.found.damage.append(odd)
-    source = max(homes, key=lambda home: (home.found.has_all_pages, home.has_sound_databases, age(home.found)))
-    if not source.found.last.index:
-        raise Error(f"{source.shown} has no entry and no snapshot: it is not a node's data, or a new node's")
-    if not source.found.has_all_pages:
-        raise Error(
-            f"the snapshot in {source.shown} is damaged, and no node can start with it",
-            advice="Save what can be read: "
-            + shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", source.shown),
-        )
+    source = _source(homes)
     before = source.found.members
-    if not before:
-        raise Error(f"{source.shown} does not say who the members are")
     by_address = {member.address: member for member in before}
     moving = {by_address[find_member(before, wanted, source.names)].id: address for wanted, address in moves.items()}
     kept = [by_address[find_member(before, wanted, source.names)] for wanted in keep]
@@ -175,20 +166,54 @@ def plan(homes: Sequence[Home], keep: Sequence[str], moves: Mapping[str, str], c
         raise InterfaceError(f"{unkept[0]} has a new address, but is not among those that are kept")
     _assign_owners(homes, kept, before)
     target = _target(homes, source, kept)
-    after = tuple(
-        StoredMember(one.id, moving.get(one.id, one.address), VOTER if one.id == target.id else STANDBY)
-        for one in sorted(kept, key=lambda one: one.id != target.id)
-    )
     product = product_of(target.owner, target.found, target.shown, cluster)
+    after = _new_members(kept, moving, target.id)
     if product.keeps_lost:
         after += tuple(StoredMember(one.id, one.address, SPARE) for one in before if one not in kept)
-    addresses = [one.address for one in after]
-    if twice := next((address for address in addresses if addresses.count(address) > 1), None):
-        raise InterfaceError(f"two members would have the address {twice}", advice="Choose another one with --move.")
+    _check_addresses(after)
     recovery = Recovery(product, list(homes), source, target, before, after)
     recovery.losses = describe_losses(source.shown, {home.shown: (home.id, home.found) for home in homes})
+    recovery.running = running(homes)
     recovery.dangers = _dangers(recovery)
     return recovery
+
+
+def _source(homes: Sequence[Home]) -> Home:
+    """The directory whose log is used. Adds contradictions between the logs to their damage. Raises Error."""
+    for home, odd in zip(homes, find_odd_entries([home.found for home in homes]), strict=True):
+        if odd:
+            home.found.damage.append(odd)
+    # Sound data comes before new data: no node starts from a damaged snapshot, and wrong pages would spread to all.
+    source = max(homes, key=lambda home: (home.found.has_all_pages, home.has_sound_databases, age(home.found)))
+    if not source.found.last.index:
+        raise Error(f"{source.shown} has no entry and no snapshot: it is not a node's data, or a new node's")
+    if not source.found.has_all_pages:
+        raise Error(
+            f"the snapshot in {source.shown} is damaged, and no node can start with it",
+            advice="Save what can be read: "
+            + shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", source.shown),
+        )
+    if not source.found.members:
+        raise Error(f"{source.shown} does not say who the members are")
+    return source
+
+
+def _new_members(kept: Sequence[StoredMember], moving: Mapping[int, str], voter: int) -> tuple[StoredMember, ...]:
+    """The kept members with their new addresses and roles. The only `voter` comes first."""
+    members = []
+    for one in sorted(kept, key=lambda one: one.id != voter):
+        role = VOTER if one.id == voter else STANDBY
+        members.append(StoredMember(one.id, moving.get(one.id, one.address), role))
+    return tuple(members)
+
+
+def _check_addresses(members: Sequence[StoredMember]) -> None:
+    """Raise InterfaceError if two members have the same address."""
+    addresses = [one.address for one in members]
+    for address in addresses:
+        if addresses.count(address) > 1:
+            advice = "Choose another one with --move."
+            raise InterfaceError(f"two members would have the address {address}", advice=advice)
 
 
 def _assign_owners(homes: Sequence[Home], kept: Sequence[StoredMember], before: Sequence[StoredMember]) -> None:
@@ -231,13 +256,14 @@ def _dangers(recovery: Recovery) -> list[str]:
         dangers.append(objection)
     if recovery.source.found.damage:
         dangers.append(f"{recovery.source.shown} is damaged")
-    return dangers + [f"a node runs: {why}" for why in running(recovery.homes)]
+    return dangers + [f"a node runs: {why}" for why in recovery.running]
 
 
 def running(homes: Sequence[Home]) -> list[str]:
     """Reasons to believe that a node of these directories, or another member on this machine, is running."""
     addresses = dict.fromkeys(member.address for home in homes for member in home.found.members)
-    return list(dict.fromkeys(why for home in homes if home.path and (why := why_running(home.path, addresses))))
+    reasons = [why_running(home.path, addresses) for home in homes if home.path]
+    return [why for why in dict.fromkeys(reasons) if why]
 
 
 def carry_out(recovery: Recovery) -> str:
@@ -256,9 +282,11 @@ def next_steps(recovery: Recovery) -> Iterator[str]:
     """The next steps, in order."""
     product, target, done = recovery.product, recovery.target, recovery.for_the_product
     first, *others = recovery.kept
-    start, named = product.service(target.path).start, done.named
+    named = done.named
+    start = product.service(target.path).start
+    how_to_start = f": {start}" if start else ""
     yield from product.steps_before_start(done, recovery.corrected is not None)
-    yield f"Start {named(first)}{start and f': {start}'}. It leads within seconds."
+    yield f"Start {named(first)}{how_to_start}. It leads within seconds."
     if others and recovery.moved and target.owner.kind == APP:
         # go-dqlite's app refuses to start, or finds no other node, if these files have old addresses.
         yield f"Copy {os.path.join(target.path, CLUSTER)} into the data directory of {named(*others)}."
@@ -269,9 +297,9 @@ def next_steps(recovery: Recovery) -> Iterator[str]:
         yield from product.steps_for_others(done)
         yield f"Start {named(*others)}, with the data as it is."
     if lost := recovery.lost:
-        yield f"Delete the data of {named(*lost)} before {'it starts' if len(lost) == 1 else 'they start'} again."
+        yield f"Delete the data of {named(*lost)} before {plural(len(lost), 'it starts', 'they start')} again."
     yield from product.steps_for_lost(done)
-    if product is PLAIN and target.owner.kind == BARE:
+    if product is PLAIN and target.owner.kind == BARE:  # no program assigns the roles
         here = ("dqshell", "-s", first.address)
         for one in others:
             yield f"When it has caught up, run: {shell_command(*here, 'assign', one.address, 'voter')}"

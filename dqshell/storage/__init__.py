@@ -1,6 +1,7 @@
 """Read a dqlite node's data directory without libdqlite: decode its files into entries and pages.
 
     directory      everything in a directory: start with `read_directory`
+    description    what that returns
     pages          the pages of its databases, from a snapshot and the log
     header         the fields in the first page of a database
     log            the entries of a series of segments

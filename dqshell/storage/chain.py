@@ -61,6 +61,7 @@ def chain(files: Folder, snapshot: int) -> Chain:
             cut_off += run
     opened = open_segments(names)
     adrift: list[str] = []
+    # If the closed segments end before the snapshot, they count only if the open ones close that gap.
     if used and used[-1].last < snapshot:
         if not cut_off and not _lead_to_snapshot(files, opened, used[-1].last, snapshot):
             adrift, opened = [name for name in opened if read_contents(files, name).items], []
@@ -87,7 +88,10 @@ def _disjoint(files: Folder, segments: Sequence[ClosedSegment], covered: int) ->
         end = max(end, segment.last)
     chosen: list[ClosedSegment] = []
     for group in groups:
-        chosen += _best_of(files, group, covered, goes_on=group is not groups[-1]) if group[1:] else group
+        if len(group) == 1:  # the usual case, in which no file need be read
+            chosen += group
+        else:
+            chosen += _best_of(files, group, covered, goes_on=group is not groups[-1])
     return chosen
 
 
@@ -151,27 +155,36 @@ def _paths_in(files: Folder, segment: ClosedSegment, covered: int) -> Iterator[_
             first = index + 1
 
 
-def _best_of(files: Folder, group: Sequence[ClosedSegment], covered: int, *, goes_on: bool) -> list[ClosedSegment]:
-    """The best log that overlapping segments form. `goes_on`: other segments follow them.
-
-    It has no gap, and then the most committed transactions. Among equals, the later term wins, as in an election.
-    """
-    paths = [path for segment in group for path in _paths_in(files, segment, covered)]
+def _link(paths: Sequence[_Path]) -> None:
+    """Extend each path backwards: by the one that begins earliest among those that reach it and agree with it."""
+    # In this order, each candidate has been extended already.
     by_end = sorted((path for path in paths if path.last >= path.first), key=lambda path: path.last)
     ends = [path.last for path in by_end]
     for path in by_end:
         near = by_end[bisect_left(ends, path.first - 1) : bisect_left(ends, path.last)]
         earlier = sorted((one for one in near if one.first < path.first), key=lambda one: (one.first, not one.is_sound))
         path.before = next(filter(path.agrees_with, earlier), None)
-        path.first = path.before.first if path.before else path.first
-    begin, end = max(group[0].first, covered + 1), max(segment.last for segment in group)
+        if path.before:
+            path.first = path.before.first
+
+
+def _best_of(files: Folder, group: Sequence[ClosedSegment], covered: int, *, goes_on: bool) -> list[ClosedSegment]:
+    """The best log that overlapping segments form. `goes_on`: other segments follow them.
+
+    It has no gap, and then the most committed transactions. Among equals, the later term wins, as in an election.
+    """
+    paths = [path for segment in group for path in _paths_in(files, segment, covered)]
+    _link(paths)
+    begin = max(group[0].first, covered + 1)
+    end = max(segment.last for segment in group)
 
     def rank(path: _Path) -> tuple[int, ...]:
         item = path.item(path.last)
         term = item.entry.term if item else 0
         is_padded = path.segment.file == closed_name(path.segment.first, path.segment.last)
-        joins = path.first <= begin, goes_on and path.last == end
-        return *joins, path.committed(), term, path.last, path.is_sound, -path.first, is_padded
+        joins_earlier = path.first <= begin
+        joins_later = goes_on and path.last == end
+        return joins_earlier, joins_later, path.committed(), term, path.last, path.is_sound, -path.first, is_padded
 
     best = max(paths, key=rank)
     chosen = [path.segment.part(path.own_first, path.last) for path in best.steps()][::-1]

@@ -82,8 +82,7 @@ def decode_snapshot_meta(data: bytes) -> Configuration:
     try:
         return decode_configuration(data[_SNAPSHOT.size : end], index)
     except Damaged as error:
-        error.at += _SNAPSHOT.size
-        raise
+        raise error.shifted(_SNAPSHOT.size) from None
 
 
 def encode_configuration(configuration: Configuration) -> bytes:

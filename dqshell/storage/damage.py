@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from ..wording import plural
+
 
 class Damaged(Exception):
     """These bytes were not written by a node. `at`: the offset in the file. `kind`: one of those of Finding."""
@@ -15,12 +17,19 @@ class Damaged(Exception):
         self.at = at
         self.kind = kind
 
+    def shifted(self, offset: int) -> Damaged:
+        """The same damage, which was found in a part of a file that begins at this offset."""
+        return Damaged(self.what, offset + self.at, self.kind)
+
 
 class CutOff(Damaged):
     """The file ends too early."""
 
     def __init__(self, what: str, at: int) -> None:
         super().__init__(what, at, "cut-off")
+
+    def shifted(self, offset: int) -> CutOff:
+        return CutOff(self.what, offset + self.at)
 
 
 @dataclass(frozen=True)
@@ -43,7 +52,7 @@ class Finding:
         unused      no node reads it any more
         unreadable  the system fails to read it
 
-    `cluster.inspect` adds more kinds.
+    The package `datadir` adds more kinds.
 
     Because of it, the entries from `first` to `last` cannot be read; both are 0 if no entry is affected. Entries after
     them are lost, too: see DataDirectory.lost.
@@ -71,10 +80,9 @@ class Loss:
 
     def described(self, database: str | None = None) -> str:
         """In words, with the number of transactions in all databases or in one."""
-        known = sum(self.transactions.values()) if database is None else self.transactions.get(database, 0)
-        most = known + self.unknown
-        count = f"{most} transaction{'s' * (most != 1)}" if most else "no transactions"
-        return f"{entries(self.first, self.last)} ({'up to ' * (self.unknown > 0)}{count})"
+        most = _count(self.transactions, database) + self.unknown
+        count = _in_words(most, is_certain=not self.unknown) if most else "no transactions"
+        return f"{entries(self.first, self.last)} ({count})"
 
 
 @dataclass(frozen=True)
@@ -88,8 +96,16 @@ class LeftOut:
 
     def described(self, database: str | None = None) -> str:
         """In words, with the number of transactions in all databases or in one."""
-        count = sum(self.transactions.values()) if database is None else self.transactions.get(database, 0)
-        return f"{'up to ' * (not self.is_certain)}{count} transaction{'s' * (count != 1)}"
+        return _in_words(_count(self.transactions, database), self.is_certain)
+
+
+def _count(transactions: Mapping[str, int], database: str | None) -> int:
+    return sum(transactions.values()) if database is None else transactions.get(database, 0)
+
+
+def _in_words(count: int, is_certain: bool) -> str:
+    words = f"{count} {plural(count, 'transaction')}"
+    return words if is_certain else f"up to {words}"
 
 
 def entries(first: int, last: int) -> str:

@@ -4,17 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 
 from .chain import chain
-from .configuration import MOST, Configuration, StoredMember, decode_configuration, decode_snapshot_meta
-from .contents import Fingerprint, fingerprint
-from .damage import CutOff, Damaged, Finding, LeftOut, Loss, entries, finding
+from .configuration import MOST, decode_configuration, decode_snapshot_meta
+from .contents import fingerprint
+from .damage import CutOff, Damaged, Finding, entries, finding
+from .description import DataDirectory, Position, Snapshot
 from .files import Folder, HeldFolder
 from .header import is_older
 from .left_out import LogComparison
-from .log import LogReader, Segment
-from .metadata import RaftMetadata, decode_metadata
+from .log import LogReader
+from .metadata import decode_metadata
 from .names import (
     INCOMPLETE,
     LOCK,
@@ -33,109 +34,6 @@ from .segments import CONFIGURATION, Entry
 from .source import ByteSource
 
 _PACKED = (".gz", ".bz2", ".xz", ".zst", ".lz4", ".zip")
-
-
-@dataclass(frozen=True, order=True)
-class Position:
-    """The position of an entry in the log. The log with the greater last position is the newer one."""
-
-    term: int
-    index: int
-
-
-NOTHING = Position(0, 0)
-"""The last entry of an empty log."""
-
-
-@dataclass(frozen=True)
-class Snapshot:
-    """A snapshot. `file` contains the data, `file`.meta the `configuration`, which is None if it cannot be read.
-
-    `compressed`: with LZ4. `wal`: a database in it has a WAL, as before dqlite 1.17. `sound`: nothing is damaged.
-    Nodes ignore it unless it `has_meta`.
-    """
-
-    file: str
-    size: int
-    term: int
-    index: int
-    configuration: Configuration | None = None
-    compressed: bool = False
-    wal: bool = False
-    sound: bool = False
-    has_meta: bool = True
-
-
-@dataclass
-class DataDirectory:
-    """The readable content of a data directory. A damaged log ends before the damage.
-
-    snapshots  the newest last
-    terms      the index at which each term begins
-    entries    the term and a checksum of each entry, by its index
-    lost       the entries that damage makes unreadable, and all after them
-    left_out   files with transactions that the log lacks, apart from those that are `lost`
-    foreign    the files that are not dqlite's
-    damage     problems that lose data, keep the node from starting, or show that the disk fails
-    notes      other facts
-    is_whole   the log has everything from the first entry on, so that a damaged snapshot is not needed
-    """
-
-    files: Folder
-    metadata: RaftMetadata | None = None
-    snapshots: list[Snapshot] = field(default_factory=list)
-    segments: list[Segment] = field(default_factory=list)
-    terms: list[Position] = field(default_factory=list)
-    entries: dict[int, Fingerprint] = field(default_factory=dict)
-    configuration: Configuration | None = None
-    last: Position = NOTHING
-    lost: Loss | None = None
-    left_out: list[LeftOut] = field(default_factory=list)
-    foreign: list[str] = field(default_factory=list)
-    damage: list[Finding] = field(default_factory=list)
-    notes: list[Finding] = field(default_factory=list)
-    is_whole: bool = False
-
-    @property
-    def path(self) -> str:
-        """Where it is; "" if it is in an archive."""
-        return self.files.path
-
-    @property
-    def members(self) -> tuple[StoredMember, ...]:
-        """The members after the last entry; none if they are unknown."""
-        return self.configuration.members if self.configuration else ()
-
-    @property
-    def snapshot(self) -> Snapshot | None:
-        """The newest undamaged snapshot. If there is none: none if the log is whole, or else the newest one, because
-        reading a part of it is better than nothing."""
-        candidates = [one for one in self.snapshots if one.sound] or ([] if self.is_whole else self.snapshots)
-        return candidates[-1] if candidates else None
-
-    @property
-    def has_all_pages(self) -> bool:
-        """Whether a node could start from its snapshot, or needs none."""
-        return self.snapshot is None or self.snapshot.sound
-
-    @property
-    def first(self) -> int:
-        """The index of the first entry in a segment; if there is none, one more than the last index."""
-        return next((one.first for one in self.segments if one.last >= one.first), self.last.index + 1)
-
-    @property
-    def dropped(self) -> list[LeftOut]:
-        """The transactions that are left out because of damage. The others are in files that were put aside."""
-        damaged = {one.file for one in self.damage}
-        return [one for one in self.left_out if one.file in damaged]
-
-    def term_at(self, index: int) -> int | None:
-        """The term of an entry; None if neither a segment nor the snapshot's name has it."""
-        if self.snapshot and index == self.snapshot.index:
-            return self.snapshot.term
-        if not self.first <= index <= self.last.index:
-            return None
-        return next((one.term for one in reversed(self.terms) if one.index <= index), None)
 
 
 def read_directory(files: Folder | str, collector: Collector | None = None) -> DataDirectory:
@@ -257,6 +155,7 @@ class _DirectoryReader:
             if name not in complete:
                 self.note(name.file, "unused", f"without its {META}")
                 continue
+            # An older snapshot is still checked, but nobody needs its pages.
             collector = Collector() if any(one.sound for one in found) else self.collector
             collector.restart()
             if snapshot := self.read_snapshot(name, collector):
@@ -320,8 +219,10 @@ class _DirectoryReader:
         """Count what is lost. Even a part of a snapshot shows up to which entry the log once went."""
         found = self.found
         end = max([one.index for one in found.snapshots], default=0)
-        parts = [] if isinstance(self.files, HeldFolder) else list(filter(None, map(snapshot_in, self.names)))
-        newest = max(parts, key=lambda one: one.index, default=None)  # a running node may be receiving one
+        newest = None
+        if not isinstance(self.files, HeldFolder):  # a running node may be receiving a snapshot
+            parts = [part for name in self.names if (part := snapshot_in(name))]
+            newest = max(parts, key=lambda one: one.index, default=None)
         if newest and newest.index > max(end, self.reader.next - 1):
             what = f"the snapshot is incomplete, and the log does not reach its entry {newest.index}"
             found.damage.append(Finding(newest.file, "missing", what))
@@ -334,14 +235,7 @@ class _DirectoryReader:
         found = self.found
         comparison = LogComparison(found.entries, self.covered)
         suspects = [one.file for one in found.damage if not one.last and _is_segment(one.file)]
-        for name in self.names:
-            if name.startswith(PUT_ASIDE):
-                self.note(name, "put-aside", "a node could not read this file, and renamed it")
-                suspects.append(name)
-            elif name.startswith(INCOMPLETE):
-                self.note(name, "unused", "it was never completed")
-            elif name != LOCK and not is_read_by_nodes(name):
-                found.foreign.append(name)
+        suspects += self.classify_names()
         closed = max([self.covered, *(one.last for one in found.segments if one.closed)])
         for name in dict.fromkeys([*suspects, *(one.file for one in strays), *found.foreign]):
             segment = segment_in(name)
@@ -353,7 +247,7 @@ class _DirectoryReader:
                 continue  # a key, for example
             if left_out:
                 found.left_out.append(left_out)
-                if segment and name in found.foreign and segment.first <= closed + 1 <= segment.last:
+                if segment and name in found.foreign and segment.first <= closed + 1 <= segment.last:  # the next one
                     what = f"it has {entries(segment.first, segment.last)}, but no node reads it under this name"
                     found.damage.append(Finding(name, "renamed", what))
             elif segment and name.endswith(_PACKED) and segment.last > found.last.index:
@@ -361,12 +255,25 @@ class _DirectoryReader:
         differing = {one.file for one in found.left_out}
         found.damage += [_stray(one, found, differs=one.file in differing) for one in strays]
 
+    def classify_names(self) -> list[str]:
+        """Note the files that no node reads. Returns those that a node has put aside."""
+        put_aside = []
+        for name in self.names:
+            if name.startswith(PUT_ASIDE):
+                self.note(name, "put-aside", "a node could not read this file, and renamed it")
+                put_aside.append(name)
+            elif name.startswith(INCOMPLETE):
+                self.note(name, "unused", "it was never completed")
+            elif name != LOCK and not is_read_by_nodes(name):
+                self.found.foreign.append(name)
+        return put_aside
+
     def lose_packed(self, segment: ClosedSegment) -> None:
         """Count the entries of a segment that was compressed, for example to make room on a full disk."""
         found = self.found
         what = f"it has {entries(segment.first, segment.last)}, but no node reads a compressed segment"
         found.damage.append(Finding(segment.file, "packed", what))
-        found.lost = self.reader.loss(found.last.index, max(segment.last, found.lost.last if found.lost else 0))
+        found.lost = self.reader.loss(found.last.index, max(segment.last, found.end))
 
     def take(self, source: ByteSource, entry: Entry) -> None:
         found = self.found
@@ -397,8 +304,9 @@ def _stray(segment: ClosedSegment, found: DataDirectory, *, differs: bool) -> Fi
     other = next((one.file for one in others if one.first <= segment.last and segment.first <= one.last), "")
     if not other and not differs:
         return Finding(segment.file, "overlap", "it is named like a segment, but the log does not need it")
-    how = "has other entries with the same numbers" if differs else "has entries with the same numbers"
-    return Finding(segment.file, "overlap", f"the segment {other} {how}" if other else f"another segment {how}")
+    which = f"the segment {other}" if other else "another segment"
+    what = "other entries" if differs else "entries"
+    return Finding(segment.file, "overlap", f"{which} has {what} with the same numbers")
 
 
 def _is_segment(name: str) -> bool:

@@ -29,7 +29,10 @@ class LogComparison:
 
     def _has(self, fingerprint: Fingerprint, index: int | None) -> bool:
         if index is not None:
-            return self._entries.get(index, fingerprint if index <= self._covered else None) == fingerprint
+            if index in self._entries:
+                return self._entries[index] == fingerprint
+            return index <= self._covered  # a snapshot has only the result of its entries, so none can be compared
+        # Without an index, an entry counts if the log has it anywhere.
         if self._anywhere is None:
             self._anywhere = set(self._entries.values())
         return fingerprint in self._anywhere

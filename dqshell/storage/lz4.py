@@ -42,6 +42,7 @@ class FrameHeader:
         self.blocks_at = 7 + (8 if flags & _CONTENT_SIZE else 0)
         self.header = source.read(0, self.blocks_at)
         self.content_size = int.from_bytes(self.header[6:14], "little") if flags & _CONTENT_SIZE else None
+        # The format has version 1, and blocks of 64 KiB (code 4) to 4 MiB (code 7). The other bits are reserved.
         if flags >> 6 != 1 or flags & (_RESERVED | _DICTIONARY) or not 4 <= size >> 4 <= 7 or size & 0x8F:
             raise Damaged("this is not the header of a compressed snapshot", 4)
         if (digest(self.header[4:-1]) >> 8 & 0xFF) != self.header[-1]:
@@ -156,6 +157,15 @@ def _plain_decoder(frame: FrameHeader) -> Decode:
 def decompress_block(data: bytes, window: bytearray, most: int) -> None:
     """Append the content of a block to `window`, which contains the data before it and may grow to `most` bytes.
 
+    Raises ValueError or IndexError.
+    """
+    if _append_sequences(data, window, most) > len(data) or len(window) > most:
+        raise ValueError("lengths are wrong")
+
+
+def _append_sequences(data: bytes, window: bytearray, most: int) -> int:
+    """Append the sequences of a block. Returns the offset after the last one.
+
     A block is a series of sequences. Each has literals, and then a match, which repeats data from `back` bytes earlier.
     A token holds both lengths in 4 bits each. If that is too little, more bytes are added to the length, up to one that
     is not 255. The last sequence has only literals. Raises ValueError or IndexError.
@@ -175,9 +185,7 @@ def decompress_block(data: bytes, window: bytearray, most: int) -> None:
             window += data[at:stop]
             at = stop
         if at >= end:
-            if at > end or len(window) > most:
-                raise ValueError("lengths are wrong")
-            return
+            return at
         back = data[at] | data[at + 1] << 8
         at += 2
         length = token & 15
@@ -187,7 +195,7 @@ def decompress_block(data: bytes, window: bytearray, most: int) -> None:
                 more = data[at]
                 at += 1
                 length += more
-        length += 4
+        length += 4  # no match is shorter
         start = len(window) - back
         if start < 0 or not back or start + length > most:
             raise ValueError("a match points nowhere")
@@ -207,7 +215,8 @@ _32 = 0xFFFFFFFF
 
 _STRIPE = 16
 _MOST = 1 << 16  # bytes that are prepared together
-_SPLIT = Struct("32s" * (_MOST // _STRIPE))
+_SPREAD_STRIPE = "32s"  # the format of a stripe after each of its four u32 has become a u64
+_SPLIT = Struct(_SPREAD_STRIPE * (_MOST // _STRIPE))
 _LANES = sum(_32 << 64 * lane for lane in range(4))
 _EVERY_LANE = int.from_bytes(b"\xff\xff\xff\xff\0\0\0\0" * (_MOST // 4), "little")
 _TWICE = 1 << 32 | 1  # multiply by this and shift by 19 to rotate by 13
@@ -236,7 +245,7 @@ class XXH32:
         for byte in range(4):
             spread[byte::8] = data[byte::4]
         products = int.from_bytes(spread, "little") * _P2 & _EVERY_LANE
-        split = _SPLIT if len(data) == _MOST else Struct("32s" * (len(data) // _STRIPE))
+        split = _SPLIT if len(data) == _MOST else Struct(_SPREAD_STRIPE * (len(data) // _STRIPE))
         registers = self._registers
         p1, lanes, twice = _P1, _LANES, _TWICE
         order: Iterator[Literal["little"]] = repeat("little")

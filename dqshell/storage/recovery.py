@@ -14,7 +14,7 @@ from itertools import takewhile
 
 from .configuration import Configuration, StoredMember, encode_configuration
 from .contents import read_contents
-from .directory import DataDirectory, Position
+from .description import DataDirectory, Position
 from .files import Folder
 from .left_out import LogComparison
 from .log import Segment
@@ -64,11 +64,13 @@ def recover_log(found: DataDirectory, members: Sequence[StoredMember], command: 
         raise ValueError(f"{len(members)} members do not fit into one entry")
     kept, written = _closed_log(found)
     end = found.last.index
-    voted = found.metadata.term if found.metadata else 0
-    term = max(found.last.term, voted) + 1
-    entries = [(term, CONFIGURATION, entry)] + [(term, COMMAND, command)] * bool(command)
+    old = found.metadata or RaftMetadata(0, 0, 0)
+    term = max(found.last.term, old.term) + 1
+    entries = [(term, CONFIGURATION, entry)]
+    if command:
+        entries.append((term, COMMAND, command))
     last = Position(term, end + len(entries))
-    metadata = RaftMetadata(found.metadata.version + 1 if found.metadata else 1, last.term, 0)
+    metadata = RaftMetadata(old.version + 1, term, 0)
     written[metadata.file] = encode_metadata(metadata)
     written[closed_name(end + 1, last.index)] = encode_segment(entries)
     for snapshot in found.snapshots:
@@ -83,6 +85,7 @@ def _closed_log(found: DataDirectory) -> tuple[list[Kept], dict[str, bytes]]:
     kept: list[Kept] = []
     written: dict[str, bytes] = {}
     last = found.last.index
+    # Go backwards, and stop at the first gap. `last` is the entry with which the next segment must end.
     for segment in reversed(found.segments):
         if segment.last < segment.first or segment.first > last:
             continue
@@ -96,7 +99,7 @@ def _closed_log(found: DataDirectory) -> tuple[list[Kept], dict[str, bytes]]:
                 written[closed_name(first, last)] = encode_segment(entries)
         else:
             kept.append(Kept(closed_name(first, last), segment.file, None if segment.closed else segment.end))
-        if first > segment.first:
+        if first > segment.first:  # its earlier entries are damaged
             break
         last = first - 1
     return kept[::-1], written

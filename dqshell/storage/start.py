@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 
 from .contents import Contents, Fingerprint, Item, read_contents
 from .damage import CutOff
-from .directory import DataDirectory
+from .description import DataDirectory
 from .names import METADATA, ClosedSegment, closed_name, closed_segments, open_segments
 from .segments import CONFIGURATION, FIRST_BATCH
 
@@ -79,7 +79,9 @@ def predict_start(
 def _first_wrong(loaded: Mapping[int, Fingerprint], snapshot: int, found: DataDirectory) -> int:
     known = found.snapshot.index if found.snapshot else 0  # up to there, the log need not have the entries
     for index, one in loaded.items():
-        if index > snapshot and found.entries.get(index, one if index <= known else None) != one:
+        if index <= snapshot or (index <= known and index not in found.entries):
+            continue
+        if found.entries.get(index) != one:
             return index
     return 0
 
@@ -176,8 +178,12 @@ def sort_as_a_node(closed: Collection[ClosedSegment], opened: int) -> list[Close
 def _sort(segments: list[ClosedSegment]) -> list[ClosedSegment]:
     if len(segments) < 2:
         return segments
-    left, right = _sort(segments[: len(segments) // 2])[::-1], _sort(segments[len(segments) // 2 :])[::-1]
+    middle = len(segments) // 2
+    # Both halves are reversed, so that `pop` takes the first segment.
+    left = _sort(segments[:middle])[::-1]
+    right = _sort(segments[middle:])[::-1]
     merged = []
     while left and right:
-        merged.append((left if right[-1].first > left[-1].last else right).pop())
+        earlier = left if right[-1].first > left[-1].last else right
+        merged.append(earlier.pop())
     return merged + left[::-1] + right[::-1]

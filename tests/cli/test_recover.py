@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import errno
 import os
+import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -193,6 +195,23 @@ def single_home(tmp_path_factory: pytest.TempPathFactory) -> str:
     entry = encode_configuration(Configuration((StoredMember(1, "n1.invalid:9", 0),)))
     (home / f"{1:016}-{1:016}").write_bytes(encode_segment([(1, CONFIGURATION, entry)]))
     return str(home)
+
+
+def test_an_undo_that_fails_after_the_exchange_says_so_and_restores_the_files_of_the_product(
+    single_home: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def fail(*_: str) -> None:
+        raise OSError(errno.EIO, "input/output error")
+
+    home = str(shutil.copytree(single_home, tmp_path / "data"))
+    assert within("recover", home, "--keep", "1", "--force", "--yes").code == 0
+    restored = []
+    monkeypatch.setattr("dqshell.products.Product.restore_files", lambda _self, path, _mark: restored.append(path))
+    monkeypatch.setattr("os.rename", fail)
+    done = within("recover", "--undo", home, "--yes")
+    assert done.code == 1
+    assert f"{home} is in the state before the recovery" in done.stderr
+    assert restored == [home]
 
 
 def test_a_dry_run_of_undo_renames_nothing(tmp_path: Path) -> None:

@@ -8,7 +8,7 @@ from dqshell.datadir.data_places import DataPlace
 from dqshell.datadir.inspect import compare, find_odd_entries, inspect
 from dqshell.datadir.recovery import plan, read_home
 from dqshell.storage.configuration import Configuration, StoredMember, encode_configuration
-from dqshell.storage.directory import DataDirectory
+from dqshell.storage.description import DataDirectory
 from dqshell.storage.segments import COMMAND, CONFIGURATION
 from tests.facts import Facts
 from tests.storage.build import Database, Home, segment

@@ -187,7 +187,7 @@ def test_a_full_disk_is_noted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -
     real = os.statvfs(tmp_path)
     monkeypatch.setattr("os.statvfs", lambda _: os.statvfs_result((4096, 4096, *real[2:4], 100, *real[5:])))
     [note] = inspect(place).notes
-    assert note.finding.what == "the disk has 0.4 MB of free space"
+    assert note.finding.what == "the disk has 409.6 KB of free space"
 
 
 def mix_pages(home: Home, path: Path) -> None:

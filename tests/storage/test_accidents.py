@@ -14,7 +14,8 @@ from typing import Any
 
 import pytest
 
-from dqshell.storage.directory import DataDirectory, read_directory
+from dqshell.storage.description import DataDirectory
+from dqshell.storage.directory import read_directory
 from dqshell.storage.names import ClosedSegment
 from dqshell.storage.recovery import find_flaw, recover_log
 from dqshell.storage.segments import COMMAND, encode_segment

@@ -9,7 +9,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from dqshell.storage.configuration import Configuration, StoredMember, encode_configuration
-from dqshell.storage.directory import Position, read_directory
+from dqshell.storage.description import Position
+from dqshell.storage.directory import read_directory
 from dqshell.storage.metadata import RaftMetadata, encode_metadata
 from dqshell.storage.pages import Collector, SizeCollector
 from dqshell.storage.segments import COMMAND, CONFIGURATION, encode_segment
@@ -18,7 +19,7 @@ from tests.storage.build import ONE, SIZE, Home, command, first_page, flip, page
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from dqshell.storage.directory import DataDirectory
+    from dqshell.storage.description import DataDirectory
 
 TWO = Configuration((StoredMember(1, "a.invalid:1", 0), StoredMember(2, "a.invalid:2", 1)), 5)
 

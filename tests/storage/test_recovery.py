@@ -11,7 +11,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from dqshell.storage.configuration import Configuration, StoredMember
-from dqshell.storage.directory import DataDirectory, Position, read_directory
+from dqshell.storage.description import DataDirectory, Position
+from dqshell.storage.directory import read_directory
 from dqshell.storage.metadata import RaftMetadata, encode_metadata
 from dqshell.storage.recovery import RecoveredLog, find_flaw, recover_log
 from tests.storage.build import Home, flip

@@ -20,7 +20,7 @@ from ...past.reach import Reach, reach_of
 from ...sandbox.installed import installed_version
 from ...system.atomic_file import cannot
 from ...system.shell_command import shell_command
-from ...wording import readable_size
+from ...wording import counted, readable_size
 from ..framework.call import Call
 from ..framework.options import data_options, output_options
 from ..framework.parsing import Command, Kind
@@ -56,6 +56,7 @@ def inspect(call: Call, *directories: str, format: str | None) -> ExitCode:
                 inspections.append(read(place, installed_version, console.progress, cluster))
             except OSError as error:
                 raise cannot("read", place.shown, error, sudo=True) from None
+        # With damage, the names of the files do not tell which entries can be read.
         reaches = [None if one.found.damage else reach_of(one.place.files) for one in inspections]
     newest = compare(inspections)
     if format is not None:
@@ -134,6 +135,11 @@ def _lines(one: Inspection, reach: Reach | None) -> Iterator[str]:
         yield ""
         yield f"  note: {note.finding.file}" if note.finding.file else "  note"
         yield from _paragraph(f"{_sentence(note.finding.what)} {note.means} {note.advice}", "    ")
+    yield from _damage_and_losses(one)
+
+
+def _damage_and_losses(one: Inspection) -> Iterator[str]:
+    found = one.found
     by_file: dict[str, list[Diagnosis]] = {}
     for each in one.damage:
         by_file.setdefault(each.finding.file, []).append(each)
@@ -142,7 +148,7 @@ def _lines(one: Inspection, reach: Reach | None) -> Iterator[str]:
         yield from _damage(first, len(more))
     if len(by_file) > _MOST_FILES:
         yield ""
-        yield f"  DAMAGE in {len(by_file) - _MOST_FILES} more files; -f json lists all"
+        yield f"  DAMAGE in {counted(len(by_file) - _MOST_FILES, 'more file')}; -f json lists all"
     if found.lost:
         yield ""
         yield f"  Lost: {found.lost.described()}"
@@ -180,7 +186,7 @@ def _log(one: Inspection) -> str:
     if not segments:
         return "empty"
     size = readable_size(sum(each.end for each in segments))
-    return f"entries {found.first} to {found.last.index}  {size} in {len(segments)} file{'s' * (len(segments) != 1)}"
+    return f"entries {found.first} to {found.last.index}  {size} in {counted(len(segments), 'file')}"
 
 
 def _fact(name: str, text: str) -> str:
@@ -195,12 +201,17 @@ def _facts(name: str, rows: Sequence[Sequence[str]]) -> Iterator[str]:
 
 
 def _damage(one: Diagnosis, more: int) -> Iterator[str]:
-    where = f", byte {one.finding.at}" if one.finding.at is not None else ""
-    yield f"  DAMAGE in {one.finding.file}{where}{f', and in {more} more places' if more else ''}"
+    """Describe the first damage in a file. `more`: the number of other damaged places in it."""
+    title = f"  DAMAGE in {one.finding.file}"
+    if one.finding.at is not None:
+        title += f", byte {one.finding.at}"
+    if more:
+        title += f", and in {counted(more, 'more place')}"
+    yield title
     yield from _paragraph(f"{_sentence(one.finding.what)} {one.means}", "    ")
-    advice, *command = one.advice.split("\n")
-    yield from _paragraph(advice, "    ")
-    yield from (f"      {line}" for line in command)
+    yield from _paragraph(one.remedy, "    ")
+    for line in one.to_type:  # not wrapped, so that it can be copied
+        yield f"      {line}"
 
 
 def _sentence(text: str) -> str:

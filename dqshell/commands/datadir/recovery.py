@@ -13,8 +13,9 @@ from ...datadir.data_places import DataPlace, find_data
 from ...datadir.inspect import age
 from ...datadir.recovery import Home, Recovery, carry_out, next_steps, plan, read_home, running
 from ...driver.transport.dial import check_address
-from ...errors import InterfaceError, Refused, reason_of
+from ...errors import Error, InterfaceError, Outcome, Refused, reason_of
 from ...output.console import Console
+from ...wording import joined
 from ..framework.call import Call
 from ..framework.options import data_options, dry_run_option, force_option, readonly_options, yes_option
 from ..framework.parsing import Command, Kind
@@ -65,20 +66,27 @@ def recover(
     if not nodes:
         raise InterfaceError("name the remaining nodes: --keep NODE,NODE")
     console = call.console
-    for directory in () if dry_run else found:
-        recover_directory.put_back(directory)
+    if not dry_run:
+        for directory in found:
+            recover_directory.put_back(directory)
     with find_data(found) as places:
         homes = [_read(console, place) for place in places]
         _check_product(homes, call.product, force)
         recovery = plan(homes, nodes, moves, call.product)
-        for line in recovery.lines():
-            (console.line if dry_run else console.notice)(line)
-        if recovery.dangers and not force:
-            raise Refused(f"not done: {'; '.join(recovery.dangers)}", advice=_remedy(recovery))
-        for danger in recovery.dangers:
-            console.notice(f"forced, although {danger}")
+        _show_plan(console, recovery, dry_run, force)
         if not dry_run:
             _carry_out(console, recovery, force)
+
+
+def _show_plan(console: Console, recovery: Recovery, dry_run: bool, force: bool) -> None:
+    """Show the plan. Raises Refused if it has dangers, unless it is forced."""
+    show = console.line if dry_run else console.notice  # of a dry run, the plan is the result
+    for line in recovery.lines():
+        show(line)
+    if recovery.dangers and not force:
+        raise Refused(f"not done: {joined(*recovery.dangers)}", advice=_remedy(recovery))
+    for danger in recovery.dangers:
+        console.notice(f"forced, although {danger}")
 
 
 def _move(text: str) -> tuple[str, str]:
@@ -128,14 +136,23 @@ def _undo(console: Console, directory: str, dry_run: bool) -> None:
         return
     console.notice("it lacks all later changes")
     console.confirm(f"Put {before.shown} back")
-    undone = recover_directory.undo(directory, before.path)
-    console.line(f"{directory} is in the state before the recovery")
     try:
-        now.owner.family.restore_files(directory, recover_directory.mark_of(before.path))
-    except OSError as error:
-        console.notice(f"the members in the product's files beside it could not be restored: {reason_of(error)}")
+        undone = recover_directory.undo(directory, before.path)
+    except Error as error:
+        if error.outcome is Outcome.APPLIED:  # the product's files must match the directory that is in place
+            _restore_product_files(console, now, before)
+        raise
+    console.line(f"{directory} is in the state before the recovery")
+    _restore_product_files(console, now, before)
     console.notice(f"the directory as it was until now: {_as_named(directory, undone)}")
     _warn_shell(console, undone)
+
+
+def _restore_product_files(console: Console, now: Home, before: Home) -> None:
+    try:
+        now.owner.family.restore_files(now.path, recover_directory.mark_of(before.path))
+    except OSError as error:
+        console.notice(f"the members in the product's files beside it could not be restored: {reason_of(error)}")
 
 
 def _as_named(directory: str, path: str) -> str:
@@ -154,9 +171,10 @@ def _warn_shell(console: Console, old: str) -> None:
 
 
 def _remedy(recovery: Recovery) -> str:
-    if any(danger.startswith("a node runs") for danger in recovery.dangers):
+    if recovery.running:
         stop = recovery.product.service(recovery.target.path).stop
-        return f"Stop all nodes first{stop and f': {stop}'}. --force does it anyway."
+        how = f": {stop}" if stop else ""
+        return f"Stop all nodes first{how}. --force does it anyway."
     if recovery.moved and (instead := recovery.product.move_objection(recovery.source.tables)[1]):
         return instead
     return "--force does it anyway."

@@ -1,0 +1,124 @@
+"""What a data directory contains, as `read_directory` has found it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from .configuration import Configuration, StoredMember
+from .contents import Fingerprint
+from .damage import Finding, LeftOut, Loss
+from .files import Folder
+from .log import Segment
+from .metadata import RaftMetadata
+
+
+@dataclass(frozen=True, order=True)
+class Position:
+    """The position of an entry in the log. The log with the greater last position is the newer one."""
+
+    term: int
+    index: int
+
+
+NOTHING = Position(0, 0)
+"""The last entry of an empty log."""
+
+
+@dataclass(frozen=True)
+class Snapshot:
+    """A snapshot. `file` contains the data, `file`.meta the `configuration`, which is None if it cannot be read.
+
+    `compressed`: with LZ4. `wal`: a database in it has a WAL, as before dqlite 1.17. `sound`: nothing is damaged.
+    Nodes ignore it unless it `has_meta`.
+    """
+
+    file: str
+    size: int
+    term: int
+    index: int
+    configuration: Configuration | None = None
+    compressed: bool = False
+    wal: bool = False
+    sound: bool = False
+    has_meta: bool = True
+
+
+@dataclass
+class DataDirectory:
+    """The readable content of a data directory. A damaged log ends before the damage.
+
+    snapshots  the newest last
+    terms      the index at which each term begins
+    entries    the term and a checksum of each entry, by its index
+    lost       the entries that damage makes unreadable, and all after them
+    left_out   files with transactions that the log lacks, apart from those that are `lost`
+    foreign    the files that are not dqlite's
+    damage     problems that lose data, keep the node from starting, or show that the disk fails
+    notes      other facts
+    is_whole   the log has everything from the first entry on, so that a damaged snapshot is not needed
+    """
+
+    files: Folder
+    metadata: RaftMetadata | None = None
+    snapshots: list[Snapshot] = field(default_factory=list)
+    segments: list[Segment] = field(default_factory=list)
+    terms: list[Position] = field(default_factory=list)
+    entries: dict[int, Fingerprint] = field(default_factory=dict)
+    configuration: Configuration | None = None
+    last: Position = NOTHING
+    lost: Loss | None = None
+    left_out: list[LeftOut] = field(default_factory=list)
+    foreign: list[str] = field(default_factory=list)
+    damage: list[Finding] = field(default_factory=list)
+    notes: list[Finding] = field(default_factory=list)
+    is_whole: bool = False
+
+    @property
+    def path(self) -> str:
+        """Where it is; "" if it is in an archive."""
+        return self.files.path
+
+    @property
+    def members(self) -> tuple[StoredMember, ...]:
+        """The members after the last entry; none if they are unknown."""
+        return self.configuration.members if self.configuration else ()
+
+    @property
+    def snapshot(self) -> Snapshot | None:
+        """The newest undamaged snapshot. If there is none: none if the log is whole, or else the newest one, because
+        reading a part of it is better than nothing."""
+        for snapshot in reversed(self.snapshots):
+            if snapshot.sound:
+                return snapshot
+        if self.is_whole or not self.snapshots:
+            return None
+        return self.snapshots[-1]
+
+    @property
+    def has_all_pages(self) -> bool:
+        """Whether a node could start from its snapshot, or needs none."""
+        return self.snapshot is None or self.snapshot.sound
+
+    @property
+    def first(self) -> int:
+        """The index of the first entry in a segment; if there is none, one more than the last index."""
+        return next((one.first for one in self.segments if one.last >= one.first), self.last.index + 1)
+
+    @property
+    def end(self) -> int:
+        """The index of the last entry that exists, even if damage makes it unreadable."""
+        return self.lost.last if self.lost else self.last.index
+
+    @property
+    def dropped(self) -> list[LeftOut]:
+        """The transactions that are left out because of damage. The others are in files that were put aside."""
+        damaged = {one.file for one in self.damage}
+        return [one for one in self.left_out if one.file in damaged]
+
+    def term_at(self, index: int) -> int | None:
+        """The term of an entry; None if neither a segment nor the snapshot's name has it."""
+        if self.snapshot and index == self.snapshot.index:
+            return self.snapshot.term
+        if not self.first <= index <= self.last.index:
+            return None
+        return next((one.term for one in reversed(self.terms) if one.index <= index), None)
