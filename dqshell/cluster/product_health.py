@@ -1,17 +1,21 @@
-"""Judge what a product keeps beside dqlite: its own lists of members, their versions, and their certificates."""
+"""Judge what a product keeps beside dqlite: its own lists of members, with their states, versions and certificates."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ..driver.transport import certificate
 from ..errors import ConfigurationError, reason_of
 from ..products import Product
-from ..products.facts import Listed
+from ..products.facts import Heartbeat, Listed
+from ..wording import counted, listed, plural
 from .health import SOON, about_expiry
 from .node import View
 from .product_members import Membership, is_same, on_this_machine
+
+_MOST_NAMED = 5  # members in one sentence
+_CLOCKS_DIFFER = 2.0  # seconds; a smaller difference may be only the time that the answer took
 
 
 @dataclass
@@ -39,6 +43,15 @@ class Findings:
     behind: list[Listed] = field(default_factory=list)
     days: dict[str, float] = field(default_factory=dict)
 
+    @property
+    def offline(self) -> list[Listed]:
+        """The members that the product counts as offline. A pending one is reported as that."""
+        return [member for member in self.members if member.state.is_offline and not member.is_pending]
+
+    @property
+    def evacuated(self) -> list[Listed]:
+        return [member for member in self.members if member.state.is_evacuated]
+
     def note_expiry(self, what: str, days: float, cure: str) -> None:
         if days < 0:
             self.problems.append(f"{what} {about_expiry(days)}. {cure}")
@@ -58,11 +71,16 @@ def judge(view: View, membership: Membership) -> Findings:
         _compare_with_this_machine(found, membership.product, view)
         _compare_versions(found, membership.product, membership, view)
         _check_certificates(found, membership.product)
+        _check_states(found, membership.product, view)
     return found
 
 
 def _named(member: Listed) -> str:
     return f"{member.name} ({member.address})" if member.address else member.name
+
+
+def _answers(member: Listed, view: View) -> bool:
+    return any(node.is_online and is_same(member, node) for node in view.nodes)
 
 
 def _compare_with_dqlite(found: Findings, product: Product, view: View) -> None:
@@ -95,15 +113,19 @@ def _compare_with_this_machine(found: Findings, product: Product, view: View) ->
     except OSError as error:
         found.unchecked.append(f"{what}: {error.filename or 'it'} cannot be read: {reason_of(error)}")
         return
-    listed = {member.address: member for member in found.members}
+    in_table = {member.address: member for member in found.members}
     in_dqlite = {node.listed_as or node.address for node in view.nodes if node.role is not None}
-    lacks = [one for address, one in listed.items() if address in in_dqlite - local.keys() and not one.is_pending]
-    extra = [one for address, one in local.items() if address not in in_dqlite | listed.keys()]
     cure = f"Heartbeats correct that within a minute. If not, run here: {product.service(product.home).restart}"
-    found.problems += [f"{what} lacks the member {_named(one)}. {cure}" for one in lacks]
-    found.problems += [f"{what} lists {_named(one).strip()}, which is no member. {cure}" for one in extra]
-    found.mismatched.update(one.address for one in lacks + extra)
-    found.named += [one.name for one in extra if one.name]
+    for address, member in in_table.items():
+        if address in in_dqlite and address not in local and not member.is_pending:
+            found.mismatched.add(address)
+            found.problems.append(f"{what} lacks the member {_named(member)}. {cure}")
+    for address, member in local.items():
+        if address not in in_dqlite and address not in in_table:
+            found.mismatched.add(address)
+            found.problems.append(f"{what} lists {_named(member).strip()}, which is no member. {cure}")
+            if member.name:
+                found.named.append(member.name)
 
 
 def _compare_versions(found: Findings, product: Product, membership: Membership, view: View) -> None:
@@ -116,15 +138,17 @@ def _compare_versions(found: Findings, product: Product, membership: Membership,
         return
     newest = max(members, key=lambda member: list(member.version.values()))
     for member in members:
-        older = [f"{name} {own}" for name, own in member.version.items() if own < newest.version[name]]
-        newer = [str(new) for name, new in newest.version.items() if member.version[name] < new]
-        if not older:
+        versions = ", ".join(
+            f"{name} {own} instead of {newest.version[name]}"
+            for name, own in member.version.items()
+            if own < newest.version[name]
+        )
+        if not versions:
             continue
         found.behind.append(member)
-        versions = ", ".join(f"{old} instead of {new}" for old, new in zip(older, newer, strict=True))
         cure = f"Upgrade and restart {product.title} on {member.name}."
         sql = product.upgrade_sql(membership.tables, member, newest)
-        if sql and not any(node.is_online and is_same(member, node) for node in view.nodes):
+        if sql and not _answers(member, view):
             cure += f" If it is gone for good, run: {product.dqshell(product.database, sql)}"
         found.problems.append(
             f"an upgrade is half done: {_named(member)} is behind {newest.name}, with {versions}. {cure}"
@@ -146,3 +170,50 @@ def _check_certificates(found: Findings, product: Product) -> None:
         remove = product.remove_command(member.name, member.address, is_lost=True)
         cure = f"The others refuse its new connections. To let it join again with a new one, run: {remove}"
         found.note_expiry(what, found.days[member.name], cure)
+
+
+def _check_states(found: Findings, product: Product, view: View) -> None:
+    """Report the members that the product counts as offline, and those that it has evacuated."""
+    down = [member for member in found.offline if not _answers(member, view)]
+    if down:
+        found.problems.append(_count_as_offline(down, product))
+    answering = [member for member in found.offline if member not in down]
+    if answering:
+        found.problems.append(f"{_count_as_offline(answering, product)}. {_why_offline(answering, view)}")
+    # Somebody has evacuated them on purpose, so this is only a warning, as for a drained node.
+    for member in found.evacuated:
+        restore = product.restore_command(member.name)
+        found.warnings.append(f"{_named(member)} is evacuated. When its maintenance is over, run: {restore}")
+
+
+def _latest_heartbeat(members: Sequence[Listed]) -> Heartbeat:
+    heartbeats = [member.state.heartbeat for member in members if member.state.heartbeat is not None]
+    return min(heartbeats, key=lambda heartbeat: heartbeat.age)
+
+
+def _count_as_offline(members: Sequence[Listed], product: Product) -> str:
+    names = listed([_named(member) for member in members], _MOST_NAMED)
+    return f"{product.title} counts {names} as offline: no heartbeat for {_duration(_latest_heartbeat(members).age)}"
+
+
+def _why_offline(members: Sequence[Listed], view: View) -> str:
+    """The likely cause if members count as offline although their nodes answer."""
+    assert view.leader is not None  # the table was read there
+    they_answer = plural(len(members), "Its node answers", "Their nodes answer")
+    offset = _latest_heartbeat(members).clock_offset
+    if abs(offset) < _CLOCKS_DIFFER:
+        return (
+            f"{they_answer}, so a wrong clock is a likely cause: compare the clocks of all members. "
+            "A member that has just started is online again with the next heartbeat"
+        )
+    direction = "behind" if offset > 0 else "ahead of"
+    return (
+        f"{they_answer}, so a wrong clock is a likely cause: that of the leader {view.leader.address} is "
+        f"{_duration(abs(offset))} {direction} that of this machine"
+    )
+
+
+def _duration(seconds: float) -> str:
+    if seconds < 120:
+        return f"{seconds:.0f} s"
+    return counted(round(seconds / 60), "minute")

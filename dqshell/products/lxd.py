@@ -133,6 +133,9 @@ class _Family(Product):
         options = ("--force", "--yes") if is_lost else ()
         return shell_command(self.tool, "cluster", "remove", *options, "--", name or "NAME")
 
+    def restore_command(self, name: str) -> str:
+        return shell_command(self.tool, "cluster", "restore", "--", name)
+
     def about_roles(self) -> str:
         return f"Run: {self.tool} config set cluster.max_voters=N"
 

@@ -191,6 +191,10 @@ class Product:
         """Removes a member. `name`: "" if unknown. `is_lost`: without its help."""
         return ""
 
+    def restore_command(self, name: str) -> str:
+        """Ends the evacuation of a member."""
+        return ""
+
     def recover_command(self, directory: str) -> str:
         """Recovers its cluster, if `dqshell recover` must not. `directory`: "" for the usual one."""
         return ""

@@ -1,5 +1,6 @@
 """`health` on a real LXD that is broken in one way after another. Every printed step is typed."""
 
+import json
 import re
 import subprocess
 import sys
@@ -7,11 +8,14 @@ import sys
 import pytest
 
 from tests.cli.program import surroundings, within
+from tests.cli.test_metrics import samples
 from tests.driver.nodes import wait_until
 from tests.peers.conftest import demand_lxd
 from tests.peers.test_recovery import LxdMembers, lxc
 
 pytestmark = [pytest.mark.peers, pytest.mark.timeout(300)]
+
+OFFLINE = 'dqlite_product_members_offline{cluster="lxd"}'
 
 
 class Cluster(LxdMembers):
@@ -37,6 +41,16 @@ class Cluster(LxdMembers):
     def kill(self, number):
         self.running[number].process.kill()
         self.running[number].process.wait()
+
+    def listed(self):
+        """What LXD itself says about its members, by name."""
+        env = surroundings(LXD_DIR=str(self.running[1].home), HOME=str(self.home))
+        words = ["lxc", "cluster", "list", "--format", "json"]
+        done = subprocess.run(words, env=env, capture_output=True, text=True, timeout=60, check=True)
+        return {member["server_name"]: member for member in json.loads(done.stdout)}
+
+    def with_status(self, status):
+        return [name for name, member in self.listed().items() if member["status"] == status]
 
     def is_green(self):
         return self.dqshell("health").code == 0
@@ -89,3 +103,32 @@ def test_each_problem_is_mended_by_its_command(members, free_port):
     members.join(4, first)
     wait_until(members.is_green, "the new member has not made it green")
     lxc(first, "cluster", "list")
+
+
+def test_health_agrees_with_lxd_about_the_states_of_members(members):
+    first = members.running[1]
+    assert {member["failure_domain"] for member in members.listed().values()} == {"default"}
+    assert "all voters are in the failure domain default" in members.dqshell("health").stdout
+    for name, member in members.listed().items():
+        first.lxc("cluster", "edit", name, input=json.dumps({**member, "failure_domain": f"rack-{name}"}))
+    assert len({member["failure_domain"] for member in members.listed().values()}) == 3
+    assert "failure domain" not in members.dqshell("health").stdout
+
+    lxc(first, "cluster", "evacuate", "--force", "m2")
+    assert members.with_status("Evacuated") == ["m2"]
+    [warning] = [line for line in members.dqshell("health").stdout.splitlines() if "evacuated" in line]
+    assert warning.startswith("warning: m2 ")
+    members.follow(f"{warning} --force")  # it would ask
+    assert members.with_status("Evacuated") == []
+    assert "evacuated" not in members.dqshell("health").stdout
+
+    # A test cannot set the leader's clock, so this has the same effect on the table.
+    late = "UPDATE nodes SET heartbeat = datetime('now', '-10 minutes') WHERE id = new.id"
+    members.sql(f"CREATE TRIGGER late AFTER UPDATE OF heartbeat ON nodes BEGIN {late}; END")
+    wait_until(lambda: len(members.with_status("Offline")) == 3, "LXD does not count them as offline")
+    assert "wrong clock" in members.problem("as offline")
+    assert samples(members.dqshell("health", "-f", "prometheus").stdout)[OFFLINE] == 3
+
+    lxc(first, "config", "set", "cluster.offline_threshold", "900")
+    assert members.with_status("Offline") == []
+    assert members.is_green()

@@ -1,5 +1,7 @@
 """What LXD's tables say about its members reaches plans and `health`. tests/peers has LXD itself."""
 
+import time
+
 import pytest
 
 from dqshell import products
@@ -8,6 +10,7 @@ from dqshell.cluster.probe import Poller
 from dqshell.cluster.target import Target
 from dqshell.driver import Listener, Network
 from dqshell.driver.routing.databases import exists
+from tests.facts import Facts
 from tests.products.test_health import Tables
 
 AGO = "strftime('%Y-%m-%d %H:%M:%f000000+00:00', 'now', '-{} seconds')"
@@ -71,3 +74,43 @@ def test_a_database_that_does_not_exist_is_not_created(cluster, database, monkey
     view = poller_for_lxd(cluster.addresses).look_with_leader()
     assert [node.product_state for node in view.nodes] == [None] * 3
     assert not exists(missing, view.leader.address, view.leader.members, Network())
+
+
+def test_members_without_heartbeats_are_one_problem_that_names_the_clock(lxd):
+    assert lxd.health()["state"] == "green"
+    lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(600)}")
+    assert lxd.health()["problems"] == [Facts("LXD counts m1", "m2", "m3", "offline", "10 minutes", "wrong clock")]
+    assert lxd.metrics()["dqlite_product_members_offline"] == 3
+
+
+def test_a_leader_whose_clock_is_behind_is_found_although_its_heartbeats_look_fresh_there(lxd, monkeypatch):
+    monkeypatch.setattr("dqshell.products.lxd.time", lambda: time.time() + 300)
+    assert lxd.health()["problems"] == [Facts("offline", "the leader", "5 minutes behind that of this machine")]
+
+
+def test_a_member_that_is_pending_or_down_is_not_blamed_on_a_clock(lxd):
+    sql = f"INSERT INTO nodes (name, address, state, heartbeat) VALUES (?, ?, ?, {AGO.format(600)})"
+    lxd.run(sql, "joining", "joining.invalid:1", 1)
+    lxd.run(sql, "gone", "gone.invalid:1", 0)
+    offline = [problem for problem in lxd.health()["problems"] if "offline" in problem]
+    assert offline == ["LXD counts gone (gone.invalid:1) as offline: no heartbeat for 10 minutes"]
+
+
+def test_a_heartbeat_that_is_no_time_is_not_judged(lxd):
+    lxd.run("UPDATE nodes SET heartbeat = ''")
+    assert lxd.health()["state"] == "green"
+    assert "dqlite_product_members_offline" not in lxd.metrics()
+
+
+def test_an_evacuated_member_is_a_warning(lxd):
+    lxd.run("UPDATE nodes SET state = 2 WHERE name = 'm2'")
+    found = lxd.health()
+    assert (found["state"], found["warnings"][-1]) == ("green", Facts("m2", "is evacuated", "lxc cluster restore m2"))
+    assert lxd.metrics()["dqlite_product_members_evacuated"] == 1
+
+
+def test_failure_domains_are_those_of_the_table(lxd):
+    lxd.run("UPDATE nodes SET failure_domain_id = 2")
+    assert lxd.health()["warnings"] == ["all voters are in the failure domain rack2"]
+    lxd.run("UPDATE nodes SET failure_domain_id = id")
+    assert lxd.health()["warnings"] == []

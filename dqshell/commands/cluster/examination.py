@@ -32,6 +32,7 @@ def examine(
     membership, problems = (
         (Membership(product), []) if database is None else _read(call, view, network, database, timeout)
     )
+    product_members.add_states(view, membership.members)
     found = judge(view, membership)
     found.problems += problems
     found.names = names = product_members.names_in(view, membership)

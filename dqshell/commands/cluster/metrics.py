@@ -75,6 +75,10 @@ def _of_product(seen: Findings) -> Iterator[tuple[str, str, Samples]]:
         yield "product_members_behind", "Members that hold up an upgrade.", [({}, len(seen.behind))]
     expiries = [({"member": name}, round(time() + left * 86400)) for name, left in seen.days.items()]
     yield "member_certificate_expiry_timestamp_seconds", "When the member's own certificate expires.", expiries
+    if any(member.state.heartbeat for member in seen.members):
+        yield "product_members_offline", "Members that the product counts as offline.", [({}, len(seen.offline))]
+    if seen.product.has_member_states:
+        yield "product_members_evacuated", "Members that are evacuated.", [({}, len(seen.evacuated))]
 
 
 def _sizes(call: Call, view: View) -> Samples:

@@ -286,8 +286,9 @@ def health(
     outside; only `--prove` finds it. That pauses writes briefly, rolls back open transactions, and leaves the
     leadership with the last voter.
 
-    With -C, or with the DATABASE of a product, also reads the product's tables: its own list of members, upgrades that
-    are half done, and the members' certificates. If the node of this machine is down, its directory tells why.
+    With -C, or with the DATABASE of a product, also reads the product's tables: its own list of members, those that
+    are offline or evacuated, upgrades that are half done, and the members' certificates. If the node of this machine is
+    down, its directory tells why.
 
     Examples:
       dqshell health
@@ -301,6 +302,7 @@ def health(
         call.values["format"] = None  # it is no format for other results
     elif cluster_label is not None:
         raise ConfigurationError("--cluster-label is only for -f prometheus")
+    from ...cluster.product_members import add_states
     from . import examination  # other commands of this module do without the products
 
     to_read = None if write else database
@@ -325,6 +327,7 @@ def health(
     proof = _prove(call, view) if prove and view.leader_is_confirmed else None
     if proof is not None:
         view, leaderless = _look_for_a_leader(console, target)
+        add_states(view, seen.members)
     found = Health(view, target.listed, max_latency, leaderless, problem, proof)
     found.add(seen.problems, seen.warnings, seen.names)
     unchecked = seen.unchecked + _unchecked(view, proof, bool(database))
