@@ -30,8 +30,11 @@ MAY_IMPORT = {
     "cli": {"repl", "commands", "sql", "output", "render", "sandbox", "products", "driver", "config", "system"},
     "repl": {"commands", "kube", "sql", "output", "render", "cluster", "products", "driver", "config", "system"},
     "commands": {
-        *("kube", "files", "sql", "output", "render", "archive", "compare", "past", "sandbox"),
+        *("monitoring", "kube", "files", "sql", "output", "render", "archive", "compare", "past", "sandbox"),
         *("copies", "datadir", "cluster", "products", "driver", "config", "system"),
+    },
+    "monitoring": {
+        *("kube", "past", "output", "render", "sandbox", "datadir", "cluster", "products", "driver", "config", "system")
     },
     "kube": {"past", "copies", "datadir", "cluster", "products", "driver", "system"},
     "files": {"sql", "output", "render", "cluster", "driver", "config", "system"},

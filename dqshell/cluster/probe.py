@@ -3,19 +3,18 @@
 from __future__ import annotations
 
 import socket
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from contextlib import closing, contextmanager
-from copy import copy
+from collections.abc import Callable, Iterable, Sequence
 from functools import cache, partial
 from time import monotonic
 
-from ..driver import VOTER, Connection, Listener, Network
+from ..driver import VOTER, Listener, Network
 from ..driver.node.restart_marker import split_weight
 from ..driver.routing.leader import believed, is_same
-from ..driver.transport.dial import Dial, split_address
+from ..driver.transport.dial import split_address
 from ..errors import Error, InterfaceError, NodeUnreachable, NoLeader
 from ..system.interrupts import sleep
 from ..system.threads import Inbox, start_thread
+from .kept_connections import KeptConnections
 from .node import Node, View, find_member, leads_its_own, mistaken, moved_leader
 from .target import Target
 
@@ -305,7 +304,8 @@ class Watcher:
     def __init__(self, target: Target, interval: float) -> None:
         self._given = list(target.addresses)
         self._known: list[str] = []
-        self._network = _KeptConnections(min(target.network.timeout, _STEP, max(interval, 1.0)), target.network.dial)
+        timeout = min(target.network.timeout, _STEP, max(interval, 1.0))
+        self._network = KeptConnections(timeout, target.network.dial)
 
     def __enter__(self) -> Watcher:
         return self
@@ -320,57 +320,3 @@ class Watcher:
             self._known = [node.address for node in view.nodes if node.role is not None]
         self._network.close(but=[node.address for node in view.nodes])
         return view
-
-
-@contextmanager
-def keeping(target: Target) -> Iterator[Target]:
-    """The same cluster, where connections stay open after a look, so that a further question needs no new one."""
-    kept = copy(target)
-    kept.network = network = _KeptConnections(target.network.timeout, target.network.dial)
-    for setting in Network.__slots__:
-        setattr(network, setting, getattr(target.network, setting))
-    with closing(network):
-        yield kept
-
-
-class _KeptConnections(Network):
-    """A network that reuses its connections, each for one thread at a time: a late answer may still be on its way."""
-
-    def __init__(self, timeout: float, dial: Dial) -> None:
-        super().__init__(timeout, dial)
-        self._idle: dict[str, Connection] = {}
-        self._is_closed = False
-
-    def connect(self, address: str, timeout: float | None = None) -> Connection:
-        """Return an existing connection, or a new one. Raises as Network.connect does."""
-        kept = self._idle.pop(address, None)
-        if kept is not None and kept.is_valid():
-            return kept
-        if kept is not None:
-            kept.close()
-        connection = _Kept.connect(address, timeout or self.timeout, self.dial)
-        assert isinstance(connection, _Kept)
-        connection.take_back = self._take_back
-        return connection
-
-    def _take_back(self, connection: Connection) -> None:
-        if not connection.is_valid() or self._idle.setdefault(connection.address, connection) is not connection:
-            connection.close()
-        if self._is_closed:
-            self.close()
-
-    def close(self, but: Collection[str] = ()) -> None:
-        """Close the connections to all nodes, or to all except some."""
-        self._is_closed = not but
-        for address in list(self._idle):
-            if address not in but and (connection := self._idle.pop(address, None)):
-                connection.close()
-
-
-class _Kept(Connection):
-    """A connection that is given back at the end of a `with`."""
-
-    take_back: Callable[[Connection], None]
-
-    def __exit__(self, *_: object) -> None:
-        self.take_back(self)

@@ -8,8 +8,8 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from dqshell.cli.main import run
-from dqshell.commands.cluster.report import Report
 from dqshell.errors import ExitCode, Interrupted
+from dqshell.monitoring.report import Report
 from dqshell.system.environment import Environment
 from tests.addresses import NOBODY
 from tests.cli.program import within

@@ -10,6 +10,7 @@ import click
 from ...cluster import drains
 from ...cluster import plan as plans
 from ...cluster import transfer as moving
+from ...cluster.lookup import find_node
 from ...cluster.node import Node, View
 from ...cluster.probe import look
 from ...cluster.quorum import DRAINED_WEIGHT, Member
@@ -21,7 +22,6 @@ from ..framework.catalog import plannable
 from ..framework.operator import Operator, member
 from ..framework.options import change_options, connection_options, dry_run_option, show_options, yes_option
 from ..framework.parsing import Command, Kind
-from .nodes import find_node
 
 ROLES = {name.replace("-", ""): role for role, name in enumerate(ROLE_NAMES)}
 

@@ -2,35 +2,17 @@
 
 from __future__ import annotations
 
-import json
-from collections.abc import Sequence
-from functools import partial
-
 import click
 
-from ...cluster import drains
-from ...cluster.agreement import disagreements, outdated
-from ...cluster.health import GREEN, Health, for_a_majority
-from ...cluster.node import Node, View
-from ...cluster.probe import Poller, keeping, look, once_heard, once_led
-from ...cluster.quorum import DRAINED_WEIGHT
-from ...cluster.quorum_check import Proof, prove_all
-from ...cluster.target import Target
-from ...cluster.transfer import consequence
-from ...cluster.write_probe import prove_write
+from ...cluster.lookup import connect_to_leader, look_briefly
 from ...config.schema import MILLISECONDS, number
-from ...driver import ROLE_NAMES, VOTER, Connection, Search
-from ...driver.routing.leader import search_with_others
-from ...errors import Cancelled, ConfigurationError, ExitCode, NoLeader, Refused, Unavailable
-from ...output.console import Cell, Console
+from ...errors import Cancelled, ConfigurationError, ExitCode, NoLeader, Refused
+from ...monitoring.node_table import show_nodes, unconfirmed, why_no_leader
 from ..framework.call import Call
 from ..framework.options import connection_options, show_options, yes_option
 from ..framework.parsing import Command, Kind
 
-_LOOK = 2.0  # seconds for a step with a node, if a program waits that has 4 for everything (MicroK8s)
-_SHARE = 0.4
-_FITTING: Sequence[str] = ("id", "address", "role", "leader", "latency_ms", "error")  # for 80 characters
-_WIDER: Sequence[str] = ("id", "address", "role", "leader", "latency_ms", "failure_domain", "weight", "error")
+_PROMETHEUS = "prometheus"
 
 
 @click.command(cls=Command)
@@ -64,7 +46,7 @@ def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
             raise ConfigurationError("--exec needs --watch")
         show_nodes(call.console, call.target)
         return
-    from .watch import watch as show
+    from ...monitoring.watch import watch as show
 
     # At the prompt, the session has only addresses.
     name = None if call.at_prompt else call.chosen.name or call.chosen.text("servers")
@@ -73,117 +55,6 @@ def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
     except Cancelled:  # the usual way to leave it
         if not call.at_prompt:
             raise
-
-
-def show_nodes(console: Console, target: Target) -> None:
-    """Show one row for each node, dead ones included, and contradictions between them.
-
-    Raises NoLeader after that if there is no leader.
-    """
-    view = look_at_all(console, target)
-    rows = [_row(node, console.is_for_a_person) for node in view.nodes]
-    columns: Sequence[str] = list(rows[0])
-    if console.is_for_a_person:
-        wider, fitting = _WIDER, _FITTING
-        if names := view.names():
-            rows = [{**row, "name": names.get(node.address)} for row, node in zip(rows, view.nodes, strict=True)]
-            wider, fitting = ("name", *wider), ("name", *fitting[1:])
-        columns = wider if _width(wider, rows) <= console.environment.width else fitting
-    console.show(columns, [[row[column] for column in columns] for row in rows])
-    members = view.authority.members if view.authority else []
-    for sentence in disagreements(view) + outdated(members, target.listed):
-        console.notice(sentence)
-    if view.leader is not None and not view.leader_is_confirmed:
-        console.notice(_unconfirmed(view.leader))
-    if view.leader is None:
-        if view.authority is not None:
-            console.notice(f"the members come from {view.authority.address}, whose list may be old")
-        if unreached := view.out_of_reach():
-            raise NoLeader(unreached.message, advice=unreached.advice)
-        # The advice concerns the way to the nodes, which is right if any node answers.
-        reasons = [] if any(node.is_online for node in view.nodes) else [node.error for node in view.nodes]
-        advice = next((error.advice for error in reasons if isinstance(error, Unavailable) and error.advice), None)
-        if view.voters and not view.majority_answers:
-            advice = f"To get a majority, {for_a_majority(view)}."
-        raise NoLeader(_nobody_leads(view), advice=advice)
-
-
-def _row(node: Node, for_a_person: bool) -> dict[str, Cell]:
-    row: dict[str, Cell] = {
-        "id": None if node.id is None else str(node.id),
-        "address": node.address,
-        "role": node.role_name,
-        "leader": node.is_leader,
-        "online": node.is_online,
-        "latency_ms": None if node.latency is None else round(node.latency, 2),
-        "failure_domain": node.failure_domain,
-        "weight": node.weight,
-        "says_leader": node.named_leader,
-        "says_members": None
-        if node.error
-        else ",".join(f"{one.address}={ROLE_NAMES[one.role]}" for one in node.members),
-        "error": None if node.error is None else str(node.error),
-    }
-    if for_a_person:
-        if node.id is not None:
-            row["id"] = f"{node.id:x}"
-        if node.weight == DRAINED_WEIGHT and node.role is not None:
-            row["role"] = f"{node.role_name}, drained"
-            row["weight"] = None
-    return row
-
-
-def _width(columns: Sequence[str], rows: Sequence[dict[str, Cell]]) -> int:
-    """The width of a table, including its lines."""
-    shown = [[column, *(str(row[column]) for row in rows if row[column] is not None)] for column in columns]
-    return 1 + sum(3 + max(map(len, cells)) for cells in shown)
-
-
-def _unconfirmed(leader: Node) -> str:
-    return f"{leader.address} says that it leads, but no majority of the voters agrees"
-
-
-def _nobody_leads(view: View) -> str:
-    if view.authority is None:
-        return view.no_members
-    voting = sum(node.is_online for node in view.voters)
-    missing = len(view.voters) - voting
-    if voting < view.quorum:
-        return f"no leader: {missing} of {len(view.voters)} voters unreachable, no majority"
-    return f"no leader now, though {voting} of {len(view.voters)} voters answer: dqshell health waits for an election"
-
-
-def look_at_all(console: Console, target: Target) -> View:
-    """The cluster, with the status of each node.
-
-    Once the leader is known, silent nodes do not get all of their time, which is long enough for a busy leader.
-    """
-    wait_rule = once_led(_SHARE * target.network.timeout)
-    return look(target.addresses, target.network, listener=console, wait_rule=wait_rule)
-
-
-def _look_briefly(console: Console, target: Target) -> View:
-    """The cluster, without waiting for nodes once the leader is known."""
-    timeout = min(target.network.timeout, _LOOK)
-    return look(target.addresses, target.network, timeout, console, wait_rule=once_led())
-
-
-def cluster(console: Console, target: Target) -> None:
-    """Show the members as go-dqlite's shell does, because programs parse that. On a terminal, and in other formats,
-    show everything."""
-    if console.is_for_a_person or console.settings.mode not in ("list", "json"):
-        show_nodes(console, target)
-        return
-    view = _look_briefly(console, target)
-    if view.authority is None:
-        raise NoLeader(view.no_members)
-    members = view.authority.members
-    if console.settings.mode == "json":
-        objects = [{"ID": member.id, "Address": member.address, "Role": member.role} for member in members]
-        console.line(json.dumps(objects, indent="\t"))
-    else:
-        for member in members:
-            console.line(f"{member.id:x}|{member.address}|{ROLE_NAMES[member.role]}")
 
 
 @click.command(cls=Command)
@@ -200,8 +71,9 @@ def leader(call: Call, *, id: bool, fresh: bool, wait: float | None) -> None:
       dqshell leader
       dqshell leader --wait 60
     """
-    console, target, patient = call.console, call.target, wait is not None
-    view = _look_briefly(console, target)
+    console, target = call.console, call.target
+    patient = wait is not None
+    view = look_briefly(console, target)
     if (fresh or call.must_be_fresh) and not view.leader_is_confirmed:
         from ...cluster.change import survey
 
@@ -213,37 +85,10 @@ def leader(call: Call, *, id: bool, fresh: bool, wait: float | None) -> None:
         console.line(str(found.id) if id else found.address)
         return
     if view.leader is None:
-        raise view.out_of_reach() or NoLeader(_nobody_leads(view), view.report())
+        raise view.out_of_reach() or NoLeader(why_no_leader(view), view.report())
     if not view.leader_is_confirmed:
-        console.notice(_unconfirmed(view.leader))
+        console.notice(unconfirmed(view.leader))
     console.line(str(view.leader.id) if id else view.leader.address)
-
-
-def find_node(console: Console, target: Target, wanted: str, *, lenient: bool = False) -> Node:
-    """The node with this name, without waiting for others. See View.find for `lenient`, and for what is raised."""
-    view = look(target.addresses, target.network, listener=console, wait_rule=once_heard(wanted, lenient))
-    return view.find(wanted, lenient=lenient)
-
-
-def connect_to_leader(console: Console, target: Target, patient: bool = False) -> Connection:
-    """Connect to the leader. Raises NoLeader. `patient`: also wait if no node answers."""
-    remembered = target.network.remembered
-    others = remembered.others(target.addresses) if remembered is not None else []
-    search = partial(Search, network=target.network)
-    try:
-        if others and (found := search_with_others(search, target.addresses, others, target.wait, console.notice)):
-            return found
-    except NoLeader:
-        if not patient:
-            raise
-    nodes = search(target.addresses)
-    try:
-        return nodes.run(target.wait, patient)
-    finally:
-        console.detail(f"looked for the leader: {'; '.join(map(str, nodes.verdicts))}")
-
-
-_PROMETHEUS = "prometheus"
 
 
 @click.command(cls=Command)
@@ -298,115 +143,37 @@ def health(
       dqshell health -q --require-leader --max-latency 200
       dqshell health -f prometheus
     """
+    from ...monitoring import examination, health_check  # the other commands here do without the products
+
     if format == _PROMETHEUS:
         call.values["format"] = None  # it is no format for other results
     elif cluster_label is not None:
         raise ConfigurationError("--cluster-label is only for -f prometheus")
-    from ...cluster.product_members import add_states
-    from . import examination  # other commands of this module do without the products
-
-    to_read = None if write else database
-    database = (database or call.database) if write else None
-    if write and not database:
-        raise ConfigurationError("--write needs a database that exists", advice="dqshell health --write DATABASE")
+    request = health_check.Request(prove=prove, max_latency=max_latency, directory=directory)
+    # Finding out why a node is down reads all of its data, which is too much for a probe that runs every minute.
+    request.finds_local_causes = format != _PROMETHEUS and not quiet
+    if write:
+        request.write_to = database or call.database
+        if not request.write_to:
+            raise ConfigurationError("--write needs a database that exists", advice="dqshell health --write DATABASE")
+    else:
+        request.product_database = database
     if prove and call.readonly:
         raise Refused("--prove refused: it moves the leadership, and this session is read-only")
     try:
         console, target = call.console, call.target
     except ConfigurationError as error:
-        examination.explain(error, call)
-        raise
-    with keeping(target) as kept:
-        view, leaderless = _look_for_a_leader(console, kept)
-        seen = examination.examine(call, view, kept.network, to_read)
-    if format != _PROMETHEUS and not quiet:
-        examination.add_local_causes(seen, call, view, directory)
-    took, problem = 0.0, ""
-    if database:
-        took, problem = prove_write(database, view, target, console, call.readonly)
-    proof = _prove(call, view) if prove and view.leader_is_confirmed else None
-    if proof is not None:
-        view, leaderless = _look_for_a_leader(console, target)
-        add_states(view, seen.members)
-    found = Health(view, target.listed, max_latency, leaderless, problem, proof)
-    found.add(seen.problems, seen.warnings, seen.names)
-    unchecked = seen.unchecked + _unchecked(view, proof, bool(database))
+        raise examination.with_local_causes(error, call) from None
+
+    checked = health_check.check(call, target, request)
     if format == _PROMETHEUS:
-        from .metrics import metrics
+        from ...monitoring.metrics import show_metrics
 
-        if cluster_label is None:
-            cluster_label = call.chosen.name
-        for line in metrics(call, directory, view, found, seen, cluster_label or ""):
-            console.line(line)
+        show_metrics(call, checked, cluster_label)
     elif format is not None:
-        facts = {
-            "state": found.state,
-            "leader": found.leader or found.named_leader,
-            "voters": found.standing.voters,
-            "online": found.standing.online,
-            "quorum": found.standing.quorum,
-            "tolerates": found.standing.tolerates,
-            "problems": found.problems,
-            "warnings": found.warnings,
-            "unchecked": unchecked,
-        }
-        console.show(list(facts), [list(facts.values())])
+        health_check.show_as_row(console, checked)
     elif quiet:
-        console.line(str(found))
+        console.line(str(checked.health))
     else:
-        console.line(found.summary)
-        for text in found.problems:
-            console.line(f"problem: {text}")
-        for text in found.warnings:
-            console.line(f"warning: {text}")
-        for text in unchecked:
-            console.line(f"not checked: {text}")
-        if proof is not None and len(proof.heard) > 1:
-            console.line(f"{len(proof.heard)} voters have led in turn; {found.leader or 'none'} leads now")
-        if database and not problem:
-            console.line(f"a write to {database} took {took:.0f} ms")
-    if found.leader is None or (require_leader and not found.is_confirmed):
-        return ExitCode.NO_LEADER
-    return ExitCode.OK if found.state == GREEN else ExitCode.NOT_HEALTHY
-
-
-def _prove(call: Call, view: View) -> Proof:
-    """Ask, then pass the leadership to each voter. Drained ones are left out, because they may go down."""
-    assert view.leader is not None
-    console, target = call.console, call.target
-    voters = [one for one in drains.marked(view.members()) if one.role == VOTER and one.online]
-    if heirs := [one.address for one in voters if not one.leads and not one.drained]:
-        what_then = consequence(view.leader.address, target.network)
-        console.confirm(f"Move the leadership to {', then to '.join(heirs)}; {what_then}")
-    proof = prove_all([view.leader.address, *heirs], target, console)
-    if proof.has_moved:
-        call.leadership_moved()
-    return proof
-
-
-def _unchecked(view: View, proof: Proof | None, has_written: bool) -> list[str]:
-    """What may be wrong although nobody sees it, and the option that checks it."""
-    if view.leader is None:
-        return []
-    found = []
-    if proof is None and len(view.voters) > 1:
-        found.append("whether the voters reach each other and keep up (--prove)")
-    elif proof is not None:
-        tried = [*proof.heard, *proof.failed]
-        found += [f"whether {node.address} can commit" for node in view.voters if node.address not in tried]
-    return found if has_written else [*found, "whether a database accepts writes (--write)"]
-
-
-def _look_for_a_leader(console: Console, target: Target) -> tuple[View, float]:
-    """The cluster, and how many seconds there has been no leader.
-
-    If a majority answers, wait for an election. Also wait if a leader is out of reach: it may just have failed.
-    """
-    clock = Poller(target, console)
-    view = clock.settled(look_at_all(console, target))
-    while view.leader is None and (view.majority_answers or view.unreached_leader):
-        if not clock.keep_waiting("the leader does not answer" if view.unreached_leader else "nobody leads"):
-            break
-        view = clock.settled(clock.look())
-    console.waiting("")
-    return view, clock.elapsed if view.leader is None else 0.0
+        health_check.show_in_words(console, checked)
+    return checked.exit_code(require_leader)

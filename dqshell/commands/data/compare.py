@@ -8,6 +8,7 @@ from functools import partial
 
 import click
 
+from ...cluster.lookup import connect_to_leader
 from ...compare.comparison import Comparison
 from ...compare.directories import compare_directories
 from ...compare.results import BEHIND, DIFFERS, SAME, UNKNOWN, Compared
@@ -16,7 +17,6 @@ from ...errors import ExitCode, InterfaceError
 from ...past.lines import lines_of
 from ...system.shell_command import shell_command
 from ...wording import counted
-from ..cluster.nodes import connect_to_leader
 from ..framework.call import Call
 from ..framework.options import show_options
 from ..framework.parsing import Command, Kind

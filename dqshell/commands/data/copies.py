@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 import click
 
+from ...cluster.lookup import connect_to_leader, find_node
 from ...cluster.target import Target
 from ...copies.dump import NeedsMark
 from ...copies.dump import dump as copy_files
@@ -22,7 +23,6 @@ from ...errors import ConfigurationError, ConnectionDropped, ExitCode, Interface
 from ...files.importing.tokens import Tokens
 from ...output.console import Console
 from ...system.atomic_file import Draft
-from ..cluster.nodes import connect_to_leader, find_node
 from ..framework.call import Call
 from ..framework.options import connection_options, dry_run_option, exactly_once_option, yes_option
 from ..framework.parsing import Command, Kind

@@ -15,9 +15,9 @@ from ...kube.compaction import Compaction, compaction_of
 from ...kube.kine import Kine
 from ...kube.usage import Activity, newest, page_bytes
 from ...kube.values import in_bytes
+from ...monitoring.screen import Screen, sparkline
 from ...output.console import Console, safe
 from ...system.interrupts import wait
-from ..cluster.watch import Screen, sparkline
 
 _KEPT = 300  # looks in the graph
 _RECENT = 60.0  # seconds of which writers and keys are shown

@@ -11,6 +11,7 @@ import click
 
 from ... import products
 from ...cluster.health import GREEN, Health
+from ...cluster.lookup import look_at_all
 from ...config import settings
 from ...config.file import ConfigFile, Problem, read
 from ...config.profiles import Absent, Denied
@@ -22,7 +23,6 @@ from ...errors import ConfigurationError, Error, ExitCode, InterfaceError
 from ...render.settings import Settings as Format
 from ...sandbox.node import NodeError, library_version
 from ...system import directories
-from ..cluster.nodes import look_at_all
 from ..framework.call import Call
 from ..framework.options import choose, connection_options, format_option, output_options, show_options
 from ..framework.parsing import Command

@@ -55,9 +55,9 @@ def _quoted(text: str) -> str:
 @_command("cluster", offline=True)
 def _cluster(shell: Shell) -> None:
     """The members, as go-dqlite's shell prints them."""
-    from ..cluster.nodes import cluster
+    from ...monitoring.node_table import show_like_go_dqlite
 
-    cluster(shell.console, Target.of(shell.session))
+    show_like_go_dqlite(shell.console, Target.of(shell.session))
 
 
 @_command("last [N]", offline=True)

@@ -14,13 +14,13 @@ from fcntl import LOCK_EX, LOCK_NB, flock
 from hashlib import sha256
 from time import gmtime, strftime
 
-from ...cluster.events import LOST, ClusterEvent, Watch
-from ...cluster.node import View
-from ...errors import Refused, reason_of
-from ...render.values import sanitize
-from ...system import directories
+from ..cluster.events import LOST, ClusterEvent, Watch
+from ..cluster.node import View
+from ..errors import Refused, reason_of
+from ..render.values import sanitize
+from ..system import directories
 
-_MOST = 20  # commands that run at the same time; the others wait for their turn
+_MOST_RUNNING = 20  # commands that run at the same time; the others wait for their turn
 
 
 class OnEvent:
@@ -48,6 +48,7 @@ class OnEvent:
         return self
 
     def __exit__(self, *_: object) -> None:
+        # These events are recorded as seen, so no later watch would run their commands.
         self._start(most=len(self._waiting) + len(self._running))
         if self._file >= 0:
             os.close(self._file)
@@ -64,12 +65,12 @@ class OnEvent:
         self._waiting += map(_facts, events)
         self._start()
 
-    def _start(self, most: int = _MOST) -> None:
+    def _start(self, most: int = _MOST_RUNNING) -> None:
         """Start waiting commands, and report those that have failed."""
         for process, message in self._running:
             if process.poll():
                 self._notice(f"--exec: the command failed with exit code {process.returncode}, for {message!r}")
-        self._running = [one for one in self._running if one[0].returncode is None]
+        self._running = [(process, message) for process, message in self._running if process.returncode is None]
         while self._waiting and len(self._running) < most:
             facts = self._waiting.pop(0)
             try:

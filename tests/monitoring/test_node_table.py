@@ -6,9 +6,9 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from dqshell.cluster.target import Target
-from dqshell.commands.cluster.nodes import show_nodes
 from dqshell.driver import Network
 from dqshell.errors import NoLeader
+from dqshell.monitoring.node_table import show_nodes
 from dqshell.system.environment import Environment
 from tests.memory import console, said
 

@@ -5,9 +5,10 @@ from __future__ import annotations
 import pytest
 
 from dqshell.cluster.node import Node, View
-from dqshell.commands.cluster.watch import ClusterScreen, sparkline
 from dqshell.driver import SPARE, VOTER
 from dqshell.errors import NodeUnreachable
+from dqshell.monitoring.screen import sparkline
+from dqshell.monitoring.watch import ClusterScreen
 
 NOON = 1_800_000_000.0
 

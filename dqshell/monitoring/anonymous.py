@@ -1,0 +1,28 @@
+"""Take addresses, names of machines and paths out of a text."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+_ADDRESSES = re.compile(
+    r"\[[0-9a-fA-F:.%\w]*:[0-9a-fA-F:.%\w]*\]"  # IPv6
+    r"|\b\d{1,3}(?:\.\d{1,3}){3}\b"  # IPv4
+    r"|\b(?:[\w-]+\.){2,}[A-Za-z][\w-]+\b"  # a name with a domain
+    r"|(?<![\w.-])(?!host\d+:|\d+:)[\w.-]+(?=:\d)"  # any name with a port, such as that of a former member
+    r"|(?<=it is not for ')[^']+"  # the name that was expected in a certificate
+)
+_PATHS = re.compile(r"(?<![\w/<])/[^\s|):]+")
+
+
+def anonymized(text: str, hosts: Sequence[str], directory: str | None) -> str:
+    """Replace each of these hosts by the same name everywhere, and all other addresses and paths by a word.
+
+    `directory`: a path that the pattern for paths may miss, because it is relative, or contains spaces.
+    """
+    if directory is not None:
+        text = re.sub(rf"(?<!\S){re.escape(directory)}(?=[/:])", "/PATH", text)
+    names = {host.lower(): f"host{number}" for number, host in enumerate(hosts, 1)}
+    for host in sorted(names, key=len, reverse=True):
+        text = re.sub(rf"(?<![\w.-])\[?{re.escape(host)}\]?(?![\w-]|\.\w)", names[host], text, flags=re.IGNORECASE)
+    return _PATHS.sub("PATH", _ADDRESSES.sub("ADDRESS", text))

@@ -1,0 +1,44 @@
+"""Describe what this package needs of the command that calls it."""
+
+from __future__ import annotations
+
+from typing import Protocol
+
+from ..cluster.target import Target
+from ..config.settings import ChosenSettings
+from ..driver.routing.cluster_cache import Databases
+from ..output.console import Console
+
+
+class Context(Protocol):
+    """The part of a command's `Call` that is used here; see there for the meanings.
+
+    Each value is made on first use, and may raise Error then. That lets a report describe a data directory even if no
+    cluster is configured.
+    """
+
+    at_prompt: bool
+
+    @property
+    def console(self) -> Console: ...
+
+    @property
+    def chosen(self) -> ChosenSettings: ...
+
+    @property
+    def target(self) -> Target: ...
+
+    @property
+    def database(self) -> str | None: ...
+
+    @property
+    def readonly(self) -> bool: ...
+
+    @property
+    def product(self) -> str | None: ...
+
+    def data_directories(self) -> list[str]: ...
+
+    def known_databases(self) -> Databases: ...
+
+    def leadership_moved(self) -> None: ...

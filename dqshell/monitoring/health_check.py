@@ -1,0 +1,167 @@
+"""Gather all that `health` judges, and show the verdict."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from ..cluster import drains
+from ..cluster.health import GREEN, Health
+from ..cluster.kept_connections import reusing_connections
+from ..cluster.lookup import look_at_all
+from ..cluster.node import View
+from ..cluster.probe import Poller
+from ..cluster.product_health import Findings
+from ..cluster.product_members import add_states
+from ..cluster.quorum_check import Proof, prove_all
+from ..cluster.target import Target
+from ..cluster.transfer import consequence
+from ..cluster.write_probe import prove_write
+from ..driver import VOTER
+from ..errors import ExitCode
+from ..output.console import Console
+from .context import Context
+from .examination import add_local_causes, examine
+
+
+@dataclass
+class Request:
+    """What to check beside the answers of the nodes.
+
+    prove               move the leadership to each voter
+    max_latency         the milliseconds that a voter may take to answer
+    directory           the data of this machine's node; without it, that of the selected product
+    finds_local_causes  read that directory if the node does not answer
+    product_database    the database with a product's tables; without it, that of the selected product
+    write_to            the database for a test write
+    """
+
+    prove: bool = False
+    max_latency: float | None = None
+    directory: str | None = None
+    finds_local_causes: bool = True
+    product_database: str | None = None
+    write_to: str | None = None
+
+
+@dataclass
+class Checked:
+    """The result of a check. `write_time`: the milliseconds of the test write; None if none has succeeded."""
+
+    request: Request
+    view: View
+    findings: Findings
+    health: Health
+    proof: Proof | None
+    write_time: float | None
+
+    @property
+    def unchecked(self) -> list[str]:
+        """What may be wrong although nobody sees it, with the reason, or with the option that checks it."""
+        found = list(self.findings.unchecked)
+        if self.view.leader is None:
+            return found
+        if self.proof is not None:
+            tried = [*self.proof.heard, *self.proof.failed]
+            found += [f"whether {node.address} can commit" for node in self.view.voters if node.address not in tried]
+        elif len(self.view.voters) > 1:
+            found.append("whether the voters reach each other and keep up (--prove)")
+        if not self.request.write_to:
+            found.append("whether a database accepts writes (--write)")
+        return found
+
+    def exit_code(self, require_leader: bool) -> ExitCode:
+        """`require_leader`: a leader counts only if a majority of the voters names it."""
+        if self.health.leader is None or (require_leader and not self.health.is_confirmed):
+            return ExitCode.NO_LEADER
+        return ExitCode.OK if self.health.state == GREEN else ExitCode.NOT_HEALTHY
+
+
+def check(context: Context, target: Target, request: Request) -> Checked:
+    """Ask the nodes, read the product's tables, and make the tests that were requested. Raises Error."""
+    console = context.console
+    with reusing_connections(target) as reusing:
+        view, leaderless = _look_for_a_leader(console, reusing)
+        findings = examine(context, view, reusing.network, request.product_database)
+    if request.finds_local_causes:
+        add_local_causes(findings, context, view, request.directory)
+
+    write_time: float | None = None
+    write_problem = ""
+    if request.write_to:
+        write_time, write_problem = prove_write(request.write_to, view, target, console, context.readonly)
+        if write_problem:
+            write_time = None
+
+    proof = None
+    if request.prove and view.leader_is_confirmed:
+        proof = _prove(context, view)
+        view, leaderless = _look_for_a_leader(console, target)  # the leadership has moved
+        add_states(view, findings.members)
+
+    health = Health(view, target.listed, request.max_latency, leaderless, write_problem, proof)
+    health.add(findings.problems, findings.warnings, findings.names)
+    return Checked(request, view, findings, health, proof, write_time)
+
+
+def _look_for_a_leader(console: Console, target: Target) -> tuple[View, float]:
+    """The cluster, and how many seconds there has been no leader.
+
+    If a majority answers, wait for an election. Also wait if a leader is out of reach: it may just have failed.
+    """
+    poller = Poller(target, console)
+    view = poller.settled(look_at_all(console, target))
+    while view.leader is None and (view.majority_answers or view.unreached_leader):
+        reason = "the leader does not answer" if view.unreached_leader else "nobody leads"
+        if not poller.keep_waiting(reason):
+            break
+        view = poller.settled(poller.look())
+    console.waiting("")
+    leaderless = poller.elapsed if view.leader is None else 0.0
+    return view, leaderless
+
+
+def _prove(context: Context, view: View) -> Proof:
+    """Ask, then pass the leadership to each voter. Drained ones are left out, because they may go down."""
+    assert view.leader is not None
+    console, target = context.console, context.target
+    voters = [member for member in drains.marked(view.members()) if member.role == VOTER and member.online]
+    next_leaders = [voter.address for voter in voters if not voter.leads and not voter.drained]
+    if next_leaders:
+        what_then = consequence(view.leader.address, target.network)
+        console.confirm(f"Move the leadership to {', then to '.join(next_leaders)}; {what_then}")
+    proof = prove_all([view.leader.address, *next_leaders], target, console)
+    if proof.has_moved:
+        context.leadership_moved()
+    return proof
+
+
+def show_in_words(console: Console, checked: Checked) -> None:
+    health = checked.health
+    console.line(health.summary)
+    for text in health.problems:
+        console.line(f"problem: {text}")
+    for text in health.warnings:
+        console.line(f"warning: {text}")
+    for text in checked.unchecked:
+        console.line(f"not checked: {text}")
+    if checked.proof is not None and len(checked.proof.heard) > 1:
+        console.line(f"{len(checked.proof.heard)} voters have led in turn; {health.leader or 'none'} leads now")
+    if checked.write_time is not None:
+        console.line(f"a write to {checked.request.write_to} took {checked.write_time:.0f} ms")
+
+
+def show_as_row(console: Console, checked: Checked) -> None:
+    """Show the result in the chosen format. Scripts depend on the keys and their order."""
+    health = checked.health
+    facts = {
+        "state": health.state,
+        "leader": health.leader or health.named_leader,
+        "voters": health.standing.voters,
+        "online": health.standing.online,
+        "quorum": health.standing.quorum,
+        "tolerates": health.standing.tolerates,
+        "problems": health.problems,
+        "warnings": health.warnings,
+        "unchecked": checked.unchecked,
+    }
+    console.show(list(facts), [list(facts.values())])

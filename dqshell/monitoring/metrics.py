@@ -1,0 +1,157 @@
+"""Write the state of a cluster in the text format of Prometheus, for the textfile collector of node_exporter.
+
+https://prometheus.io/docs/practices/naming/ has the rules for names and units.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from time import time
+from typing import NamedTuple
+
+from ..cluster.health import GREEN, Health
+from ..cluster.node import View
+from ..cluster.product_health import Findings
+from ..datadir.data_places import find_data
+from ..errors import Error, Interrupted, Refused
+from ..past.log import elections
+from .context import Context
+from .health_check import Checked
+from .sizes import open_database, pages_of
+
+Labels = dict[str, str]
+Samples = Sequence[tuple[Labels, float]]
+
+_ESCAPED = str.maketrans({"\\": r"\\", '"': r"\"", "\n": r"\n"})
+
+
+class Gauge(NamedTuple):
+    """A metric. What is unknown has no sample: the latency of a node that is down, for example."""
+
+    name: str
+    help: str
+    samples: Samples
+
+
+def show_metrics(context: Context, checked: Checked, cluster: str | None) -> None:
+    """`cluster`: a label for all samples, unless it is "". If it is None, the name of the selected cluster is used."""
+    if cluster is None:
+        cluster = context.chosen.name
+    common_labels = {"cluster": cluster} if cluster else {}
+    sizes = _sizes(context, checked.view)
+    election = _last_election(context, checked.request.directory)
+    gauges = (
+        *_of_cluster(checked.health),
+        *_of_nodes(checked.view),
+        Gauge("database_size_bytes", "Size of the database.", sizes),
+        Gauge("last_election_timestamp_seconds", "When the node on this machine voted last.", election),
+        *_of_product(checked.findings),
+    )
+    for gauge in gauges:
+        for line in _lines(gauge, common_labels):
+            context.console.line(line)
+
+
+def _lines(gauge: Gauge, common_labels: Labels) -> Iterator[str]:
+    name = f"dqlite_{gauge.name}"
+    if gauge.samples:
+        yield f"# HELP {name} {gauge.help}"
+        yield f"# TYPE {name} gauge"
+    for labels, value in gauge.samples:
+        yield f"{name}{_in_braces({**common_labels, **labels})} {float(value):.15g}"
+
+
+def _in_braces(labels: Labels) -> str:
+    if not labels:
+        return ""
+    pairs = [f'{label}="{content.translate(_ESCAPED)}"' for label, content in labels.items()]
+    return "{" + ",".join(pairs) + "}"
+
+
+def _single(name: str, help: str, value: float) -> Gauge:
+    return Gauge(name, help, [({}, value)])
+
+
+def _timestamp(days_from_now: float) -> int:
+    return round(time() + days_from_now * 86400)
+
+
+def _of_cluster(health: Health) -> Iterator[Gauge]:
+    standing = health.standing
+    yield _single("healthy", "Whether dqshell health is green.", health.state == GREEN)
+    yield _single("has_leader", "Whether a majority of the voters names the leader.", health.named_leader is not None)
+    yield _single("voters", "Members that vote.", standing.voters)
+    yield _single("voters_online", "Voters that answer and name the leader.", standing.online)
+    yield _single("failures_tolerated", "Voters that may still fail; negative without a majority.", standing.tolerates)
+
+
+def _of_nodes(view: View) -> Iterator[Gauge]:
+    # If no node tells who the members are, the given addresses stand for them.
+    members = [node for node in view.nodes if node.role is not None] or view.nodes
+    up, leads, latencies, expiries = [], [], [], []
+    for node in members:
+        labels = {"node": node.address}
+        up.append((labels, node.is_online))
+        leads.append((labels, node.is_leader))
+        if node.latency is not None:
+            latencies.append((labels, node.latency / 1000))
+        if node.certificate_days is not None:
+            expiries.append((labels, _timestamp(node.certificate_days)))
+    yield Gauge("node_up", "Whether the node answers.", up)
+    yield Gauge("node_leads", "Whether it leads.", leads)
+    yield Gauge("node_latency_seconds", "Time of one round trip.", latencies)
+    yield Gauge("node_certificate_expiry_timestamp_seconds", "When the node's certificate expires.", expiries)
+
+
+def _of_product(findings: Findings) -> Iterator[Gauge]:
+    if findings.product is None:
+        return
+    members = findings.members
+    pending = [member for member in members if member.is_pending]
+    yield _single("product_members", "Members in the product's own table.", len(members))
+    yield _single("product_members_mismatched", "Members that one of the lists lacks.", len(findings.mismatched))
+    yield _single("product_members_pending", "Members that have not finished joining.", len(pending))
+    if all(member.version for member in members):
+        yield _single("product_members_behind", "Members that hold up an upgrade.", len(findings.behind))
+    expiries = [({"member": name}, _timestamp(days)) for name, days in findings.days.items()]
+    yield Gauge("member_certificate_expiry_timestamp_seconds", "When the member's own certificate expires.", expiries)
+    if any(member.state.heartbeat for member in members):
+        yield _single("product_members_offline", "Members that the product counts as offline.", len(findings.offline))
+    if findings.product.has_member_states:
+        yield _single("product_members_evacuated", "Members that are evacuated.", len(findings.evacuated))
+
+
+def _sizes(context: Context, view: View) -> Samples:
+    if view.leader is None:
+        return []
+    found = []
+    for name in context.known_databases().names(view.leader.members):
+        try:
+            with open_database(context, view.leader.address, name) as session:
+                pages, page_size = pages_of(session)
+        except Interrupted:
+            raise
+        except Error as error:
+            # A name that was found earlier may be that of a database in which nothing was ever created.
+            if name == context.database or not isinstance(error, Refused):
+                context.console.notice(f"no size of {name!r}: {error.message}")
+        else:
+            found.append(({"database": name}, pages * page_size))
+    return found
+
+
+def _last_election(context: Context, directory: str | None) -> Samples:
+    """`directory`: the data of a node; without it, that of the selected product."""
+    if directory is None and context.product is None:
+        return []
+    try:
+        directories = context.data_directories() if directory is None else [directory]
+        with find_data(directories) as places:
+            terms_and_times = [election for place in places for election in elections(place.files).items()]
+    except Error as error:
+        context.console.notice(f"no time of the last election: {error.message}")
+        return []
+    if not terms_and_times:
+        return []
+    _, latest = max(terms_and_times)
+    return [({}, latest)]

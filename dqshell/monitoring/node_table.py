@@ -1,0 +1,138 @@
+"""Show the nodes of a cluster as a table, and say why none of them leads."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+
+from ..cluster.agreement import disagreements, outdated
+from ..cluster.health import for_a_majority
+from ..cluster.lookup import look_at_all, look_briefly
+from ..cluster.node import Node, View
+from ..cluster.quorum import DRAINED_WEIGHT
+from ..cluster.target import Target
+from ..driver import ROLE_NAMES
+from ..errors import NoLeader, Unavailable
+from ..output.console import Cell, Console
+
+Row = dict[str, Cell]
+
+# The columns for a person. Programs get all that a row has.
+_NARROW = ("id", "address", "role", "leader", "latency_ms", "error")  # for 80 characters
+_WIDE = ("id", "address", "role", "leader", "latency_ms", "failure_domain", "weight", "error")
+
+
+def show_nodes(console: Console, target: Target) -> None:
+    """Show one row for each node, dead ones included, and contradictions between them.
+
+    Raises NoLeader after that if there is no leader.
+    """
+    view = look_at_all(console, target)
+    if console.is_for_a_person:
+        columns, rows = _table_for_a_person(view, console.environment.width)
+    else:
+        rows = [_row(node) for node in view.nodes]
+        columns = list(rows[0])
+    console.show(columns, [[row[column] for column in columns] for row in rows])
+
+    members = view.authority.members if view.authority else []
+    for sentence in disagreements(view) + outdated(members, target.listed):
+        console.notice(sentence)
+    if view.leader is None:
+        if view.authority is not None:
+            console.notice(f"the members come from {view.authority.address}, whose list may be old")
+        raise _no_leader(view)
+    if not view.leader_is_confirmed:
+        console.notice(unconfirmed(view.leader))
+
+
+def _row(node: Node) -> Row:
+    members = ",".join(f"{member.address}={ROLE_NAMES[member.role]}" for member in node.members)
+    return {
+        "id": None if node.id is None else str(node.id),  # a text, because many programs would round the number
+        "address": node.address,
+        "role": node.role_name,
+        "leader": node.is_leader,
+        "online": node.is_online,
+        "latency_ms": None if node.latency is None else round(node.latency, 2),
+        "failure_domain": node.failure_domain,
+        "weight": node.weight,
+        "says_leader": node.named_leader,
+        "says_members": members if node.is_online else None,
+        "error": None if node.is_online else str(node.error),
+    }
+
+
+def _table_for_a_person(view: View, width: int) -> tuple[Sequence[str], list[Row]]:
+    """The columns that fit into a terminal of this width, and the rows."""
+    names = view.names()
+    rows = []
+    for node in view.nodes:
+        row = _row(node)
+        row["name"] = names.get(node.address)
+        if node.id is not None:
+            row["id"] = f"{node.id:x}"
+        if node.weight == DRAINED_WEIGHT and node.role is not None:
+            row["role"] = f"{node.role_name}, drained"
+            row["weight"] = None
+        rows.append(row)
+
+    wide: Sequence[str] = _WIDE
+    narrow: Sequence[str] = _NARROW
+    if names:
+        wide = ("name", *_WIDE)
+        narrow = ("name", *_NARROW[1:])  # in place of the id
+    columns = wide if _width(wide, rows) <= width else narrow
+    return columns, rows
+
+
+def _width(columns: Sequence[str], rows: Sequence[Row]) -> int:
+    """The width of a table, including its lines."""
+    shown = [[column, *(str(row[column]) for row in rows if row[column] is not None)] for column in columns]
+    return 1 + sum(3 + max(map(len, cells)) for cells in shown)
+
+
+def _no_leader(view: View) -> NoLeader:
+    """The error below the table. It does not repeat the answers of the nodes."""
+    if unreached := view.out_of_reach():
+        return NoLeader(unreached.message, advice=unreached.advice)
+    advice = None
+    if view.voters and not view.majority_answers:
+        advice = f"To get a majority, {for_a_majority(view)}."
+    elif not any(node.is_online for node in view.nodes):
+        # The advice of these errors concerns the way to the nodes, which is right if any node answers.
+        errors = [node.error for node in view.nodes if isinstance(node.error, Unavailable)]
+        advice = next((error.advice for error in errors if error.advice), None)
+    return NoLeader(why_no_leader(view), advice=advice)
+
+
+def why_no_leader(view: View) -> str:
+    if view.authority is None:
+        return view.no_members
+    voters = len(view.voters)
+    answering = sum(node.is_online for node in view.voters)
+    if answering < view.quorum:
+        return f"no leader: {voters - answering} of {voters} voters unreachable, no majority"
+    return f"no leader now, though {answering} of {voters} voters answer: dqshell health waits for an election"
+
+
+def unconfirmed(leader: Node) -> str:
+    return f"{leader.address} says that it leads, but no majority of the voters agrees"
+
+
+def show_like_go_dqlite(console: Console, target: Target) -> None:
+    """Show the members as go-dqlite's shell does, because programs parse that. On a terminal, and in other formats,
+    show everything."""
+    if console.is_for_a_person or console.settings.mode not in ("list", "json"):
+        show_nodes(console, target)
+        return
+    view = look_briefly(console, target)
+    if view.authority is None:
+        raise NoLeader(view.no_members)
+    members = view.authority.members
+    if console.settings.mode == "json":
+        objects = [{"ID": member.id, "Address": member.address, "Role": member.role} for member in members]
+        console.line(json.dumps(objects, indent="\t"))
+    else:
+        for member in members:
+            console.line(f"{member.id:x}|{member.address}|{ROLE_NAMES[member.role]}")

@@ -1,0 +1,272 @@
+"""Describe a cluster on one page, for a bug report or a ticket."""
+
+from __future__ import annotations
+
+import os
+import platform
+from collections.abc import Callable, Iterator, Sequence
+from functools import cached_property
+from time import gmtime, monotonic, strftime
+
+from .. import __version__
+from ..cluster.health import Health
+from ..cluster.node import View
+from ..cluster.probe import look, once_led
+from ..cluster.product_health import Findings
+from ..config.schema import CLUSTER as KEYS
+from ..config.schema import TEXT
+from ..datadir.data_places import DataPlace, find_data
+from ..datadir.inspect import inspect
+from ..driver import ROLE_NAMES
+from ..driver.quirks.releases import identify
+from ..errors import ConfigurationError, Error, Interrupted, reason_of
+from ..output.report import without_keys
+from ..past.history import cluster_history
+from ..past.lines import lines_of
+from ..past.log import open_log
+from ..render.values import markdown_cell, sanitize
+from ..sandbox.installed import installed_version
+from ..wording import readable_size
+from .anonymous import anonymized
+from .context import Context
+from .examination import examine
+from .sizes import STEP, open_database, pages_of
+
+Lines = Iterator[str]
+
+_TIME_LIMIT = 5.0  # seconds after which no further database is asked, and no further directory read
+_LARGEST_DIRECTORY = 1 << 28  # bytes in a data directory that is read
+_LARGEST_DATABASE = 1 << 29  # bytes of a database whose tables are measured, which its leader does in memory
+_MOST_TABLES, _MOST_EVENTS = 10, 20
+
+# The pages of each table and index. SQLite reads them all to count them.
+_TABLES = f"SELECT name, pageno FROM dbstat WHERE aggregate = TRUE ORDER BY pageno DESC, name LIMIT {_MOST_TABLES}"
+
+
+class Report:
+    """Makes the page. No part contains a user's row, or a setting that could be secret."""
+
+    def __init__(self, context: Context, directory: str | None) -> None:
+        self._context = context
+        self._directory = directory
+        self._begun = monotonic()
+
+    def page(self, anonymous: bool) -> list[str]:
+        """The lines of the page. `anonymous`: without addresses, names of members, and paths."""
+        lines = [without_keys(line) for line in self._lines()]
+        if not anonymous:
+            return lines
+        hosts = self._hosts()
+        directory = _text(self._directory.rstrip("/")) if self._directory else None
+        return [anonymized(line, hosts, directory) for line in lines]
+
+    def _lines(self) -> Lines:
+        """A part that cannot be had says why."""
+        yield f"# dqshell report, {strftime('%Y-%m-%d %H:%M:%S', gmtime())} UTC"
+        parts: Sequence[tuple[str, Callable[[], Lines]]] = (
+            ("Versions", self._versions),
+            ("Health", self._health),
+            ("Nodes", self._nodes),
+            ("Members, as each node lists them", self._members),
+            ("Databases", self._databases),
+            ("Last elections and changes of members", self._events),
+            ("Data directory", self._data),
+            ("Settings", self._settings),
+        )
+        for title, part in parts:
+            yield from ("", f"## {title}", "")
+            try:
+                yield from part()
+            except Interrupted:
+                raise
+            except Error as error:
+                yield f"Not available: {_text(error.message)}"
+            except OSError as error:
+                yield f"Not available: {_text(reason_of(error))}"
+
+    def _hosts(self) -> list[str]:
+        """The hosts of all known nodes, and the product's names for them, which are often those of machines."""
+        try:
+            target = self._context.target
+            nodes = self._view.nodes
+            findings = self._findings
+        except Error:
+            return []
+        found = [*target.addresses, *target.listed.values(), *(member.address for member in findings.members)]
+        for node in nodes:
+            found += [node.address, node.listed_as or "", node.named_leader or ""]
+            found += [one.address for one in node.members]
+        hosts = (address.rpartition(":")[0].strip("[]") or address for address in found if address)
+        return list(dict.fromkeys([*hosts, *findings.named]))
+
+    @property
+    def _is_late(self) -> bool:
+        return monotonic() - self._begun > _TIME_LIMIT
+
+    @cached_property
+    def _view(self) -> View:
+        target = self._context.target
+        timeout = min(STEP, target.network.timeout)
+        return look(target.addresses, target.network, timeout, self._context.console, wait_rule=once_led(STEP / 2))
+
+    @cached_property
+    def _findings(self) -> Findings:
+        return examine(self._context, self._view, self._context.target.network, timeout=STEP)
+
+    def _versions(self) -> Lines:
+        yield f"- dqshell {__version__}, Python {platform.python_version()}, {platform.system()} {platform.release()}"
+        version = installed_version()
+        if version:
+            yield f"- libdqlite on this machine calls itself {version}"
+        else:
+            yield "- no libdqlite on this machine"
+
+    def _health(self) -> Lines:
+        findings = self._findings  # first, because it notes the product's failure domains in the view
+        health = Health(self._view, self._context.target.listed, None)
+        health.add(findings.problems, findings.warnings, findings.names)
+        yield f"**{_text(health.summary)}**"
+        if health.problems or health.warnings or findings.unchecked:
+            yield ""
+        yield from [f"- problem: {_text(one)}" for one in health.problems]
+        yield from [f"- warning: {_text(one)}" for one in health.warnings]
+        yield from [f"- not checked: {_text(one)}" for one in findings.unchecked]
+
+    def _nodes(self) -> Lines:
+        nodes = self._view.nodes  # first, because it may fail
+        yield "| address | role | says | latency | dqlite | certificate expires in |"
+        yield "|---|---|---|---|---|---|"
+        for node in nodes:
+            latency = None if node.latency is None else f"{node.latency:.1f} ms"
+            certificate = None if node.certificate_days is None else f"{node.certificate_days:.0f} days"
+            server = self._release(node.address) if node.is_online else None
+            state = "leads" if node.is_leader else node.said
+            cells = node.address, node.role_name, state, latency, server, certificate
+            yield f"| {' | '.join([_text(cell or '') for cell in cells])} |"
+
+    def _release(self, address: str) -> str:
+        try:
+            with self._context.target.network.connect(address, STEP) as connection:
+                return str(identify(connection))
+        except Interrupted:
+            raise
+        except Error as error:
+            return error.message
+
+    def _members(self) -> Lines:
+        lists: dict[str, list[str]] = {}
+        for node in self._view.nodes:
+            if node.is_online:
+                members = sorted((one.id, one.address, one.role) for one in node.members)
+                text = ", ".join(f"{address} {ROLE_NAMES[role]} ({id:x})" for id, address, role in members)
+                lists.setdefault(text or "none", []).append(node.address)
+        for text, nodes in lists.items():
+            yield f"- {_text(', '.join(nodes))}: {_text(text)}"
+        if not lists:
+            yield "No node answers."
+        yield from self._members_of_product()
+
+    def _members_of_product(self) -> Lines:
+        if product := self._findings.product:
+            yield f"- in the table of {product.title}:"
+        for member in self._findings.members:
+            facts = [member.address, *(f"{name} {number}" for name, number in member.version.items())]
+            if member.is_pending:
+                facts.append("pending")
+            if member in self._findings.offline:
+                facts.append("offline")
+            if member.state.is_evacuated:
+                facts.append("evacuated")
+            if member.name in self._findings.days:
+                facts.append(f"certificate expires in {self._findings.days[member.name]:.0f} days")
+            yield f"  - {_text(member.name)}: {_text(', '.join(facts))}"
+
+    def _databases(self) -> Lines:
+        view = self._view
+        if view.leader is None:
+            raise ConfigurationError("there is no leader")
+        known = self._context.known_databases()
+        names = known.names(view.leader.members)
+        if not names:
+            yield "No database is known. Servers do not list them; name one with DQSHELL_DATABASE."
+        for name in names:
+            if self._is_late:
+                yield f"- {_text(name)}: not asked, for lack of time"
+                continue
+            try:
+                yield from self._sizes(view.leader.address, name)
+            except Interrupted:
+                raise
+            except Error as error:
+                yield f"- {_text(name)}: {_text(error.message)}"
+
+    def _sizes(self, leader: str, name: str) -> Lines:
+        with open_database(self._context, leader, name) as session:
+            pages, size = pages_of(session)
+            yield f"- {_text(name)}: {readable_size(pages * size)}"
+            if pages * size > _LARGEST_DATABASE:
+                yield "  - its tables were not measured, because that would keep the leader busy"
+                return
+            for table, count in session.run(_TABLES).fetchall():
+                yield f"  - {_text(str(table))}: {readable_size(int(count or 0) * size)}"
+
+    def _directories(self) -> list[str]:
+        if self._directory is not None:
+            return [self._directory]
+        if self._context.product is None:
+            raise ConfigurationError("no directory was given; use --directory, or -C with a product on this machine")
+        return self._context.data_directories()
+
+    def _data(self) -> Lines:
+        with find_data(self._directories()) as places:
+            for place in places:
+                if _too_large(place) or self._is_late:
+                    yield f"- {_text(place.shown)}: not read, for lack of time; `dqshell inspect` does it"
+                    continue
+                found = inspect(place)
+                state = {False: "stopped", None: "runs, or is a copy", True: "runs"}[found.running]
+                last = found.found.last
+                yield f"- {_text(place.shown)}: {state}, last entry {last.index}, term {last.term}"
+                for name, size in found.databases.items():
+                    yield f"  - database {_text(name)}: {readable_size(size)}"
+                for one in found.damage:
+                    explanation = f"{one.finding.what}. {one.means}"
+                    yield f"  - DAMAGE in {_text(one.finding.file)}: {_text(explanation)}"
+
+    def _events(self) -> Lines:
+        with find_data(self._directories()) as places:
+            if _too_large(places[0]):
+                raise ConfigurationError("the log is too large; `dqshell history` reads it")
+            with open_log(places[0]) as log:
+                steps = list(cluster_history(log))[-_MOST_EVENTS:]
+        for step in steps:
+            time = strftime("%Y-%m-%d %H:%M:%S", gmtime(step.time))
+            for line in lines_of(step.changes):
+                yield f"- about {time} UTC, entry {step.event.index}: {_text(line)}"
+        if not steps:
+            yield "None since the log begins."
+
+    def _settings(self) -> Lines:
+        chosen = self._context.chosen
+        for key, setting in KEYS.items():
+            if chosen[key] is not None and chosen.origin(key) != "default":
+                # Texts, paths and addresses may be secret or name machines; numbers and choices cannot.
+                is_plain = setting.kind is not TEXT and not setting.kind.is_path and key != "servers"
+                value = str(chosen[key]) if is_plain else "given"
+                yield f"- {key}: {_text(value)} ({_text(chosen.origin(key))})"
+        yield "- all others have their defaults"
+
+
+def _too_large(place: DataPlace) -> bool:
+    """Whether reading a directory would take too long."""
+    if not place.path:
+        return False
+    return (
+        sum(one.stat().st_size for one in os.scandir(place.path) if one.is_file(follow_symlinks=False))
+        > _LARGEST_DIRECTORY
+    )
+
+
+def _text(text: str) -> str:
+    """A text from elsewhere, on one line."""
+    return markdown_cell(sanitize(text))

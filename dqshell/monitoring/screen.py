@@ -1,0 +1,97 @@
+"""Show a picture that changes on the whole terminal, and draw small graphs for it."""
+
+from __future__ import annotations
+
+import os
+import signal
+import termios
+import tty
+from collections.abc import Callable, Sequence
+from select import POLLIN
+from time import monotonic, time
+
+from ..output.console import Console
+from ..system.interrupts import wait
+
+_BARS = "▁▂▃▄▅▆▇█"
+_GAP = "×"
+_STEADY = 1.0  # milliseconds below which a latency cannot improve
+_MOMENT = 0.1  # seconds until the screen follows a change of its size
+
+
+def sparkline(latencies: Sequence[float | None]) -> str:
+    """A bar for each latency in milliseconds, relative to the highest, and a cross for a missing answer."""
+    highest = max([latency for latency in latencies if latency is not None], default=0.0)
+    scale = max(highest, _STEADY) / (len(_BARS) - 1)
+    return "".join(_GAP if latency is None else _BARS[round(latency / scale)] for latency in latencies)
+
+
+class Screen:
+    """Takes over the whole terminal. A context manager, which restores the terminal however we end.
+
+    `lines` returns what to show, for a width, a height, and the time.
+    """
+
+    _ENTER = b"\x1b[?1049h\x1b[?25l\x1b[2J"  # alternate screen, no cursor, cleared
+    _LEAVE = b"\x1b[?25h\x1b[?1049l"
+
+    def __init__(self, console: Console, lines: Callable[[int, int, float], list[str]]) -> None:
+        environment = console.environment
+        self._environment = environment
+        self._lines = lines
+        self._output = environment.stdout.fileno()
+        self._input = environment.stdin.fileno() if environment.stdin_is_terminal else None
+        self._modes: list[object] | None = None
+        self._shown: list[str] = []
+
+    def __enter__(self) -> Screen:
+        self._handler = signal.signal(signal.SIGTSTP, self._stop)
+        self._take()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._give_back()
+        signal.signal(signal.SIGTSTP, self._handler)
+
+    def show_until(self, end: float) -> bool:
+        """Show the picture until this time. Returns whether the user wants to leave before. Raises Cancelled."""
+        while True:
+            lines = self._lines(*self._environment.size, time())
+            if lines != self._shown:
+                self._shown = lines
+                # Overwrite the old picture, and erase what is left of each line and of the screen.
+                text = "\x1b[H" + "\r\n".join(f"{line}\x1b[K" for line in lines) + "\x1b[J"
+                self._write(text.encode("utf-8", "replace"))
+            pause = min(max(end - monotonic(), 0.0), _MOMENT)
+            if wait(self._input, POLLIN, pause) and self._input is not None:
+                keys = os.read(self._input, 1024)
+                if b"q" in keys.lower():
+                    return True
+                if not keys:  # the terminal is closed
+                    self._input = None
+            if monotonic() >= end:
+                return False
+
+    def _take(self) -> None:
+        if self._input is not None:
+            self._modes = termios.tcgetattr(self._input)
+            tty.setcbreak(self._input)
+        self._write(self._ENTER)
+        self._shown = []
+
+    def _give_back(self) -> None:
+        self._write(self._LEAVE)
+        if self._input is not None and self._modes is not None:
+            termios.tcsetattr(self._input, termios.TCSADRAIN, self._modes)  # type: ignore[arg-type]
+
+    def _stop(self, number: int, frame: object) -> None:
+        """Handle Ctrl-Z: restore the terminal until we are resumed."""
+        self._give_back()
+        signal.signal(number, signal.SIG_DFL)
+        os.kill(os.getpid(), number)  # returns when we are resumed
+        signal.signal(number, self._stop)
+        self._take()
+
+    def _write(self, data: bytes) -> None:
+        while data:
+            data = data[os.write(self._output, data) :]

@@ -1,0 +1,30 @@
+"""Measure databases, within a short time."""
+
+from __future__ import annotations
+
+from ..driver import Limits, Session
+from .context import Context
+
+STEP = 2.0
+"""Seconds for each step with a node, for commands that must end soon."""
+
+
+def open_database(context: Context, leader: str, name: str) -> Session:
+    """A session that only reads, within a short time. It never creates the database, but raises Refused at the first
+    statement."""
+    return Session(
+        [leader],
+        name,
+        limits=Limits(step=STEP, wait=STEP, busy=0.0, statement=STEP),
+        network=context.target.network,
+        readonly=True,
+        create=False,
+        databases=context.known_databases(),
+    )
+
+
+def pages_of(session: Session) -> tuple[int, int]:
+    """The number of pages of a session's database, and their size in bytes. Raises Error."""
+    sql = "SELECT page_count, page_size FROM pragma_page_count, pragma_page_size"
+    [(pages, page_size)] = session.run(sql).fetchall()
+    return int(pages or 0), int(page_size or 0)

@@ -1,0 +1,168 @@
+"""Watch the cluster for `nodes --watch`: a live screen on a terminal, otherwise one line of JSON for each change."""
+
+from __future__ import annotations
+
+import json
+from collections import deque
+from collections.abc import Iterable, Sequence
+from contextlib import ExitStack
+from time import gmtime, localtime, monotonic, strftime, time
+from typing import TypeVar
+
+from ..cluster.events import ClusterEvent, Watch
+from ..cluster.health import Health
+from ..cluster.node import Node, View
+from ..cluster.probe import Watcher
+from ..cluster.target import Target
+from ..output.console import Console, safe
+from ..system.interrupts import wait
+from .on_event import OnEvent
+from .screen import Screen, sparkline
+
+_Item = TypeVar("_Item")
+
+_HISTORY = 300  # number of stored views
+_LOG = 200  # events
+_NOBODY = "·"
+_PLAIN, _BOLD, _DIM, _RED, _GREEN = "", "1", "2", "31", "32"
+
+# Widths on the screen, in characters.
+_ERROR = 40  # the reason why a node does not answer
+_SHORTEST_GRAPH = 10
+
+
+def watch(console: Console, target: Target, interval: float, command: str | None, cluster: str) -> None:
+    """Show the cluster as it changes, with a look every `interval` seconds, until the user stops.
+
+    A terminal without cursor control gets a line of text for each change. `command`: run it for each event of the
+    `cluster`; see OnEvent.
+    """
+    environment = console.environment
+    is_screen = console.is_for_a_person and not environment.is_dumb
+    seen = Watch()
+    notices: list[str] = []  # for the screen, where they appear among the events
+
+    def notice(message: str) -> None:
+        console.tell("notice", message, shown=not is_screen)
+        if is_screen:
+            notices.append(message)
+
+    with ExitStack() as stack:
+        on_event = None
+        if command is not None:
+            output = None if is_screen else environment.stderr.fileno()
+            on_event = stack.enter_context(OnEvent(command, cluster, notice, output))
+        watcher = stack.enter_context(Watcher(target, interval))
+        picture = ClusterScreen(f"dqshell nodes, every {interval:g} s", not environment.variables.get("NO_COLOR"))
+        screen = stack.enter_context(Screen(console, picture.lines)) if is_screen else None
+        while True:
+            begun = monotonic()
+            view = watcher.look()
+            if on_event is not None:
+                on_event.see(view, begun)
+            events = list(seen.see(view, begun))
+            if screen is not None:
+                state = str(Health(view, {}, None, seen.leaderless(begun)))
+                picture.add(view, state, [*map(str, events), *notices], time())
+                notices.clear()
+                is_over = screen.show_until(begun + interval)
+            else:
+                _show_as_lines(console, events)
+                # Whether the reader of our output has left, which a quiet cluster would never show.
+                is_over = wait(environment.stdout.fileno(), 0, max(begun + interval - monotonic(), 0.0))
+            if is_over:
+                return
+
+
+def _show_as_lines(console: Console, events: Iterable[ClusterEvent]) -> None:
+    for event in events:
+        if console.is_for_a_person:
+            console.line(f"{strftime('%H:%M:%S')}  {event}")
+        else:
+            console.line(_as_json(event, time()))
+    console.flush()
+
+
+def _as_json(event: ClusterEvent, now: float) -> str:
+    stamp = strftime("%Y-%m-%dT%H:%M:%S", gmtime(now)) + f".{int(now * 1000) % 1000:03d}Z"
+    return json.dumps(
+        {"time": stamp, "event": event.kind, "node": event.node, "before": event.before, "after": event.after}
+    )
+
+
+class ClusterScreen:
+    """The data of the screen: the last view, earlier latencies and leaders, and the events."""
+
+    def __init__(self, title: str, colour: bool) -> None:
+        self._title = title
+        self._colour = colour
+        self._nodes: Sequence[Node] = ()
+        self._state = ""
+        self._trouble: dict[str, str] = {}  # why nodes do not count, by address
+        self._latencies: dict[str, deque[float | None]] = {}  # by address, in the order of their first appearance
+        self._leaders: deque[str | None] = deque(maxlen=_HISTORY)
+        self._log: deque[str] = deque(maxlen=_LOG)
+
+    def add(self, view: View, state: str, events: Iterable[str], now: float) -> None:
+        """Add a view. `state`: the cluster's health in one line. `now`: seconds since the epoch."""
+        self._nodes = view.nodes
+        self._state = state
+        self._trouble = {node.address: node.said for node in view.nodes if node.error or node in view.cut_off}
+        self._leaders.append(view.leader.address if view.leader else None)
+        latencies = {node.address: node.latency if node.is_online else None for node in view.nodes}
+        for address in latencies:
+            self._latencies.setdefault(address, deque(maxlen=_HISTORY))
+        for address, known in self._latencies.items():
+            known.append(latencies.get(address))
+        clock = strftime("%H:%M:%S", localtime(now))
+        self._log.extendleft(f"{clock}  {event}" for event in events)
+
+    def lines(self, width: int, height: int, now: float) -> list[str]:
+        """The screen as lines, within these limits."""
+        clock = strftime("%H:%M:%S", localtime(now))
+        rows = [(f"{self._title}   {clock}   q leaves", _BOLD), (self._state, _PLAIN), ("", _PLAIN)]
+        rows += [*self._table(width), ("", _PLAIN), *((event, _PLAIN) for event in self._log)]
+        return [self._fitted(text, colour, width) for text, colour in rows[:height]]
+
+    def _fitted(self, text: str, colour: str, width: int) -> str:
+        text = safe(text)
+        if len(text) > width:
+            text = text[: max(width - 1, 0)] + "…"
+        return f"\x1b[{colour}m{text}\x1b[0m" if colour and self._colour else text
+
+    def _table(self, width: int) -> list[tuple[str, str]]:
+        """The lines about nodes, and their colours."""
+        address_width = max([len("address"), *(len(safe(node.address)) for node in self._nodes)])
+
+        def columns(number: str, address: str, role: str, latency: str) -> str:
+            return f"{number:>2} {address:<{address_width}}  {role:<8}  {latency:>8}  "
+
+        header = columns("#", "address", "role", "ms")
+        room = self._room_for_graphs(width - len(header))
+        rows = [(f"{header}latency", _DIM)]
+        numbers = {address: str(number) for number, address in enumerate(self._latencies, 1)}
+        for node in self._nodes:
+            latency = "lost"
+            if node.is_online and node.latency is not None:
+                latency = f"{node.latency:.2f}"
+            text = columns(numbers[node.address], safe(node.address), node.role_name or "stranger", latency)
+            text += sparkline(_last(self._latencies[node.address], room)).ljust(room)
+            if trouble := self._trouble.get(node.address):
+                rows.append((f"{text}  {safe(trouble)}", _RED))
+            else:
+                rows.append((text, _GREEN if node.is_leader else _PLAIN))
+        # Below the graphs, each look has one character: the last digit of the number of the node that led.
+        leaders = [numbers[address][-1] if address else _NOBODY for address in _last(self._leaders, room)]
+        rows.append(("leader  ".rjust(len(header)) + "".join(leaders), _PLAIN))
+        return rows
+
+    def _room_for_graphs(self, available: int) -> int:
+        """How many looks the graphs show. They give way to errors, but only down to a minimum."""
+        wanted = available
+        if self._trouble:
+            wanted -= _ERROR + 2
+        return max(min(wanted, _HISTORY), min(_SHORTEST_GRAPH, available), 0)
+
+
+def _last(items: Iterable[_Item], count: int) -> list[_Item]:
+    return list(deque(items, maxlen=count))
