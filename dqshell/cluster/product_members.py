@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from contextlib import closing
 from dataclasses import dataclass, field
 from time import monotonic
 from typing import Any
@@ -84,7 +85,8 @@ def ask(view: View, network: Network) -> Membership:
     if view.leader is None or not view.leader_is_confirmed:
         return Membership(product, unchecked="there is no leader")
     try:
-        with network.connect(view.leader.address, min(_STEP, network.timeout)) as connection:
+        # It is closed even if the network keeps connections, because it could open no database again.
+        with closing(network.connect(view.leader.address, min(_STEP, network.timeout))) as connection:
             return read(connection, product.database, product)
     except Interrupted:
         raise

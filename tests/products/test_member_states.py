@@ -6,6 +6,7 @@ import pytest
 
 from dqshell import products
 from dqshell.cluster import product_members
+from dqshell.cluster.kept_connections import reusing_connections
 from dqshell.cluster.probe import Poller
 from dqshell.cluster.target import Target
 from dqshell.driver import Listener, Network
@@ -66,6 +67,14 @@ def test_the_table_is_read_again_only_after_some_time_and_a_failure_keeps_what_w
     assert poller.look().nodes[0].is_evacuated
     lxd.run("DROP TABLE nodes")
     assert poller.look().nodes[0].is_evacuated
+
+
+def test_the_table_can_be_read_twice_where_connections_are_kept(lxd):
+    network = Network()
+    network.product = products.by_name("lxd")
+    with reusing_connections(Target(lxd.addresses, network)) as target:
+        view = Poller(target, Listener()).look_with_leader()
+        assert [len(product_members.ask(view, target.network).members) for _ in range(2)] == [3, 3]
 
 
 def test_a_database_that_does_not_exist_is_not_created(cluster, database, monkeypatch):
