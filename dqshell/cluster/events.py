@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 from .node import View
 
@@ -12,7 +12,7 @@ JOINED, LEFT, ROLE = "node_joined", "node_left", "role_changed"
 LOST, BACK = "node_lost", "node_back"
 LEADER = "leader_changed"
 
-_CUT_OFF = "answers, but "
+_CUT_OFF = "answers, but "  # begins the reason for a voter that does not follow the leader, also in a stored state
 _HEARD = 2.0  # seconds for a voter to hear of a new leader
 
 _TEXTS = {
@@ -33,7 +33,8 @@ class ClusterEvent:
         LEADER              addresses; None while there is no leader
 
     `node` is an address, or None for LEADER. `seconds`: how long there was no leader before, if known.
-    `unreached`: the sentence for a leader that is gone only for this machine.
+    `unreached`: the sentence for a leader that is gone only for this machine. `is_cut_off`: the node that is lost or
+    back has answered all the time, but did not follow the leader.
     """
 
     kind: str
@@ -42,23 +43,32 @@ class ClusterEvent:
     after: str | None
     seconds: float | None = None
     unreached: str = ""
+    is_cut_off: bool = False
 
     def __str__(self) -> str:
-        if self.kind == LOST and str(self.after).startswith(_CUT_OFF):
+        if self.kind == LEADER:
+            return self._about_the_leader()
+        if self.kind == LOST and self.is_cut_off:
             return f"{self.node} {self.after}"
-        if self.kind == BACK and str(self.before).startswith(_CUT_OFF):
+        if self.kind == BACK and self.is_cut_off:
             return f"{self.node} follows the leader again"
-        if self.kind != LEADER:
-            return _TEXTS[self.kind].format(**vars(self))
-        if self.after is None and self.unreached:
-            return self.unreached
+        return _TEXTS[self.kind].format(node=self.node, before=self.before, after=self.after)
+
+    def _about_the_leader(self) -> str:
         if self.after is None:
-            return f"no leader; it was {self.before}"
+            return self.unreached or f"no leader; it was {self.before}"
         if self.before is not None:
             return f"leadership moved from {self.before} to {self.after}"
-        return f"{self.after} leads" + (
-            f", after {self.seconds:.1f} s without a leader" if self.seconds is not None else ""
-        )
+        if self.seconds is not None:
+            return f"{self.after} leads, after {self.seconds:.1f} s without a leader"
+        return f"{self.after} leads"
+
+
+class _Loss(NamedTuple):
+    """Why a node does not count."""
+
+    reason: str
+    is_cut_off: bool = False
 
 
 class Watch:
@@ -68,21 +78,28 @@ class Watch:
     def __init__(self) -> None:
         self.roles: dict[str, str] = {}  # of members, by address
         self.leader: str | None = None
-        self._errors: dict[str, str] = {}  # of nodes that did not answer the last time
+        self._lost: dict[str, _Loss] = {}  # the nodes that did not count the last time, by address
         self._cut_off: dict[str, float] = {}  # since when voters have not named the leader
         self._leaderless: float | None = None  # since when there has been no leader
 
     def state(self) -> dict[str, object]:
         """What is known now, for `restore` in another process."""
-        return {"version": 1, "roles": self.roles, "leader": self.leader, "errors": self._errors}
+        errors = {address: loss.reason for address, loss in self._lost.items()}
+        return {"version": 1, "roles": self.roles, "leader": self.leader, "errors": errors}
 
     def restore(self, state: Mapping[str, Any]) -> None:
         """Continue from an earlier `state`, or from nothing if it is empty. Raises KeyError, TypeError, ValueError."""
-        if state:
-            if state["version"] != 1:
-                raise ValueError("another version")
-            roles, errors = dict(state["roles"]), dict(state["errors"])
-            self.roles, self.leader, self._errors = roles, state["leader"], errors
+        if not state:
+            return
+        if state["version"] != 1:
+            raise ValueError("another version")
+        # Read all of it first, so that a damaged state changes nothing.
+        roles = dict(state["roles"])
+        leader = state["leader"]
+        errors = dict(state["errors"])
+        self.roles = roles
+        self.leader = leader
+        self._lost = {address: _Loss(text, str(text).startswith(_CUT_OFF)) for address, text in errors.items()}
 
     def see(self, view: View, now: float) -> list[ClusterEvent]:
         """The differences from the last view, in the order in which to report them.
@@ -93,7 +110,9 @@ class Watch:
 
     def leaderless(self, now: float) -> float:
         """How many seconds there has been no leader."""
-        return now - self._leaderless if self.leader is None and self._leaderless is not None else 0.0
+        if self.leader is not None or self._leaderless is None:
+            return 0.0
+        return now - self._leaderless
 
     def _members(self, view: View) -> list[ClusterEvent]:
         """Only a leader changes the membership. Without one, the lists of other nodes may be old."""
@@ -102,36 +121,52 @@ class Watch:
             return []
         before, self.roles = self.roles, roles
         events = []
-        for address in [*before, *(address for address in roles if address not in before)]:
-            was, now = before.get(address), roles.get(address)
-            if was != now:
-                events.append(ClusterEvent(JOINED if was is None else LEFT if now is None else ROLE, address, was, now))
+        for address in {**before, **roles}:
+            old, new = before.get(address), roles.get(address)
+            if old is None:
+                events.append(ClusterEvent(JOINED, address, None, new))
+            elif new is None:
+                events.append(ClusterEvent(LEFT, address, old, None))
+            elif old != new:
+                events.append(ClusterEvent(ROLE, address, old, new))
         return events
 
     def _answers(self, view: View, now: float) -> list[ClusterEvent]:
-        errors = {node.address: node.error.message for node in view.nodes if node.error is not None}
+        lost = {node.address: _Loss(node.error.message) for node in view.nodes if node.error is not None}
+        lost.update(self._not_following(view, now))
+        before, self._lost = self._lost, lost
+        events = []
+        for address, loss in lost.items():
+            if address not in before:
+                events.append(ClusterEvent(LOST, address, None, loss.reason, is_cut_off=loss.is_cut_off))
+        asked = {node.address for node in view.nodes}
+        for address, loss in before.items():
+            if address not in lost and address in asked:  # one that was removed is not back
+                events.append(ClusterEvent(BACK, address, loss.reason, None, is_cut_off=loss.is_cut_off))
+        return events
+
+    def _not_following(self, view: View, now: float) -> dict[str, _Loss]:
+        """The voters that answer, and count as lost all the same, because they do not name the leader."""
         cut_off = view.cut_off
+        # Without a leader, no voter can name one, so that time does not count.
         self._cut_off = {node.address: self._cut_off.get(node.address, now) for node in cut_off if view.leader}
+        found = {}
         for node in cut_off:
-            earlier = self._errors.get(node.address, "")
-            if earlier.startswith(_CUT_OFF) or (earlier and view.leader):  # it is back only when it follows
-                errors[node.address] = earlier
+            earlier = self._lost.get(node.address)
+            if earlier is not None and (earlier.is_cut_off or view.leader):
+                found[node.address] = earlier  # it is back only when it follows
             elif now - self._cut_off.get(node.address, now) >= _HEARD:
-                errors[node.address] = f"{_CUT_OFF}{node.said}"
-        seen = {node.address for node in view.nodes}
-        before, self._errors = self._errors, errors
-        lost = [address for address in errors if address not in before]
-        back = [address for address in before if address not in errors and address in seen]
-        return [
-            *(ClusterEvent(LOST, address, None, errors[address]) for address in lost),
-            *(ClusterEvent(BACK, address, before[address], None) for address in back),
-        ]
+                found[node.address] = _Loss(f"{_CUT_OFF}{node.said}", is_cut_off=True)
+        return found
 
     def _leadership(self, view: View, now: float) -> list[ClusterEvent]:
         leader = view.leader.address if view.leader else None
         before, self.leader = self.leader, leader
         seconds = None if self._leaderless is None else now - self._leaderless
-        self._leaderless = None if leader is not None else self._leaderless or now
+        if leader is not None:
+            self._leaderless = None
+        elif self._leaderless is None:
+            self._leaderless = now
         if leader == before:
             return []
         event = ClusterEvent(LEADER, None, before, leader, seconds)

@@ -154,9 +154,11 @@ class View:
 
         If no member answers, the word of another address counts: it may be a tunnel to one of them.
         """
+        if self.leader is not None:
+            return None
         silent = [node for node in self.nodes if not node.is_online and not node.is_replaced]
         named = [node for node in silent if self.followers(node) or self._unlisted_follower(node)]
-        return None if self.leader is not None else max(named, key=self.followers, default=None)
+        return max(named, key=self.followers, default=None)
 
     def _unlisted_follower(self, leader: Node) -> Node | None:
         if any(node.is_online and node.role is not None for node in self.nodes):
@@ -291,7 +293,9 @@ def mistaken(node: Node, member: ServerInfo, leader: Node | None, nodes: Sequenc
     other = next((own.id for own in node.members if own.address == node.address and own.id != member.id), None)
     if other is not None and member.role != SPARE:
         return f"another node runs at its address, with the id {other:x}"
-    return "it leads a cluster of its own" if leader is not None and leads_its_own(node, nodes) else ""
+    if leader is not None and leads_its_own(node, nodes):
+        return "it leads a cluster of its own"
+    return ""
 
 
 def leads_its_own(node: Node, nodes: Sequence[Node]) -> bool:
@@ -300,5 +304,6 @@ def leads_its_own(node: Node, nodes: Sequence[Node]) -> bool:
         return False
     voters = [member for member in node.members if member.role == VOTER]
     followers = {one.address for one in nodes if one.named_leader == node.address}
+    # The leader itself counts by its id, because it may be listed with an old address.
     following = sum(member.id == node.named_id or member.address in followers for member in voters)
     return following >= majority(len(voters))

@@ -82,15 +82,21 @@ def look(
     network = network or Network()
     silence = {} if silence is None else silence
     servers = list(dict.fromkeys(addresses))
-    view = _merged(_answers(servers, network, timeout, silence, wait_rule))
+
+    def ask(addresses: Iterable[str]) -> View:
+        return _merged(_Round(network, timeout, silence, wait_rule).answers(addresses))
+
+    view = ask(servers)
     if network.remembered is not None and view.leader is not None:
         network.remembered.note(servers, view.leader.members)
     elif network.remembered is not None and not any(node.is_online for node in view.nodes):
         others = network.remembered.others(servers)
-        wider = _merged(_answers([one.address for one in others], network, timeout, silence, wait_rule))
+        wider = ask(member.address for member in others)
+        # The remembered addresses may belong to another cluster by now.
         if wider.authority is not None and is_same(servers, others, wider.authority.members):
             view = wider
-    view.product, view.via = network.product, network.via
+    view.product = network.product
+    view.via = network.via
     if network.product is not None:
         view.names = cache(partial(_names, view, network))
     if listener is not None:
@@ -104,51 +110,84 @@ def _names(view: View, network: Network) -> dict[str, str]:
     return names_in(view, ask(view, network))
 
 
-def _answers(
-    addresses: Sequence[str], network: Network, timeout: float | None, silence: Silence, wait_rule: WaitRule | None
-) -> list[Node]:
-    """What these nodes say, and all that they name, in the order in which they were asked."""
-    nodes: dict[str, Node | None] = {}  # None: no answer so far
-    questions: dict[str, Question] = {}
-    done = Inbox()
+class _Round:
+    """One round of questions: to some nodes, and to all others that they name. See `look` for the arguments."""
 
-    def ask(addresses: Iterable[str]) -> None:
+    def __init__(self, network: Network, timeout: float | None, silence: Silence, wait_rule: WaitRule | None) -> None:
+        self._network = network
+        self._timeout = timeout
+        self._silence = silence
+        self._wait_rule = wait_rule
+        self._nodes: dict[str, Node | None] = {}  # in the order in which they were asked; None: no answer so far
+        self._pending: dict[str, Question] = {}
+        self._done = Inbox()
+        self._deadline: float | None = None  # None until the wait rule is satisfied
+
+    def answers(self, addresses: Iterable[str]) -> list[Node]:
+        """What these nodes say, and all that they name, in the order in which they were asked."""
         for address in addresses:
-            if address in nodes:
-                continue
-            nodes[address] = None
-            error, question = silence.pop(address, (None, None))
-            if question is not None and question.seconds is not None:
-                error, question = question.node.error, None
-            if error is None:
-                questions[address] = Question(address, network, timeout, done)
-            else:
-                silence[address] = error, question or Question(address, network, timeout, Inbox())
-                nodes[address] = Node(address, error=error)
+            self._ask(address)
+        while self._pending and not self._is_over():
+            question = self._done.take(self._time_left())
+            while question is not None:  # the wait rule is to see all answers that have arrived
+                self._note_answer(question)
+                question = self._done.take()
+        for question in self._pending.values():
+            self._give_up_on(question)
+        return [node for node in self._nodes.values() if node is not None]
 
-    ask(addresses)
-    end: float | None = None
-    while waiting := [question.node for address, question in questions.items() if nodes[address] is None]:
-        question = done.take()
-        if question is None:
-            if end is None and wait_rule is not None:
-                left = wait_rule([node for node in nodes.values() if node is not None], waiting)
-                end = None if left is None else monotonic() + left
-            if end is not None and monotonic() >= end:
-                break
-            question = done.take(60.0 if end is None else end - monotonic())
-        if question is not None:
-            node = nodes[question.node.address] = question.node
-            if node.error is not None and question.seconds > _PROMPT:
-                silence[node.address] = node.error, question
-            ask(member.address for member in node.members)
-            ask([node.named_leader] if node.named_leader else [])  # it may be listed with another address
-    for node in waiting:
-        waited = monotonic() - questions[node.address].begun
-        error = NodeUnreachable(f"no answer within {waited:.1f} s", node=node.address)
-        silence[node.address] = error, questions[node.address]
-        nodes[node.address] = Node(node.address, error=error)  # a late answer changes only the question's node
-    return [node for node in nodes.values() if node is not None]
+    def _ask(self, address: str) -> None:
+        if address in self._nodes:
+            return
+        if error := self._still_silent(address):
+            self._nodes[address] = Node(address, error=error)
+        else:
+            self._nodes[address] = None
+            self._pending[address] = Question(address, self._network, self._timeout, self._done)
+
+    def _still_silent(self, address: str) -> Error | None:
+        """The error of a node that has delayed us before, unless it has answered in the background since."""
+        if address not in self._silence:
+            return None
+        error, question = self._silence[address]
+        if question.seconds is None:
+            return error
+        if question.node.error is None:
+            del self._silence[address]
+            return None
+        self._silence[address] = question.node.error, Question(address, self._network, self._timeout, Inbox())
+        return question.node.error
+
+    def _note_answer(self, question: Question) -> None:
+        node = question.node
+        del self._pending[node.address]
+        self._nodes[node.address] = node
+        if node.error is not None and (question.seconds or 0.0) > _PROMPT:
+            self._silence[node.address] = node.error, question
+        for member in node.members:
+            self._ask(member.address)
+        if node.named_leader:
+            self._ask(node.named_leader)  # it may be listed with another address
+
+    def _is_over(self) -> bool:
+        """Whether the answers suffice, and the other nodes have had the time that the wait rule gives them."""
+        if self._deadline is None and self._wait_rule is not None:
+            heard = [node for node in self._nodes.values() if node is not None]
+            more = self._wait_rule(heard, [question.node for question in self._pending.values()])
+            if more is not None:
+                self._deadline = monotonic() + more
+        return self._time_left() <= 0
+
+    def _time_left(self) -> float:
+        if self._deadline is None:
+            return 60.0  # any time will do, because each question ends by its own timeout
+        return self._deadline - monotonic()
+
+    def _give_up_on(self, question: Question) -> None:
+        address = question.node.address
+        error = NodeUnreachable(f"no answer within {monotonic() - question.begun:.1f} s", node=address)
+        self._silence[address] = error, question
+        self._nodes[address] = Node(address, error=error)  # a late answer changes only the question's node
 
 
 def once_led(more: float = 0.0) -> WaitRule:
@@ -166,10 +205,12 @@ def once_heard(wanted: str, lenient: bool) -> WaitRule:
 
     def wait_rule(heard: Sequence[Node], waiting: Sequence[Node]) -> float | None:
         leader = leader_of(heard)
-        try:
-            address = find_member(leader.members if leader is not None else (), wanted, lenient=lenient)
-        except InterfaceError:
+        if leader is None:
             return None
+        try:
+            address = find_member(leader.members, wanted, lenient=lenient)
+        except InterfaceError:
+            return None  # it may be the product's name for a node, which only the whole view tells
         return 0.0 if any(node.address == address for node in heard) else None
 
     return wait_rule
@@ -179,21 +220,29 @@ def _merged(nodes: Sequence[Node]) -> View:
     """Combine the answers: who are the members, who leads, and who is not what its address says."""
     leader = leader_of(nodes)
     by_address = {node.address: node for node in nodes}
-    source = believed({node.address: node.members for node in nodes if node.members})
-    authority = leader or (None if source is None else by_address[source])
+    authority = leader
+    if authority is None:
+        source = believed({node.address: node.members for node in nodes if node.members})
+        if source is None:
+            return View(nodes)  # no node knows of a cluster
+        authority = by_address[source]
     moved = moved_leader(leader) if leader else None
     merged = []
-    for member in authority.members if authority else []:
+    for member in authority.members:
         node = by_address.pop(member.address)
         if leader is not None and member is moved and not node.claims_to_lead:
+            # The leader runs at a new address. It stands for this member, whatever answers at the old one.
             del by_address[leader.address]
-            node, leader.listed_as = leader, member.address
+            leader.listed_as = member.address
+            node = leader
         node.id, node.role = member.id, member.role
         node.is_leader = node is leader
         if node.is_online and (why := mistaken(node, member, leader, nodes)):
-            node.error, node.is_replaced = NodeUnreachable(why, node=node.address), True
+            node.error = NodeUnreachable(why, node=node.address)
+            node.is_replaced = True
         merged.append(node)
-    return View(merged + [node for node in by_address.values() if not _is_alias(node, merged)], authority)
+    non_members = [node for node in by_address.values() if not _is_alias(node, merged)]
+    return View(merged + non_members, authority)
 
 
 def leader_of(nodes: Sequence[Node]) -> Node | None:
@@ -260,6 +309,7 @@ class Poller:
         """This view, or a later one. Gives a voter that does not name the leader a moment to hear of it, once."""
         since = self._target.cut_off
         while view.leader is not None:
+            # Forget the voters that follow again. The times are the command's, so later looks do not wait once more.
             now = {node.address: since.get(node.address, monotonic()) for node in view.cut_off}
             since.clear()
             since.update(now)

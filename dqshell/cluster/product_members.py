@@ -14,7 +14,7 @@ from ..driver.routing.databases import exists
 from ..errors import DatabaseError, Interrupted
 from ..products import Product
 from ..products.facts import Listed, Tables
-from ..products.product import sql_text
+from ..sqltext.quoting import text_literal
 from ..storage.files import Folder
 from ..wire.messages import Open, QuerySql
 from .node import Node, View
@@ -44,7 +44,7 @@ class Membership:
 def tables_sql(wanted: Collection[str]) -> str:
     """The query for the names of all tables, and for the columns of the `wanted` ones."""
     columns = "(SELECT group_concat(name) FROM pragma_table_info(m.name))"
-    names = ", ".join(map(sql_text, sorted(wanted)))
+    names = ", ".join(map(text_literal, sorted(wanted)))
     return f"SELECT name, CASE WHEN name IN ({names}) THEN {columns} END FROM sqlite_master AS m WHERE type = 'table'"
 
 
@@ -66,15 +66,23 @@ def read(connection: Connection, database: str, assumed: Product | None) -> Memb
     found = Membership(product, tables)
     if not product.member_tables:
         return found
-    unknown = f"the list of members in {database} has a form that dqshell does not know"
-    if sql := product.members_sql(tables):
-        try:
-            found.members = [product.member(row) for row in connection.query(sql).fetchall()]
-        except (ValueError, TypeError, AttributeError):
-            found.unchecked = unknown
+    members = _members(connection, product, tables)
+    if members is None:
+        found.unchecked = f"the list of members in {database} has a form that dqshell does not know"
     else:
-        found.unchecked = unknown
+        found.members = members
     return found
+
+
+def _members(connection: Connection, product: Product, tables: Tables) -> list[Listed] | None:
+    """The product's list of members; None if its columns or values are not as we know them."""
+    sql = product.members_sql(tables)
+    if not sql:
+        return None
+    try:
+        return [product.member(row) for row in connection.query(sql).fetchall()]
+    except (ValueError, TypeError, AttributeError):
+        return None
 
 
 def ask(view: View, network: Network) -> Membership:
@@ -137,7 +145,9 @@ def on_this_machine(product: Product) -> list[Listed]:
 
 def is_same(member: Listed, node: Node) -> bool:
     """Whether a member in the product's table is this node."""
-    return member.id == node.id if member.id is not None else member.address in (node.address, node.listed_as)
+    if member.id is not None:
+        return member.id == node.id
+    return member.address in (node.address, node.listed_as)
 
 
 def names_in(view: View, found: Membership) -> dict[str, str]:

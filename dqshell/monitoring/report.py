@@ -261,10 +261,8 @@ def _too_large(place: DataPlace) -> bool:
     """Whether reading a directory would take too long."""
     if not place.path:
         return False
-    return (
-        sum(one.stat().st_size for one in os.scandir(place.path) if one.is_file(follow_symlinks=False))
-        > _LARGEST_DIRECTORY
-    )
+    size = sum(one.stat().st_size for one in os.scandir(place.path) if one.is_file(follow_symlinks=False))
+    return size > _LARGEST_DIRECTORY
 
 
 def _text(text: str) -> str:

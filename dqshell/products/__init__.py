@@ -43,9 +43,9 @@ def by_transport(transport: str) -> Product | None:
 
 def by_tables(tables: Collection[str], assumed: Product | None = None) -> Product | None:
     """The product that has these tables in a database. `assumed` wins if they fit it as well as any other."""
-    scores = {product: product.resemblance(tables) for product in (*filter(None, [assumed]), *_KNOWN)}
-    best = max(scores, key=scores.__getitem__)
-    return best if scores[best] else None
+    candidates = _KNOWN if assumed is None else (assumed, *_KNOWN)
+    best = max(candidates, key=lambda product: product.resemblance(tables))  # the first of those that fit equally
+    return best if best.resemblance(tables) else None
 
 
 def by_files(files: Folder) -> Product:
@@ -59,10 +59,13 @@ def by_path(family: Product, path: str, compresses: bool = True) -> Product:
     `compresses`: False if the directory has a snapshot that is not compressed.
     """
     parts = os.path.realpath(path).split("/")
-    kin = [product for product in ALL if product.beside == family.beside]
-    named = (product for product in kin if product.folder in parts)
-    by_format = (product for product in kin if not (compresses or product.compresses))
-    return next(named, None) or next(by_format, family)
+    candidates = [product for product in ALL if product.beside == family.beside]
+    for product in candidates:
+        if product.folder in parts:
+            return product
+    if not compresses:  # this tells Incus from LXD in a copy
+        return next((product for product in candidates if not product.compresses), family)
+    return family
 
 
 def survey(variables: Mapping[str, str]) -> tuple[list[Profile], list[tuple[Profile, Denied]]]:

@@ -125,5 +125,8 @@ class Recovered:
 
     def named(self, *members: StoredMember) -> str:
         """The addresses of these members, with their names."""
-        names = self.names
-        return ", ".join(f"{one.address} ({names[one.id]})" if names.get(one.id) else one.address for one in members)
+        described = []
+        for member in members:
+            name = self.names.get(member.id)
+            described.append(f"{member.address} ({name})" if name else member.address)
+        return ", ".join(described)

@@ -18,7 +18,7 @@ from ..errors import ConfigurationError, reason_of
 from ..system import small_files
 from ..system.shell_command import shell_command
 from .facts import Listed, Tables
-from .product import Product, has_columns
+from .product import Product, force_if, has_columns
 
 _PREFIX = "controller-"  # of a member's name, before the controller's id
 
@@ -67,7 +67,10 @@ class Juju(Product):
     def member(self, row: Sequence[Any]) -> Listed:
         """The address has no port. Older releases wrote the id with a sign."""
         controller, host, id = row
-        return Listed(f"{_PREFIX}{controller}", str(host or ""), int(id) % 2**64 if id else None, is_pending=not id)
+        name, address = f"{_PREFIX}{controller}", str(host or "")
+        if not id:
+            return Listed(name, address, is_pending=True)
+        return Listed(name, address, int(id) % 2**64)
 
     def models_sql(self, tables: Tables) -> str:
         if not has_columns(tables, "model", "uuid name"):
@@ -83,7 +86,7 @@ class Juju(Product):
         if not name:
             return ""
         machine = name.removeprefix(_PREFIX)
-        return shell_command("juju", "remove-machine", "-m", "controller", *["--force"] * is_lost, machine)
+        return shell_command("juju", "remove-machine", "-m", "controller", *force_if(is_lost), machine)
 
 
 def _is_loopback(address: str) -> bool:
@@ -105,9 +108,10 @@ def _pair(directory: str) -> dict[str, Setting]:
         raise Absent(f"{agents}: no such directory") from None
     except OSError as error:
         raise Denied(f"{agents}: {reason_of(error)}") from None
-    for path in (f"{agents}/{name}/{file}" for file in _PAIRS for name in names):
-        if found := _pair_in(path):
-            return found
+    for file in _PAIRS:
+        for name in names:
+            if found := _pair_in(f"{agents}/{name}/{file}"):
+                return found
     raise Absent(f"{agents}: no controller among the agents")
 
 
@@ -121,7 +125,9 @@ def _pair_in(path: str) -> dict[str, Setting]:
         content = yaml.safe_load(small_files.read(path, small_files.YAML))
     except (OSError, yaml.YAMLError):
         return {}
-    cert, key = map((content if isinstance(content, dict) else {}).get, _PAIRS[os.path.basename(path)])
+    if not isinstance(content, dict):
+        return {}
+    cert, key = (content.get(name) for name in _PAIRS[os.path.basename(path)])
     if isinstance(cert, str) and isinstance(key, str):
         return {"cert": _in_memory("cert", cert), "key": _in_memory("key", key)}
     return {}

@@ -11,7 +11,7 @@ from ..config.profiles import demand
 from ..config.schema import Setting
 from ..system.shell_command import shell_command
 from .facts import Recovered, Service
-from .product import Product
+from .product import Product, force_if
 
 
 class Kubernetes(Product):
@@ -42,7 +42,7 @@ class _MicroK8s(Kubernetes):
 
     def remove_command(self, name: str, address: str, is_lost: bool) -> str:
         host = address.rpartition(":")[0].strip("[]")  # it takes a bare IP address
-        return shell_command("microk8s", "remove-node", host, *["--force"] * is_lost)
+        return shell_command("microk8s", "remove-node", host, *force_if(is_lost))
 
 
 class _Canonical(Kubernetes):

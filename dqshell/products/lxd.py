@@ -35,7 +35,8 @@ _OFFLINE_THRESHOLD = 20  # seconds, unless cluster.offline_threshold is set
 _SPECIAL_ROLE = 3  # in nodes_roles: LXD's control-plane, and Incus' database-client
 _CONTROL_PLANE = 3  # members that LXD needs with that role before it matters (IsControlPlaneActive)
 
-# The certificate of a member. LXD has moved it in 5.21, into JSON.
+# Where the certificate of a member is: the table, the columns that we need, the one with the certificate, and the
+# `type` of the members' rows. LXD has moved it in 5.21, into JSON.
 _CERTIFICATES = (
     ("certificates", "type name certificate", "certificate", 2),
     ("identities", "type name metadata", "metadata", 3),
@@ -66,7 +67,7 @@ class _Family(Product):
         path = f"{directory}/database/{_LOCAL}"
         demand(path)
         try:
-            members = [row[1] for row in _raft_nodes(path) if row[1] not in _NOT_CLUSTERED]
+            members = [address for _, address, _, _ in _raft_nodes(path) if address not in _NOT_CLUSTERED]
         except OSError as error:
             raise Absent(f"{path}: {error}") from None
         if not members or not exists(f"{directory}/cluster.crt"):
@@ -123,8 +124,11 @@ class _Family(Product):
         if "/snap/" in directory:
             return Service.snap(self.name)
         unit = self.name
-        stop = shell_command("systemctl", "stop", f"{unit}.socket", unit)
-        return Service(shell_command("systemctl", "start", unit), stop, shell_command("systemctl", "restart", unit))
+        return Service(
+            start=shell_command("systemctl", "start", unit),
+            stop=shell_command("systemctl", "stop", f"{unit}.socket", unit),  # the socket would start it again
+            restart=shell_command("systemctl", "restart", unit),
+        )
 
     def add_command(self) -> str:
         return f"{self.tool} cluster add NAME"
@@ -177,13 +181,15 @@ class _Family(Product):
             _replace_raft_nodes(path, _raft_nodes(path + mark))
 
     def steps_before_start(self, done: Recovered, is_corrected: bool) -> Iterator[str]:
-        first, homes = done.kept[0], sorted(self.directories)
+        first = done.kept[0]
+        homes = sorted(self.directories)
         if not any(f"{home}/" in os.path.realpath(done.directory) for home in homes):
             what = "database" if os.path.exists(_beside(done.directory)) else self.data
             yield f"If this is a copy, put it back on {done.named(first)} as {what} in {' or '.join(homes)}."
         if not is_corrected:
             sql = f"DELETE FROM raft_nodes WHERE id <> {first.id}; UPDATE raft_nodes SET role = 0"
-            yield f"Run there, while it is stopped: {shell_command('sqlite3', f'{homes[0]}/database/{_LOCAL}', sql)}"
+            command = shell_command("sqlite3", f"{homes[0]}/database/{_LOCAL}", sql)
+            yield f"Run there, while it is stopped: {command}"
 
     def steps_for_lost(self, done: Recovered) -> Iterator[str]:
         for one in done.lost:

@@ -18,12 +18,13 @@ from typing import Any
 
 from ..config.profiles import Absent, demand, exists, member_pair
 from ..config.schema import Setting
+from ..sqltext.quoting import text_literal
 from ..storage.files import Folder
 from ..system import small_files
 from ..system.shell_command import shell_command
 from .facts import Listed, Recovered, Service, Tables, UpgradeRequest
 from .kubernetes import K8S_DQLITE
-from .product import Product, has_columns, sql_text
+from .product import Product, force_if, has_columns
 
 _MEMBERS, _OLD_MEMBERS = "core_cluster_members", "internal_cluster_members"  # since June 2024, and before
 _VERSIONS = ("schema_internal", "schema_external", "api_extensions")
@@ -73,9 +74,18 @@ class Microcluster(Product):
 
     def member(self, row: Sequence[Any]) -> Listed:
         id, name, address, role, certificate, internal, external, extensions = row
-        numbers = internal, external, None if extensions is None else len(json.loads(extensions or "[]") or ())
+        if extensions is not None:  # a list of names in JSON, which grows with each upgrade
+            extensions = len(json.loads(extensions or "[]") or ())
+        numbers = internal, external, extensions
         version = {column: int(number) for column, number in zip(_VERSIONS, numbers, strict=True) if number is not None}
-        return Listed(str(name), str(address), None, role == "PENDING", version, str(certificate), row=int(id))
+        return Listed(
+            str(name),
+            str(address),
+            is_pending=role == "PENDING",
+            version=version,
+            certificate=str(certificate),
+            row=int(id),
+        )
 
     def service(self, directory: str) -> Service:
         return Service.snap(self.tool) if self.name else Service()
@@ -84,7 +94,7 @@ class Microcluster(Product):
         return f"{self.tool} cluster add NAME"
 
     def remove_command(self, name: str, address: str, is_lost: bool) -> str:
-        return shell_command(*self._remove(), *["--force"] * is_lost, "--", name or "NAME")
+        return shell_command(*self._remove(), *force_if(is_lost), "--", name or "NAME")
 
     def _remove(self) -> tuple[str, ...]:
         return self.tool, "cluster", "remove"
@@ -100,7 +110,8 @@ class Microcluster(Product):
         return f"To let it join again, or if it is gone for good, run: {remove}"
 
     def upgrade_sql(self, tables: Tables, member: Listed, newest: Listed) -> str:
-        table, columns = _table(tables), ", ".join(member.version)
+        table = _table(tables)
+        columns = ", ".join(member.version)
         newer = f"(SELECT {columns} FROM {table} WHERE id = {newest.row})"
         return f"UPDATE {table} SET ({columns}) = {newer} WHERE id = {member.row}"
 
@@ -124,7 +135,8 @@ class Microcluster(Product):
         shutil.copy2(daemon, daemon + mark)
         shutil.copytree(truststore, truststore + mark)  # the daemon stumbles over other files inside it
         with open(patch + mark, "wb") as kept:
-            kept.write(small_files.read(patch) if os.path.exists(patch) else b"")
+            if os.path.exists(patch):  # otherwise, an empty copy tells `restore_files` to delete it
+                kept.write(small_files.read(patch))
         for one in done.moved:
             _write_address(f"{truststore}/{done.name(one)}.yaml", one.address)
         if done.kept[0] in done.moved:
@@ -151,7 +163,9 @@ class Microcluster(Product):
                 yield f"Write '{_address_line(one.address)}' into {_TRUSTSTORE}/{done.name(one)}.yaml {where}."
             yield f"Write this into {_PATCH} {where}: {_moving_sql(done)}"
         if self.directories and f"{self.directories[0]}/" not in os.path.realpath(done.directory):
-            what = f"database, {_DAEMON}, {_TRUSTSTORE} and {_PATCH}" if done.moved and is_corrected else "database"
+            what = "database"
+            if done.moved and is_corrected:
+                what = f"database, {_DAEMON}, {_TRUSTSTORE} and {_PATCH}"
             yield f"If this is a copy, put {what} back into {self.directories[0]} on {done.named(first)}."
 
     def steps_for_others(self, done: Recovered) -> Iterator[str]:
@@ -164,9 +178,11 @@ class Microcluster(Product):
 
     def steps_for_lost(self, done: Recovered) -> Iterator[str]:
         """A removal ends with calls to all other members. If one fails, only a heartbeat cleans the truststore."""
-        for left, step in zip(reversed(range(len(done.lost))), super().steps_for_lost(done), strict=True):
-            yield f"Expect an error about another lost member; it works all the same. {step}" if left else step
-        if done.lost[1:]:
+        steps = list(super().steps_for_lost(done))
+        for step in steps[:-1]:
+            yield f"Expect an error about another lost member; it works all the same. {step}"
+        yield from steps[-1:]
+        if len(steps) > 1:
             yield "Wait 20 seconds, until the truststore has forgotten them, too."
 
 
@@ -194,6 +210,7 @@ class _K8sd(Microcluster):
         usual = self.directories[0]
         state = os.path.dirname(os.path.realpath(directory)) if directory else usual
         words = ["/snap/k8s/current/bin/k8sd", "cluster-recover", f"--state-dir={state}"]
+        # The root directory of the machine, which is not ours if its disk is mounted here.
         machine = state.removesuffix(usual) if state.endswith(usual) else ""
         if _k8s_release(machine) <= (1, 35):
             words += [f"--k8s-dqlite-state-dir={machine}{K8S_DQLITE}", "--skip-k8s-dqlite"]
@@ -216,7 +233,7 @@ def _table(tables: Collection[str]) -> str:
 
 def _moving_sql(done: Recovered) -> str:
     return " ".join(
-        f"UPDATE {_MEMBERS} SET address = {sql_text(one.address)} WHERE name = {sql_text(done.name(one))};"
+        f"UPDATE {_MEMBERS} SET address = {text_literal(one.address)} WHERE name = {text_literal(done.name(one))};"
         for one in done.moved
     )
 

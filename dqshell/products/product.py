@@ -16,6 +16,7 @@ from .facts import Listed, Recovered, Service, Tables, UpgradeRequest
 
 # Names of columns and of settings whose values are secret, in every product.
 _SECRET = re.compile(r"password|passphrase|secret|token|private.?key|keyring|credential|(?<=[._-])key$", re.IGNORECASE)
+# Columns such as secret_id only refer to a secret.
 _REFERENCE = re.compile(r"(^|_)(id|uuid|type|name)$")
 
 
@@ -79,7 +80,9 @@ class Product:
     @property
     def static(self) -> dict[str, Setting]:
         """The settings that always apply."""
-        return {**({"transport": self.transport} if self.transport else {}), "database": self.database}
+        if not self.transport:
+            return {"database": self.database}
+        return {"transport": self.transport, "database": self.database}
 
     def look(self, directory: str) -> dict[str, Setting]:
         """The other settings, from its files in `directory`. Raises Absent, Denied."""
@@ -92,7 +95,10 @@ class Product:
     def here(self, variables: Mapping[str, str]) -> Product:
         """The product with the `home` that `find` has used. Raises as that does."""
         places = self._places(variables)
-        return replace(self, home=self._find(variables)[0] if places[1:] else places[0])
+        if len(places) == 1:
+            return replace(self, home=places[0])
+        home, _ = self._find(variables)
+        return replace(self, home=home)
 
     def _find(self, variables: Mapping[str, str]) -> tuple[str, dict[str, Setting]]:
         directories = self._places(variables)
@@ -104,7 +110,8 @@ class Product:
             except Denied as error:
                 failure = error
             except Absent as error:
-                failure = failure if isinstance(failure, Denied) else error
+                if not isinstance(failure, Denied):  # that tells more: the product may be there
+                    failure = error
         raise failure
 
     def _places(self, variables: Mapping[str, str]) -> list[str]:
@@ -157,7 +164,7 @@ class Product:
         """Whether this column of a row is known to contain a password, a token or a private key."""
         if f"{table}.{column}" in self.secrets:
             return True
-        if column == "value":
+        if column == "value":  # a table of settings
             return bool(_SECRET.search(str(row.get("key", ""))))
         return bool(_SECRET.search(column)) and not _REFERENCE.search(column)
 
@@ -177,7 +184,9 @@ class Product:
 
     def dqshell(self, *words: str) -> str:
         """A command of ours for its cluster."""
-        return shell_command("dqshell", *(("-C", self.name) if self.home else ()), *words)
+        if not self.home:  # the user has named the servers in another way
+            return shell_command("dqshell", *words)
+        return shell_command("dqshell", "-C", self.name, *words)
 
     def service(self, directory: str) -> Service:
         """`directory`: its own, or one below."""
@@ -269,6 +278,6 @@ def has_columns(tables: Tables, table: str, columns: str) -> bool:
     return set(columns.split()).issubset(tables.get(table, ()))
 
 
-def sql_text(text: str) -> str:
-    """A literal of SQL."""
-    return "'" + text.replace("'", "''") + "'"
+def force_if(is_lost: bool) -> tuple[str, ...]:
+    """The option with which a product's command removes a member without its help."""
+    return ("--force",) if is_lost else ()
