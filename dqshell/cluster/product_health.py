@@ -19,7 +19,7 @@ _CLOCKS_DIFFER = 2.0  # seconds; a smaller difference may be only the time that 
 
 
 @dataclass
-class Findings:
+class ProductFindings:
     """What `health` has found beyond the answers of the nodes.
 
     unchecked    what could not be checked, and why
@@ -59,9 +59,9 @@ class Findings:
             self.warnings.append(f"{what} {about_expiry(days)}")
 
 
-def judge(view: View, membership: Membership) -> Findings:
+def judge(view: View, membership: Membership) -> ProductFindings:
     """Hold the product's list of members against the cluster."""
-    found = Findings()
+    found = ProductFindings()
     if membership.unchecked:
         found.unchecked.append(f"the product's members and versions: {membership.unchecked}")
     elif membership.product is not None and membership.product.member_tables:
@@ -83,7 +83,7 @@ def _answers(member: Listed, view: View) -> bool:
     return any(node.is_online and is_same(member, node) for node in view.nodes)
 
 
-def _compare_with_dqlite(found: Findings, product: Product, view: View) -> None:
+def _compare_with_dqlite(found: ProductFindings, product: Product, view: View) -> None:
     nodes = [node for node in view.nodes if node.role is not None]
     for member in found.members:
         node = next((node for node in nodes if is_same(member, node)), None)
@@ -103,7 +103,7 @@ def _compare_with_dqlite(found: Findings, product: Product, view: View) -> None:
             found.problems.append(f"dqlite lists {node.address}, but {product.title} does not. {cure}")
 
 
-def _compare_with_this_machine(found: Findings, product: Product, view: View) -> None:
+def _compare_with_this_machine(found: ProductFindings, product: Product, view: View) -> None:
     """Members about which the table and dqlite differ are reported already."""
     if not (product.local_list and product.home):
         return
@@ -128,7 +128,7 @@ def _compare_with_this_machine(found: Findings, product: Product, view: View) ->
                 found.named.append(member.name)
 
 
-def _compare_versions(found: Findings, product: Product, membership: Membership, view: View) -> None:
+def _compare_versions(found: ProductFindings, product: Product, membership: Membership, view: View) -> None:
     """An upgraded member writes its versions into the table, and then serves nobody until all have the same."""
     members = [member for member in found.members if not member.is_pending]
     if not members:
@@ -155,7 +155,7 @@ def _compare_versions(found: Findings, product: Product, membership: Membership,
         )
 
 
-def _check_certificates(found: Findings, product: Product) -> None:
+def _check_certificates(found: ProductFindings, product: Product) -> None:
     for member in found.members:
         if not member.certificate:
             continue
@@ -172,7 +172,7 @@ def _check_certificates(found: Findings, product: Product) -> None:
         found.note_expiry(what, found.days[member.name], cure)
 
 
-def _check_states(found: Findings, product: Product, view: View) -> None:
+def _check_states(found: ProductFindings, product: Product, view: View) -> None:
     """Report the members that the product counts as offline, and those that it has evacuated."""
     down = [member for member in found.offline if not _answers(member, view)]
     if down:

@@ -8,7 +8,7 @@ from contextlib import suppress
 from .. import products
 from ..cluster import product_members
 from ..cluster.node import View
-from ..cluster.product_health import Findings, judge
+from ..cluster.product_health import ProductFindings, judge
 from ..cluster.product_members import Membership
 from ..driver import Connection, Network
 from ..driver.routing.databases import exists
@@ -19,7 +19,7 @@ from .context import Context
 
 def examine(
     context: Context, view: View, network: Network, database: str | None = None, timeout: float | None = None
-) -> Findings:
+) -> ProductFindings:
     """Read and judge the product's tables. `database`: the one that the user named.
 
     If `network` still has its connection to the leader, this takes two round trips. Raises Interrupted.
@@ -78,7 +78,7 @@ def _of_kubernetes(connection: Connection, membership: Membership) -> list[str]:
     return health_problems(lambda sql: connection.query(sql).fetchall())
 
 
-def _check_our_certificates(context: Context, view: View, found: Findings) -> None:
+def _check_our_certificates(context: Context, view: View, found: ProductFindings) -> None:
     """Check the files of a product on this machine, unless the nodes or the table have shown them to be valid. With an
     expired one, its daemon does not start, or is refused."""
     product = view.product
@@ -100,7 +100,7 @@ def _check_our_certificates(context: Context, view: View, found: Findings) -> No
             found.note_expiry(f"the certificate {path}", certificate.read(path)[0].days_left, cure)
 
 
-def add_local_causes(found: Findings, context: Context, view: View, directory: str | None) -> None:
+def add_local_causes(found: ProductFindings, context: Context, view: View, directory: str | None) -> None:
     """Say why the node of this machine does not answer, if it does not. `directory`: its data; without it, that of the
     product which -C names. Raises Interrupted."""
     product = view.product if view.product and view.product.home else None

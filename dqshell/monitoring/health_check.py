@@ -10,7 +10,7 @@ from ..cluster.kept_connections import reusing_connections
 from ..cluster.lookup import look_at_all
 from ..cluster.node import View
 from ..cluster.probe import Poller
-from ..cluster.product_health import Findings
+from ..cluster.product_health import ProductFindings
 from ..cluster.product_members import add_states
 from ..cluster.quorum_check import Proof, prove_all
 from ..cluster.target import Target
@@ -49,7 +49,7 @@ class Checked:
 
     request: Request
     view: View
-    findings: Findings
+    findings: ProductFindings
     health: Health
     proof: Proof | None
     write_time: float | None

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from ..cluster.health import GREEN, Health
 from ..cluster.node import View
-from ..cluster.product_health import Findings
+from ..cluster.product_health import ProductFindings
 from ..datadir.data_places import find_data
 from ..errors import Error, Interrupted, Refused
 from ..past.log import elections
@@ -103,7 +103,7 @@ def _of_nodes(view: View) -> Iterator[Gauge]:
     yield Gauge("node_certificate_expiry_timestamp_seconds", "When the node's certificate expires.", expiries)
 
 
-def _of_product(findings: Findings) -> Iterator[Gauge]:
+def _of_product(findings: ProductFindings) -> Iterator[Gauge]:
     if findings.product is None:
         return
     members = findings.members

@@ -12,7 +12,7 @@ from .. import __version__
 from ..cluster.health import Health
 from ..cluster.node import View
 from ..cluster.probe import look, once_led
-from ..cluster.product_health import Findings
+from ..cluster.product_health import ProductFindings
 from ..config.schema import CLUSTER as KEYS
 from ..config.schema import TEXT
 from ..datadir.data_places import DataPlace, find_data
@@ -110,7 +110,7 @@ class Report:
         return look(target.addresses, target.network, timeout, self._context.console, wait_rule=once_led(STEP / 2))
 
     @cached_property
-    def _findings(self) -> Findings:
+    def _findings(self) -> ProductFindings:
         return examine(self._context, self._view, self._context.target.network, timeout=STEP)
 
     def _versions(self) -> Lines:
