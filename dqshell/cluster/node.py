@@ -15,10 +15,12 @@ from ..driver.node.restart_marker import RestartMark
 from ..driver.routing.no_leader import how_to_reach, only_unlisted, out_of_reach
 from ..driver.transport.via import Via
 from ..errors import Error, InterfaceError, NoLeader
+from .naming import named_by
 from .quorum import DRAINED_WEIGHT, Member, majority
 
 if TYPE_CHECKING:
     from ..products import Product
+    from ..products.facts import MemberState
     from ..storage.configuration import StoredMember
 
 
@@ -38,6 +40,7 @@ class Node:
     members           its own list of members
     certificate_days  how long its certificate is valid; None without one
     restart_mark      what a client has noted on it, besides the weight
+    product_state     what the product's tables say about it; None if they were not read, or do not list it
     """
 
     address: str
@@ -55,6 +58,31 @@ class Node:
     members: list[ServerInfo] = field(default_factory=list)
     certificate_days: float | None = None
     restart_mark: RestartMark | None = None
+    product_state: MemberState | None = None
+
+    @property
+    def is_evacuated(self) -> bool:
+        """Whether the product has moved its workloads away, usually because its machine is about to go down."""
+        return self.product_state is not None and self.product_state.is_evacuated
+
+    @property
+    def is_offline_for_product(self) -> bool:
+        """Whether the product counts it as offline. With a wrong clock, that is so for all nodes, though they work."""
+        return self.product_state is not None and self.product_state.is_offline
+
+    @property
+    def domain(self) -> int | None:
+        """The failure domain that counts: the product's, if it keeps one. LXD's nodes all answer 0 themselves."""
+        if self.product_state is not None and self.product_state.failure_domain is not None:
+            return self.product_state.failure_domain.id
+        return self.failure_domain
+
+    @property
+    def domain_name(self) -> str:
+        """That failure domain as users know it."""
+        if self.product_state is not None and self.product_state.failure_domain is not None:
+            return self.product_state.failure_domain.name
+        return str(self.failure_domain)
 
     @property
     def restart_reason(self) -> str:
@@ -84,13 +112,6 @@ class Node:
     @property
     def role_name(self) -> str | None:
         return None if self.role is None else ROLE_NAMES[self.role]
-
-    @property
-    def names(self) -> list[str]:
-        """All that users may call it: address, port (:9002), id in decimal and hex."""
-        addresses = [address.lower() for address in (self.address, self.listed_as) if address]
-        addresses += [f":{address.rpartition(':')[2]}" for address in addresses if ":" in address]
-        return addresses + ([] if self.id is None else [str(self.id), f"{self.id:x}"])
 
 
 class View:
@@ -133,9 +154,11 @@ class View:
 
         If no member answers, the word of another address counts: it may be a tunnel to one of them.
         """
+        if self.leader is not None:
+            return None
         silent = [node for node in self.nodes if not node.is_online and not node.is_replaced]
         named = [node for node in silent if self.followers(node) or self._unlisted_follower(node)]
-        return None if self.leader is not None else max(named, key=self.followers, default=None)
+        return max(named, key=self.followers, default=None)
 
     def _unlisted_follower(self, leader: Node) -> Node | None:
         if any(node.is_online and node.role is not None for node in self.nodes):
@@ -191,7 +214,7 @@ class View:
                 node.role,
                 online=node.is_online and node not in cut_off,
                 leads=node.is_leader,
-                domain=node.failure_domain,
+                domain=node.domain,
                 weight=node.weight,
                 latency=node.latency,
                 drained=node.weight == DRAINED_WEIGHT and not node.is_replaced,
@@ -207,46 +230,51 @@ class View:
         """One line for each node with its answer."""
         return [f"{node.address}: {node.said}" for node in self.nodes]
 
-    def find(self, wanted: str) -> Node:
-        """Find a node by one of its names, its number in a sandbox, the product's name for it, or the beginning of its
-        address or id.
+    def find(self, wanted: str, *, lenient: bool = False) -> Node:
+        """Find a node by one of its names (see naming.py). Raises InterfaceError.
 
-        Raises InterfaceError.
+        `lenient`: accept any beginning of an address or an id. Only for commands that change nothing.
         """
-        wanted = wanted.lower().removeprefix("0x")
-        found = [node for node in self.nodes if wanted in node.names] or self._numbered(wanted)
-        if wanted and not found:
-            names = self.names()
-            found = [node for node in self.nodes if names.get(node.address, "").lower() == wanted]
-        if wanted and not found:  # an empty shell variable names no node, even if there is only one
-            found = [node for node in self.nodes if any(name.startswith(wanted) for name in node.names)]
+        found = named_by(wanted, self.nodes, self.names, lenient)
         if len(found) == 1:
             return found[0]
+        word = wanted.lower().removeprefix("0x")
+        similar = found or named_by(wanted, self.nodes, self.names, lenient=True)
+        if len(similar) > 1:
+            raise InterfaceError(f"{word!r} fits more than one node: {self._described(similar)}")
+        advice = None
+        if similar:
+            advice = "This command changes something, so it needs a node's whole address, host, name or id."
         members = [node for node in self.nodes if node.id is not None]
-        called = {address: f"{name}, " for address, name in self.names().items() if name}
-        known = ", ".join(
-            node.address if node.id is None else f"{node.address} ({called.get(node.address, '')}id {node.id:x})"
-            for node in found or members or self.nodes
-        )
-        what = "fits more than one node" if found else "is no node of this cluster"
-        raise InterfaceError(f"{wanted!r} {what}: {known}")
+        known = self._described(members or self.nodes)
+        raise InterfaceError(f"{word!r} is no node of this cluster: {known}", advice=advice)
 
-    def _numbered(self, wanted: str) -> list[Node]:
-        """The node with this number, if all nodes are on this machine, because sandboxes number their ports."""
-        ports = {node.address.removeprefix("127.0.0.1:"): node for node in self.nodes}
-        if not (all(map(str.isdecimal, ports)) and wanted.isdecimal() and 0 < int(wanted) <= len(ports)):
-            return []
-        return [ports[sorted(ports, key=int)[int(wanted) - 1]]]
+    def _described(self, nodes: Sequence[Node]) -> str:
+        """These nodes, each with its address, name and id."""
+        names = self.names()
+        described = []
+        for node in nodes:
+            if node.id is None:
+                described.append(node.address)
+            elif names.get(node.address):
+                described.append(f"{node.address} ({names[node.address]}, id {node.id:x})")
+            else:
+                described.append(f"{node.address} (id {node.id:x})")
+        return ", ".join(described)
 
 
 def find_member(
-    members: Iterable[ServerInfo | StoredMember], wanted: str, names: Mapping[int, str] | None = None
+    members: Iterable[ServerInfo | StoredMember],
+    wanted: str,
+    names: Mapping[int, str] | None = None,
+    *,
+    lenient: bool = False,
 ) -> str:
     """The address of the member that `wanted` names (see View.find). `names`: the product's, by id. Raises
     InterfaceError."""
     view = View([Node(member.address, member.id) for member in members])
     view.names = lambda: {node.address: (names or {}).get(node.id or 0, "") for node in view.nodes}
-    return view.find(wanted).address
+    return view.find(wanted, lenient=lenient).address
 
 
 def moved_leader(leader: Node) -> ServerInfo | None:
@@ -265,7 +293,9 @@ def mistaken(node: Node, member: ServerInfo, leader: Node | None, nodes: Sequenc
     other = next((own.id for own in node.members if own.address == node.address and own.id != member.id), None)
     if other is not None and member.role != SPARE:
         return f"another node runs at its address, with the id {other:x}"
-    return "it leads a cluster of its own" if leader is not None and leads_its_own(node, nodes) else ""
+    if leader is not None and leads_its_own(node, nodes):
+        return "it leads a cluster of its own"
+    return ""
 
 
 def leads_its_own(node: Node, nodes: Sequence[Node]) -> bool:
@@ -274,5 +304,6 @@ def leads_its_own(node: Node, nodes: Sequence[Node]) -> bool:
         return False
     voters = [member for member in node.members if member.role == VOTER]
     followers = {one.address for one in nodes if one.named_leader == node.address}
+    # The leader itself counts by its id, because it may be listed with an old address.
     following = sum(member.id == node.named_id or member.address in followers for member in voters)
     return following >= majority(len(voters))

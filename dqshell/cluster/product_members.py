@@ -3,20 +3,25 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from contextlib import closing
 from dataclasses import dataclass, field
+from time import monotonic
 from typing import Any
 
 from .. import products
 from ..driver import Connection, Network
+from ..driver.routing.databases import exists
 from ..errors import DatabaseError, Interrupted
 from ..products import Product
 from ..products.facts import Listed, Tables
-from ..products.product import sql_text
+from ..sqltext.quoting import text_literal
 from ..storage.files import Folder
 from ..wire.messages import Open, QuerySql
 from .node import Node, View
+from .target import Target
 
-_STEP = 2.0  # seconds for each step with the leader, if only names are wanted
+_STEP = 2.0  # seconds for each step with the leader, if a command can do without the answer
+_RECENT = 10.0  # seconds for which a command relies on the list that it has read
 
 
 @dataclass
@@ -39,7 +44,7 @@ class Membership:
 def tables_sql(wanted: Collection[str]) -> str:
     """The query for the names of all tables, and for the columns of the `wanted` ones."""
     columns = "(SELECT group_concat(name) FROM pragma_table_info(m.name))"
-    names = ", ".join(map(sql_text, sorted(wanted)))
+    names = ", ".join(map(text_literal, sorted(wanted)))
     return f"SELECT name, CASE WHEN name IN ({names}) THEN {columns} END FROM sqlite_master AS m WHERE type = 'table'"
 
 
@@ -61,15 +66,23 @@ def read(connection: Connection, database: str, assumed: Product | None) -> Memb
     found = Membership(product, tables)
     if not product.member_tables:
         return found
-    unknown = f"the list of members in {database} has a form that dqshell does not know"
-    if sql := product.members_sql(tables):
-        try:
-            found.members = [product.member(row) for row in connection.query(sql).fetchall()]
-        except (ValueError, TypeError, AttributeError):
-            found.unchecked = unknown
+    members = _members(connection, product, tables)
+    if members is None:
+        found.unchecked = f"the list of members in {database} has a form that dqshell does not know"
     else:
-        found.unchecked = unknown
+        found.members = members
     return found
+
+
+def _members(connection: Connection, product: Product, tables: Tables) -> list[Listed] | None:
+    """The product's list of members; None if its columns or values are not as we know them."""
+    sql = product.members_sql(tables)
+    if not sql:
+        return None
+    try:
+        return [product.member(row) for row in connection.query(sql).fetchall()]
+    except (ValueError, TypeError, AttributeError):
+        return None
 
 
 def ask(view: View, network: Network) -> Membership:
@@ -80,12 +93,49 @@ def ask(view: View, network: Network) -> Membership:
     if view.leader is None or not view.leader_is_confirmed:
         return Membership(product, unchecked="there is no leader")
     try:
-        with network.connect(view.leader.address, min(_STEP, network.timeout)) as connection:
+        # It is closed even if the network keeps connections, because it could open no database again.
+        with closing(network.connect(view.leader.address, min(_STEP, network.timeout))) as connection:
             return read(connection, product.database, product)
     except Interrupted:
         raise
     except DatabaseError as error:
         return Membership(product, unchecked=error.message)
+
+
+def recent_members(view: View, target: Target) -> Sequence[Listed]:
+    """The members in the product's table. If that cannot be read now, those that were read before, or none.
+
+    Commands look at the cluster many times a second, so the table is read again only after some seconds. That holds
+    after a failure, too: a leader that answers no query must not delay each look.
+    """
+    known = target.product_list
+    is_recent = known.asked_at is not None and monotonic() - known.asked_at < _RECENT
+    if is_recent or not view.leader_is_confirmed:
+        return known.members
+    if _has_database(view, target.network):
+        known.members = ask(view, target.network).members or known.members
+    known.asked_at = monotonic()
+    return known.members
+
+
+def _has_database(view: View, network: Network) -> bool:
+    """Whether the product's database is known to exist. Opening one that does not would create it."""
+    assert view.leader is not None
+    assert network.product is not None
+    if network.transport == network.product.transport:
+        return True  # the product's own server has let us in
+    try:
+        return exists(network.product.database, view.leader.address, view.leader.members, network)
+    except Interrupted:
+        raise
+    except DatabaseError:
+        return False
+
+
+def add_states(view: View, members: Sequence[Listed]) -> None:
+    """Note on each node what the product's table says about it."""
+    for node in view.nodes:
+        node.product_state = next((member.state for member in members if is_same(member, node)), None)
 
 
 def on_this_machine(product: Product) -> list[Listed]:
@@ -95,7 +145,9 @@ def on_this_machine(product: Product) -> list[Listed]:
 
 def is_same(member: Listed, node: Node) -> bool:
     """Whether a member in the product's table is this node."""
-    return member.id == node.id if member.id is not None else member.address in (node.address, node.listed_as)
+    if member.id is not None:
+        return member.id == node.id
+    return member.address in (node.address, node.listed_as)
 
 
 def names_in(view: View, found: Membership) -> dict[str, str]:

@@ -13,14 +13,16 @@ import os
 import shutil
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import closing, contextmanager
+from time import time
 from typing import TYPE_CHECKING, Any, ClassVar
 from urllib.parse import quote
 
 from ..config.profiles import Absent, demand, exists, member_pair
 from ..config.schema import Setting
+from ..sqltext.quoting import text_literal
 from ..storage.files import Folder
 from ..system.shell_command import shell_command
-from .facts import Listed, Recovered, Service, Tables, UpgradeRequest
+from .facts import FailureDomain, Heartbeat, Listed, MemberState, Recovered, Service, Tables, UpgradeRequest
 from .product import Product, has_columns
 
 if TYPE_CHECKING:
@@ -28,11 +30,13 @@ if TYPE_CHECKING:
 
 _LOCAL = "local.db"
 _NOT_CLUSTERED = ("", "1")  # the address of such a server
-_PENDING = 1  # in nodes.state
+_PENDING, _EVACUATED = 1, 2  # in nodes.state
+_OFFLINE_THRESHOLD = 20  # seconds, unless cluster.offline_threshold is set
 _SPECIAL_ROLE = 3  # in nodes_roles: LXD's control-plane, and Incus' database-client
 _CONTROL_PLANE = 3  # members that LXD needs with that role before it matters (IsControlPlaneActive)
 
-# The certificate of a member. LXD has moved it in 5.21, into JSON.
+# Where the certificate of a member is: the table, the columns that we need, the one with the certificate, and the
+# `type` of the members' rows. LXD has moved it in 5.21, into JSON.
 _CERTIFICATES = (
     ("certificates", "type name certificate", "certificate", 2),
     ("identities", "type name metadata", "metadata", 3),
@@ -46,10 +50,11 @@ class _Family(Product):
     beside = f"../{_LOCAL}"
     signs = (frozenset(["nodes", "nodes_roles"]),)
     noise = ("nodes.heartbeat",)
-    member_tables = ("nodes", "nodes_roles", "certificates", "identities")
+    member_tables = ("nodes", "nodes_roles", "nodes_failure_domains", "config", "certificates", "identities")
     local_list = _LOCAL
     manages = True
     has_roles = True
+    has_member_states = True
     takes_in_again = True
 
     admin: ClassVar[str]  # the command for the daemon's own files
@@ -62,7 +67,7 @@ class _Family(Product):
         path = f"{directory}/database/{_LOCAL}"
         demand(path)
         try:
-            members = [row[1] for row in _raft_nodes(path) if row[1] not in _NOT_CLUSTERED]
+            members = [address for _, address, _, _ in _raft_nodes(path) if address not in _NOT_CLUSTERED]
         except OSError as error:
             raise Absent(f"{path}: {error}") from None
         if not members or not exists(f"{directory}/cluster.crt"):
@@ -89,40 +94,41 @@ class _Family(Product):
     def members_sql(self, tables: Tables) -> str:
         if not has_columns(tables, "nodes", "id name address"):
             return ""
-        has_state = has_columns(tables, "nodes", "schema api_extensions state")
-        has_roles = has_columns(tables, "nodes_roles", "node_id role")
-        certificates = [
-            f"(SELECT {column} FROM {table} WHERE type = {kind} AND name = n.name ORDER BY rowid DESC)"
-            for table, needed, column, kind in _CERTIFICATES
-            if has_columns(tables, table, needed)
-        ]
-        columns = (
-            "schema, api_extensions, state" if has_state else "NULL, NULL, NULL",
-            "(SELECT group_concat(role) FROM nodes_roles WHERE node_id = n.id)" if has_roles else "NULL",
-            certificates[0] if certificates else "NULL",
-        )
+        versions = "NULL, NULL, NULL"
+        if has_columns(tables, "nodes", "schema api_extensions state"):
+            versions = "schema, api_extensions, state"
+        roles = "NULL"
+        if has_columns(tables, "nodes_roles", "node_id role"):
+            roles = "(SELECT group_concat(role) FROM nodes_roles WHERE node_id = n.id)"
+        columns = (versions, roles, _certificate_sql(tables), _failure_domain_sql(tables), _heartbeat_sql(tables))
         return f"SELECT id, name, address, {', '.join(columns)} FROM nodes AS n ORDER BY id"
 
     def member(self, row: Sequence[Any]) -> Listed:
-        id, name, address, schema, extensions, state, roles, certificate = row
+        id, name, address, schema, extensions, state, roles, certificate, domain_id, domain_name, *heartbeat = row
         if certificate and certificate.startswith("{"):
             certificate = json.loads(certificate).get("cert")
+        version = {} if schema is None else {"schema": int(schema), "api_extensions": int(extensions)}
+        domain = None if domain_id is None else FailureDomain(int(domain_id), str(domain_name))
         return Listed(
             str(name),
             str(address),
             is_pending=state == _PENDING,
-            version={} if schema is None else {"schema": int(schema), "api_extensions": int(extensions)},
+            version=version,
             certificate=str(certificate or ""),
-            roles=frozenset(map(int, roles.split(",") if roles else ())),
+            roles=frozenset(int(role) for role in (roles or "").split(",") if role),
             row=int(id),
+            state=MemberState(state == _EVACUATED, _heartbeat(*heartbeat), domain),
         )
 
     def service(self, directory: str) -> Service:
         if "/snap/" in directory:
             return Service.snap(self.name)
         unit = self.name
-        stop = shell_command("systemctl", "stop", f"{unit}.socket", unit)
-        return Service(shell_command("systemctl", "start", unit), stop, shell_command("systemctl", "restart", unit))
+        return Service(
+            start=shell_command("systemctl", "start", unit),
+            stop=shell_command("systemctl", "stop", f"{unit}.socket", unit),  # the socket would start it again
+            restart=shell_command("systemctl", "restart", unit),
+        )
 
     def add_command(self) -> str:
         return f"{self.tool} cluster add NAME"
@@ -130,6 +136,9 @@ class _Family(Product):
     def remove_command(self, name: str, address: str, is_lost: bool) -> str:
         options = ("--force", "--yes") if is_lost else ()
         return shell_command(self.tool, "cluster", "remove", *options, "--", name or "NAME")
+
+    def restore_command(self, name: str) -> str:
+        return shell_command(self.tool, "cluster", "restore", "--", name)
 
     def about_roles(self) -> str:
         return f"Run: {self.tool} config set cluster.max_voters=N"
@@ -172,13 +181,15 @@ class _Family(Product):
             _replace_raft_nodes(path, _raft_nodes(path + mark))
 
     def steps_before_start(self, done: Recovered, is_corrected: bool) -> Iterator[str]:
-        first, homes = done.kept[0], sorted(self.directories)
+        first = done.kept[0]
+        homes = sorted(self.directories)
         if not any(f"{home}/" in os.path.realpath(done.directory) for home in homes):
             what = "database" if os.path.exists(_beside(done.directory)) else self.data
             yield f"If this is a copy, put it back on {done.named(first)} as {what} in {' or '.join(homes)}."
         if not is_corrected:
             sql = f"DELETE FROM raft_nodes WHERE id <> {first.id}; UPDATE raft_nodes SET role = 0"
-            yield f"Run there, while it is stopped: {shell_command('sqlite3', f'{homes[0]}/database/{_LOCAL}', sql)}"
+            command = shell_command("sqlite3", f"{homes[0]}/database/{_LOCAL}", sql)
+            yield f"Run there, while it is stopped: {command}"
 
     def steps_for_lost(self, done: Recovered) -> Iterator[str]:
         for one in done.lost:
@@ -204,6 +215,50 @@ class _Incus(_Family):
     def demotes(self, members: Sequence[Listed], addresses: Sequence[str]) -> str:
         losing = [one.address for one in members if _SPECIAL_ROLE in one.roles and one.address in addresses]
         return f"{' and '.join(losing)} cannot vote with the role database-client" if losing else ""
+
+
+def _certificate_sql(tables: Tables) -> str:
+    """The expression for the certificate of the member `n`."""
+    for table, needed, column, kind in _CERTIFICATES:
+        if has_columns(tables, table, needed):
+            return f"(SELECT {column} FROM {table} WHERE type = {kind} AND name = n.name ORDER BY rowid DESC)"
+    return "NULL"
+
+
+def _heartbeat_sql(tables: Tables) -> str:
+    """The expressions for the arguments of `_heartbeat`."""
+    if not has_columns(tables, "nodes", "heartbeat"):
+        return "NULL, NULL, NULL"
+    threshold = "NULL"
+    if has_columns(tables, "config", "key value"):
+        threshold = "(SELECT CAST(value AS INTEGER) FROM config WHERE key = 'cluster.offline_threshold')"
+    return f"{_unix_time_sql('heartbeat')}, {_unix_time_sql(text_literal('now'))}, {threshold}"
+
+
+def _unix_time_sql(expression: str) -> str:
+    """SQLite has unixepoch() only since 3.38. The number is the Julian day of 1970-01-01."""
+    return f"(julianday({expression}) - 2440587.5) * 86400"
+
+
+def _heartbeat(last: float | None, leader_now: float, threshold: int | None) -> Heartbeat | None:
+    """A member's heartbeat, from the time of its `last` one and the present time on the leader."""
+    if last is None:
+        return None
+    # The leader stamps heartbeats by its own clock, and each member judges them by its own. So if the leader's clock
+    # is behind, they look fresh only there, and all other members count everybody as offline.
+    now = time()
+    return Heartbeat(max(leader_now, now) - last, threshold or _OFFLINE_THRESHOLD, clock_offset=now - leader_now)
+
+
+def _failure_domain_sql(tables: Tables) -> str:
+    """The expressions for the id and the name of the failure domain of the member `n`."""
+    if not has_columns(tables, "nodes", "failure_domain_id"):
+        return "NULL, NULL"
+    name = "NULL"
+    if has_columns(tables, "nodes_failure_domains", "id name"):
+        name = "(SELECT name FROM nodes_failure_domains WHERE id = n.failure_domain_id)"
+    # Members without one share the domain 0, which `cluster list` calls "default".
+    return f"coalesce(failure_domain_id, 0), coalesce({name}, failure_domain_id, 'default')"
 
 
 def _beside(directory: str) -> str:

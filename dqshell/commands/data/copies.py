@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from ...cluster.lookup import find_node
 from ...copies.dump import NeedsMark
 from ...copies.followers import Followers
 from ...driver.quirks.refusals import SEVERAL_DATABASES
@@ -18,7 +19,6 @@ from ...files.importing.tokens import Tokens
 from ...output.console import Console
 from ...system.atomic_file import Draft
 from ...wording import plural
-from ..cluster.nodes import find_node
 from ..framework.call import Call
 from ..framework.options import connection_options, dry_run_option, exactly_once_option, yes_option
 from ..framework.parsing import Command, Kind
@@ -115,7 +115,7 @@ def _back_up(call: Call, database: str, path: str, node: str | None) -> Manifest
     console, target = call.console, call.target
     copy = partial(back_up, database=database, path=path, progress=console.progress)
     if node is not None:
-        found = find_node(console, target, node)
+        found = find_node(console, target, node, lenient=True)
         role = "leader" if found.is_leader else found.role_name
         followers = Followers(target, console, call.readonly)
         try:

@@ -6,13 +6,13 @@ from collections.abc import Callable
 from functools import partial
 from typing import TypeVar
 
+from ...cluster.lookup import connect_to_leader, find_node
 from ...cluster.target import Target
 from ...copies.dump import dump
 from ...copies.followers import Followers
 from ...driver import Connection
 from ...errors import ConnectionDropped, NotLeader, ReadCutOff
 from ...output.console import Console
-from ..cluster.nodes import connect_to_leader, find_node
 from .arguments import is_node_address
 
 Copied = TypeVar("Copied")
@@ -42,7 +42,7 @@ def dump_files(
     if node is None:
         files = from_leader(console, target, partial(copy, leader_of=target))
     else:
-        address = node if is_node_address(node) else find_node(console, target, node).address
+        address = node if is_node_address(node) else find_node(console, target, node, lenient=True).address
         with target.network.connect(address) as connection:
             files = copy(connection, followers=Followers(target, console, readonly))
     return [f"{path} {size}" for path, size in files]

@@ -12,12 +12,12 @@ import click
 
 from ... import products
 from ...cluster.health import GREEN, Health
+from ...cluster.lookup import look_at_all
 from ...config import settings
 from ...driver.routing.reply import are_compiled
 from ...errors import ConfigurationError, Error, ExitCode
 from ...sandbox.node import NodeError, library_version
 from ...system import directories
-from ..cluster.nodes import look_at_all
 from ..framework.call import Call
 from ..framework.options import connection_options, format_option
 from ..framework.parsing import Command

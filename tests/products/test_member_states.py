@@ -1,0 +1,125 @@
+"""What LXD's tables say about its members reaches plans and `health`. tests/peers has LXD itself."""
+
+import time
+
+import pytest
+
+from dqshell import products
+from dqshell.cluster import product_members
+from dqshell.cluster.kept_connections import reusing_connections
+from dqshell.cluster.probe import Poller
+from dqshell.cluster.target import Target
+from dqshell.driver import Listener, Network
+from dqshell.driver.routing.databases import exists
+from tests.facts import Facts
+from tests.products.test_health import Tables
+
+AGO = "strftime('%Y-%m-%d %H:%M:%f000000+00:00', 'now', '-{} seconds')"
+
+
+@pytest.fixture
+def lxd(cluster, database, monkeypatch):
+    """The tables of an LXD with the members m1 to m3, which are online, and all in the default failure domain."""
+    monkeypatch.setattr(type(products.by_name("lxd")), "database", database)  # the cluster is shared
+    tables = Tables(cluster, database)
+    tables.run(
+        "CREATE TABLE nodes (id INTEGER PRIMARY KEY, name, address, schema DEFAULT 60, api_extensions DEFAULT 300, "
+        "heartbeat DATETIME DEFAULT CURRENT_TIMESTAMP, state DEFAULT 0, failure_domain_id)"
+    )
+    tables.run("CREATE TABLE nodes_roles (node_id, role)")
+    tables.run("CREATE TABLE config (key, value TEXT)")
+    tables.run("CREATE TABLE nodes_failure_domains (id INTEGER PRIMARY KEY, name)")
+    tables.run("INSERT INTO nodes_failure_domains VALUES (1, 'rack1'), (2, 'rack2')")
+    for number, address in enumerate(cluster.addresses, 1):
+        tables.run("INSERT INTO nodes (name, address) VALUES (?, ?)", f"m{number}", address)
+    return tables
+
+
+def poller_for_lxd(addresses):
+    network = Network()
+    network.product = products.by_name("lxd")
+    return Poller(Target(addresses, network), Listener())
+
+
+def test_plans_know_who_is_evacuated_or_offline_and_the_failure_domains(lxd):
+    lxd.run("UPDATE nodes SET state = 2, failure_domain_id = 2 WHERE name = 'm1'")
+    lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(21)}, failure_domain_id = 1 WHERE name = 'm2'")
+    view = poller_for_lxd(lxd.addresses).look_with_leader()
+    assert [node.is_evacuated for node in view.nodes] == [True, False, False]
+    assert [node.is_offline_for_product for node in view.nodes] == [False, True, False]
+    assert [member.domain for member in view.members()] == [2, 1, 0]
+
+
+def test_the_configured_threshold_decides_who_is_offline(lxd):
+    lxd.run("INSERT INTO config VALUES ('cluster.offline_threshold', '120')")
+    lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(60)}")
+    lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(121)} WHERE name = 'm3'")
+    view = poller_for_lxd(lxd.addresses).look_with_leader()
+    assert [node.is_offline_for_product for node in view.nodes] == [False, False, True]
+
+
+def test_the_table_is_read_again_only_after_some_time_and_a_failure_keeps_what_was_known(lxd, monkeypatch):
+    poller = poller_for_lxd(lxd.addresses)
+    poller.look_with_leader()
+    lxd.run("UPDATE nodes SET state = 2")
+    assert not poller.look().nodes[0].is_evacuated
+    monkeypatch.setattr(product_members, "_RECENT", 0.0)
+    assert poller.look().nodes[0].is_evacuated
+    lxd.run("DROP TABLE nodes")
+    assert poller.look().nodes[0].is_evacuated
+
+
+def test_the_table_can_be_read_twice_where_connections_are_kept(lxd):
+    network = Network()
+    network.product = products.by_name("lxd")
+    with reusing_connections(Target(lxd.addresses, network)) as target:
+        view = Poller(target, Listener()).look_with_leader()
+        assert [len(product_members.ask(view, target.network).members) for _ in range(2)] == [3, 3]
+
+
+def test_a_database_that_does_not_exist_is_not_created(cluster, database, monkeypatch):
+    missing = f"no-{database}"
+    monkeypatch.setattr(type(products.by_name("lxd")), "database", missing)
+    view = poller_for_lxd(cluster.addresses).look_with_leader()
+    assert [node.product_state for node in view.nodes] == [None] * 3
+    assert not exists(missing, view.leader.address, view.leader.members, Network())
+
+
+def test_members_without_heartbeats_are_one_problem_that_names_the_clock(lxd):
+    assert lxd.health()["state"] == "green"
+    lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(600)}")
+    assert lxd.health()["problems"] == [Facts("LXD counts m1", "m2", "m3", "offline", "10 minutes", "wrong clock")]
+    assert lxd.metrics()["dqlite_product_members_offline"] == 3
+
+
+def test_a_leader_whose_clock_is_behind_is_found_although_its_heartbeats_look_fresh_there(lxd, monkeypatch):
+    monkeypatch.setattr("dqshell.products.lxd.time", lambda: time.time() + 300)
+    assert lxd.health()["problems"] == [Facts("offline", "the leader", "5 minutes behind that of this machine")]
+
+
+def test_a_member_that_is_pending_or_down_is_not_blamed_on_a_clock(lxd):
+    sql = f"INSERT INTO nodes (name, address, state, heartbeat) VALUES (?, ?, ?, {AGO.format(600)})"
+    lxd.run(sql, "joining", "joining.invalid:1", 1)
+    lxd.run(sql, "gone", "gone.invalid:1", 0)
+    offline = [problem for problem in lxd.health()["problems"] if "offline" in problem]
+    assert offline == ["LXD counts gone (gone.invalid:1) as offline: no heartbeat for 10 minutes"]
+
+
+def test_a_heartbeat_that_is_no_time_is_not_judged(lxd):
+    lxd.run("UPDATE nodes SET heartbeat = ''")
+    assert lxd.health()["state"] == "green"
+    assert "dqlite_product_members_offline" not in lxd.metrics()
+
+
+def test_an_evacuated_member_is_a_warning(lxd):
+    lxd.run("UPDATE nodes SET state = 2 WHERE name = 'm2'")
+    found = lxd.health()
+    assert (found["state"], found["warnings"][-1]) == ("green", Facts("m2", "is evacuated", "lxc cluster restore m2"))
+    assert lxd.metrics()["dqlite_product_members_evacuated"] == 1
+
+
+def test_failure_domains_are_those_of_the_table(lxd):
+    lxd.run("UPDATE nodes SET failure_domain_id = 2")
+    assert lxd.health()["warnings"] == ["all voters are in the failure domain rack2"]
+    lxd.run("UPDATE nodes SET failure_domain_id = id")
+    assert lxd.health()["warnings"] == []
