@@ -96,6 +96,20 @@ def test_beyond_the_limit_of_the_file_the_node_waits(node: Sandbox, monkeypatch:
     assert notices.heard == [Facts("1,048,576 bytes", node.addresses[0], "Nothing is lost")]
 
 
+def test_a_steady_but_slow_reader_is_overtaken(node: Sandbox, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(backlog, "LIMIT", 1 << 20)  # the warning shows that the file was filled
+    notices = Notices()
+    with Session(node.addresses, "d", listener=notices) as session:
+        pages = iter(session.run(ALL).pages)
+        rows = []
+        while not notices.heard:
+            rows += next(pages)
+            time.sleep(0.02)
+        assert len(rows) < ROWS / 2
+        rows += [row for page in pages for row in page]
+    assert [f"{n}|{b}" for n, b in rows] == LINES
+
+
 def test_a_signal_that_is_sent_twice_counts_once(node: Sandbox) -> None:
     slow = f"{ALL} WHERE ({COUNT.format(300)} SELECT count(*) + n FROM s)"
     with Running("-s", node.addresses[0], "d", slow) as running:

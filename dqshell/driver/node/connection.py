@@ -55,7 +55,7 @@ class Connection(Exchange, ABC):
         self.server: messages.Server | None = None
         self.reply_timeout: Patience | None = None
         self.dial: Dial = dial
-        self.witness: Callable[[str, Awaited], str] | None = None  # see routing/packet_loss.py
+        self.find_loss: Callable[[str, Awaited], str] | None = None  # see routing/packet_loss.py
         self._prepared: set[int] = set()
         self._kept: dict[str, messages.Stmt] = {}
         self._decoder = RowDecoder()
@@ -417,11 +417,11 @@ class Connection(Exchange, ABC):
 
     def _inquiry(self) -> Inquiry | None:
         is_made = self._is_dumping or not self._reader.at_boundary
-        if self.witness is None or not (is_made or self._query):
+        if self.find_loss is None or not (is_made or self._query):
             return None
         tcp = self._stream.tcp
         awaited = Awaited(is_made, self._query, self.is_streaming, self._database, tcp.endpoint if tcp else None)
-        return partial(self.witness, self.address, awaited)
+        return partial(self.find_loss, self.address, awaited)
 
     def _check(
         self, expected: type[messages.AnyResponse], frame: Frame, kind: str, statement: str | None

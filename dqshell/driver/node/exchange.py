@@ -144,6 +144,11 @@ class Exchange:
         return self._stream.is_relayed
 
     @property
+    def last_wait(self) -> float:
+        """When we had last read all that the node had sent, and had waited for more."""
+        return self._stream.last_wait
+
+    @property
     def is_awaiting(self) -> bool:
         """Whether somebody has asked for the next answer. If not, its request was only sent in advance."""
         return self._awaiting

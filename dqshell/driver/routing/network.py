@@ -39,7 +39,7 @@ class Network:
     def connect(self, address: str, timeout: float | None = None) -> Connection:
         """Connect to one node. Raises NodeUnreachable, ConfigurationError."""
         connection = Connection.connect(address, self.timeout if timeout is None else timeout, self.dial)
-        connection.witness = self._find_loss
+        connection.find_loss = self._find_loss
         return connection
 
     def _find_loss(self, address: str, awaited: Awaited) -> str:

@@ -35,11 +35,11 @@ _LOST = "the node is idle, so the network has lost the answer"
 def find_loss(dial: Dial, step: float, address: str, awaited: Awaited) -> str:
     """What the network has lost; "" if the node may still be working. Takes `step` seconds, or a few times that."""
     seconds = max(step, _SHORTEST)
-    return _Witness(partial(Connection.connect, address, seconds, dial), awaited, seconds).find_loss()
+    return _SecondConnection(partial(Connection.connect, address, seconds, dial), awaited, seconds).find_loss()
 
 
 @dataclass(frozen=True)
-class _Witness:
+class _SecondConnection:
     """Asks the node that `connect` reaches, and watches it for `seconds`."""
 
     connect: Callable[[], Connection]

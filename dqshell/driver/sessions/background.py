@@ -27,7 +27,7 @@ from .idle_timeout import IdleTransaction
 from .state import State
 
 _TICK = 0.05  # seconds between two looks at the sessions
-_HEAD_START = 0.1  # seconds in which a program may read its result by itself
+_HEAD_START = 0.1  # seconds for which a program may be slower than the node
 _PAUSE = 0.005  # seconds for which the program has the connection between two rounds of reading on
 
 
@@ -70,13 +70,19 @@ class Keeper:
         connection = self._state.link.connection
         return connection is not None and connection.cleanup is not None and connection.has_unread_results
 
+    @property
+    def _is_behind(self) -> bool:
+        """Whether the program is slower than the node. If it keeps waiting for rows, a file would only cost time."""
+        connection = self._state.link.connection
+        return connection is not None and monotonic() - max(self._ran, connection.last_wait) > _HEAD_START
+
     def look(self) -> None:
         """Start the work that is due, or stop being watched if there will be none. The watcher calls this."""
         if self._is_working or not self._lock.acquire(timeout=_PAUSE):
             return
         try:
             if self._has_unread_results:
-                is_due = not self._is_stuck and monotonic() - self._ran > _HEAD_START
+                is_due = not self._is_stuck and self._is_behind
             else:
                 is_due = self.idle.is_due()
             _watcher.remove(self)
@@ -103,7 +109,7 @@ class Keeper:
         """Store what has arrived. Returns whether to go on."""
         with self:
             connection = self._state.link.connection
-            if connection is None or not self._has_unread_results or monotonic() - self._ran < _HEAD_START:
+            if connection is None or not self._has_unread_results or not self._is_behind:
                 return False
             try:
                 connection.read_on()

@@ -41,6 +41,7 @@ class Stream:
     tcp: Tcp | None = None  # None for a unix socket, and after `close`
     is_relayed = False  # it goes through a tunnel, which may still deliver what we have sent after it has ended
     is_orphaned = False  # it is closed, and the peer may not learn of that
+    last_wait = 0.0  # when we were last faster than the peer, and had waited for it
 
     # Whether the answer to the last request cannot have arrived yet, so that waiting before reading is faster.
     _answers_later = True
@@ -107,6 +108,8 @@ class Stream:
             end = end or monotonic() + timeout
             if not wait(self._socket.fileno(), events, end - monotonic(), moment):
                 raise TimeoutError
+            if timeout:
+                self.last_wait = monotonic()
 
     def _awaited(self, error: OSError, events: int) -> int:
         """The socket events to wait for after this error; 0 if it is a real error."""
