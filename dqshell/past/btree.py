@@ -19,30 +19,28 @@ from typing import NamedTuple
 from ..storage.header import FREE_LIST
 
 Read = Callable[[int], bytes | None]
+"""Returns the page with a number, or None if its content is unknown."""
 
 INNER_INDEX, INNER_TABLE, LEAF_INDEX, LEAF_TABLE = 2, 5, 10, 13
 
 _INNER = (INNER_INDEX, INNER_TABLE)
 LEAVES = (LEAF_INDEX, LEAF_TABLE)
 _TYPES = (INNER_INDEX, INNER_TABLE, LEAF_INDEX, LEAF_TABLE)
-_HEADER = 100  # the bytes of the database's header, on page 1
-_MOST = 1 << 21  # pages in one chain; a damaged one may have no end
+_DATABASE_HEADER = 100  # bytes at the start of page 1
+_LONGEST_CHAIN = 1 << 21  # pages; a damaged chain may have no end
 
 
 class Cell(NamedTuple):
-    """A row. `data`: the cell as a leaf contains it. `rowid` is None in an index.
+    """A cell of a b-tree, which holds one row, still encoded."""
 
-    If the record is too long, it continues on the page `overflow`, whose number ends the data; otherwise that is 0.
-    """
-
-    rowid: int | None
-    data: bytes
-    overflow: int
+    rowid: int | None  # None in an index
+    data: bytes  # the cell as a leaf contains it
+    overflow: int  # the page on which a long record continues, or 0. Its number also ends `data`
 
 
 def type_of(page: bytes, number: int) -> int:
     """The type of a b-tree page. Other pages may look like one."""
-    return page[_HEADER if number == 1 else 0]
+    return page[_DATABASE_HEADER if number == 1 else 0]
 
 
 def is_inner(page: bytes, number: int) -> bool:
@@ -51,29 +49,32 @@ def is_inner(page: bytes, number: int) -> bool:
 
 def children(page: bytes, number: int) -> list[int]:
     """The pages below this one. Raises ValueError."""
-    at = _HEADER if number == 1 else 0
-    if page[at] not in _INNER:
+    header = _DATABASE_HEADER if number == 1 else 0
+    if page[header] not in _INNER:
         return []
-    return [unpack_from(">I", page, offset)[0] for offset in (*_offsets(page, at), at + 8)]
+    last_child = header + 8  # has no cell; its number is in the header
+    return [unpack_from(">I", page, offset)[0] for offset in (*_offsets(page, header), last_child)]
 
 
 def child_with(page: bytes, number: int, rowid: int) -> int:
     """The page below this inner page of a table where this rowid belongs."""
-    at = _HEADER if number == 1 else 0
-    offsets = _offsets(page, at)
+    header = _DATABASE_HEADER if number == 1 else 0
+    offsets = _offsets(page, header)
 
-    def greatest(offset: int) -> int:
+    def greatest_rowid(offset: int) -> int:
         value = varint(page, offset + 4)[0]
         return value - (value >> 63 << 64)  # rowids are signed
 
-    place = bisect_left(offsets, rowid, key=greatest)
-    return int(unpack_from(">I", page, offsets[place] if place < len(offsets) else at + 8)[0])
+    place = bisect_left(offsets, rowid, key=greatest_rowid)
+    if place < len(offsets):
+        return int(unpack_from(">I", page, offsets[place])[0])
+    return int(unpack_from(">I", page, header + 8)[0])  # the last child has all greater rowids
 
 
 def cells(page: bytes, number: int) -> list[Cell]:
     """The rows on a page. Raises ValueError if it is not a page of a b-tree."""
-    at = _HEADER if number == 1 else 0
-    kind = page[at]
+    header = _DATABASE_HEADER if number == 1 else 0
+    kind = page[header]
     if kind == INNER_TABLE:
         return []
     if kind not in _TYPES:
@@ -82,50 +83,54 @@ def cells(page: bytes, number: int) -> list[Cell]:
     skipped = 4 if kind == INNER_INDEX else 0  # the number of the child
     size = len(page)
     # The limits for the part of a record that stays on its page; the file format calls them X and M.
-    most = size - 35 if in_table else (size - 12) * 64 // 255 - 23
-    least = (size - 12) * 32 // 255 - 23
-    found = []
-    for offset in _offsets(page, at):
+    max_local = size - 35 if in_table else (size - 12) * 64 // 255 - 23
+    min_local = (size - 12) * 32 // 255 - 23
+    rows = []
+    for offset in _offsets(page, header):
         begin = offset + skipped
         # This runs for each row, so integers of one byte are read without a call of `varint`.
-        length, here = page[begin], begin + 1
+        length, end = page[begin], begin + 1
         if length > 127:
-            length, here = varint(page, begin)
+            length, end = varint(page, begin)
         rowid = None
         if in_table:
-            rowid = page[here]
+            rowid = page[end]
             if rowid > 127:
-                rowid, here = varint(page, here)
-                if rowid >> 63:
+                rowid, end = varint(page, end)
+                if rowid >> 63:  # rowids are signed
                     rowid -= 1 << 64
             else:
-                here += 1
+                end += 1
         overflow = 0
-        if length > most:
-            # So much stays here that the last overflow page is full, unless that is more than `most`.
-            length = least + (length - least) % (size - 4)
-            here += length if length <= most else least
-            overflow = unpack_from(">I", page, here)[0]
-            here += 4
+        if length > max_local:
+            # So much stays here that the last overflow page is full, unless that is more than `max_local`.
+            length = min_local + (length - min_local) % (size - 4)
+            if length > max_local:
+                length = min_local
+            end += length
+            overflow = unpack_from(">I", page, end)[0]
+            end += 4
         else:
-            here += length
-        found.append(Cell(rowid, page[begin:here], overflow))
-    return found
+            end += length
+        rows.append(Cell(rowid, page[begin:end], overflow))
+    return rows
 
 
-def _offsets(page: bytes, at: int) -> tuple[int, ...]:
-    count = page[at + 3] << 8 | page[at + 4]
-    return unpack_from(f">{count}H", page, at + (12 if page[at] in _INNER else 8))
+def _offsets(page: bytes, header: int) -> tuple[int, ...]:
+    """Return the offset of each cell on a page whose header begins at `header`."""
+    count = page[header + 3] << 8 | page[header + 4]
+    header_size = 12 if page[header] in _INNER else 8
+    return unpack_from(f">{count}H", page, header + header_size)
 
 
 def leaf(cells: list[Cell], size: int) -> tuple[bytes, int]:
-    """A leaf page with the first of these cells, as many as fit. Also returns their number, which is at least 1."""
+    """Build a leaf page from as many of these cells as fit. Returns it with their number, which is at least 1."""
     kind = LEAF_INDEX if cells[0].rowid is None else LEAF_TABLE
     offsets: list[int] = []
     end = size
     for cell in cells:
         begin = end - max(len(cell.data), 4)  # SQLite gives no cell less room
-        if begin < 8 + 2 * len(offsets) + 2:
+        if begin < 8 + 2 * len(offsets) + 2:  # the header, the offsets so far, and its own
             break
         offsets.append(begin)
         end = begin
@@ -136,22 +141,22 @@ def leaf(cells: list[Cell], size: int) -> tuple[bytes, int]:
     return head.ljust(end, b"\0") + body, count
 
 
-def varint(data: bytes, at: int) -> tuple[int, int]:
-    """An integer of 1 to 9 bytes, and the offset after it."""
+def varint(data: bytes, offset: int) -> tuple[int, int]:
+    """Decode an integer of 1 to 9 bytes. Returns it with the offset after it."""
     value = 0
     for _ in range(8):
-        byte = data[at]
-        at += 1
+        byte = data[offset]
+        offset += 1
         value = value << 7 | byte & 127
         if byte < 128:
-            return value, at
-    return value << 8 | data[at], at + 1
+            return value, offset
+    return value << 8 | data[offset], offset + 1  # all 8 bits of the ninth byte count
 
 
 def chain(cell: Cell, read: Read) -> Iterator[int]:
-    """The overflow pages of a row, as far as they are known."""
+    """Yield the numbers of a row's overflow pages, as far as they are known."""
     number = cell.overflow
-    for _ in range(_MOST):
+    for _ in range(_LONGEST_CHAIN):
         if not number:
             break
         yield number
@@ -160,18 +165,22 @@ def chain(cell: Cell, read: Read) -> Iterator[int]:
 
 def next_page(page: bytes | None) -> int:
     """The overflow page after this one; 0 at the end."""
-    return int.from_bytes(page[:4], "big") if page else 0
+    if not page:
+        return 0
+    return int.from_bytes(page[:4], "big")
 
 
 def free_pages(read: Read) -> Iterator[int]:
-    """The pages on the free list: a chain of trunk pages, each of which lists more free pages."""
-    first = read(1)
-    number = int.from_bytes(first[FREE_LIST : FREE_LIST + 4], "big") if first else 0
-    for _ in range(_MOST):
+    """Yield the numbers of the free pages. The free list is a chain of trunk pages, each of which lists others."""
+    first_page = read(1)
+    if not first_page:
+        return
+    number = int.from_bytes(first_page[FREE_LIST : FREE_LIST + 4], "big")
+    for _ in range(_LONGEST_CHAIN):
         if not number:
             break
         yield number
-        page = read(number) or bytes(8)
-        count = int.from_bytes(page[4:8], "big")
-        yield from [int.from_bytes(page[at : at + 4], "big") for at in range(8, 8 + 4 * count, 4)]
-        number = next_page(page)
+        trunk = read(number) or bytes(8)
+        count = int.from_bytes(trunk[4:8], "big")
+        yield from [int.from_bytes(trunk[offset : offset + 4], "big") for offset in range(8, 8 + 4 * count, 4)]
+        number = next_page(trunk)

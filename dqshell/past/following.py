@@ -9,20 +9,21 @@ import re
 from contextlib import suppress
 
 from ..sqltext.quoting import fold
+from ..sqltext.schema import SchemaObject
 from .btree import Cell, cells, chain, child_with, is_inner
 from .changes import Change, RowChanges
 from .log import LogEvent
 from .moment import Moment
-from .schema import ROOT, Definition, Schema, Unreadable, version
+from .schema import ROOT, Schema, Unreadable, has_rows, version
 from .trees import Trees
 
 _DEEPEST = 64  # pages from a root to a leaf; a damaged tree may have no end
 
 
 class Follower:
-    """The changes of the table `name`, or of its row with this `key`; there may be others among them.
+    """Finds the changes of the table `name`, or of its row with this `key`. It may return others, too.
 
-    Begins with the state in `rows`, all of whose pages must be known.
+    It begins with the state in `rows`, all of whose pages must be known.
     """
 
     def __init__(self, moment: Moment, rows: RowChanges, name: str, key: str | None) -> None:
@@ -31,7 +32,7 @@ class Follower:
         self._pages = rows.pages
         self._name = fold(name)
         self._key = key
-        self._begin()
+        self._choose_target()
 
     @property
     def schema(self) -> Schema:
@@ -40,88 +41,97 @@ class Follower:
     def close(self) -> None:
         self._rows.close()
 
-    def _begin(self) -> None:
+    def _choose_target(self) -> None:
+        """Decide which pages to watch: those of one row, those of the table, or none if there is no such table."""
         self._version = int.from_bytes(version(self._pages.read(ROOT)) or b"", "big")
-        self._part: _Table | _Row | None = None
-        table = next((one for one in self._own(self.schema) if one.has_rows), None)
+        self._target: _WatchedTable | _WatchedRow | None = None
+        table = next(filter(has_rows, self._definitions_in(self.schema)), None)
         if table is None:
             return
+        # A single row can be looked up only by its rowid. For any other key, the whole table is watched.
         if self._key is not None and re.fullmatch("-?[0-9]{1,19}", self._key):
             with suppress(Unreadable):
                 decoder = self._rows.table(table.name, table.sql)
                 if decoder.is_rowid or not decoder.keys:
-                    self._part = _Row(self._rows, table, int(self._key))
+                    self._target = _WatchedRow(self._rows, table, int(self._key))
                     return
-        self._part = _Table(self._rows, table)
+        self._target = _WatchedTable(self._rows, table)
 
-    def _own(self, schema: Schema) -> list[Definition]:
-        return [one for one in schema.all.values() if fold(one.table) == self._name]
+    def _definitions_in(self, schema: Schema) -> list[SchemaObject]:
+        """Return the definitions of the followed table, and of its indexes and triggers."""
+        return [definition for definition in schema.all.values() if fold(definition.table) == self._name]
 
     def take(self, event: LogEvent) -> list[Change]:
-        """The changes of the next transaction."""
+        """Return the changes of the next transaction. Its pages are read only if they may matter."""
         assert event.frames
         if event.version not in (None, self._version):
             written = self._moment.new_pages(event)
             schema = self._rows.read_schema(lambda number: written.get(number) or self._pages.read(number))
-            if self._own(schema) != self._own(self.schema):
+            if self._definitions_in(schema) != self._definitions_in(self.schema):
+                # Our table has changed. The trees of the old RowChanges were not kept up to date, so begin anew.
                 self._rows.close()
                 self._rows = RowChanges(self._pages)
                 changes = self._rows.take(written)
-                self._begin()
+                self._choose_target()
                 return changes
-            self._rows.schema, self._version = schema, event.version or 0
-        if self._part is None or self._part.watched.keys().isdisjoint(event.frames.numbers):
+            self._rows.schema = schema
+            self._version = event.version or 0
+        if self._target is None or self._target.watched.keys().isdisjoint(event.frames.numbers):
             self._pages.defer(event, self._moment.new_page)
             return []
-        return self._part.take(self._moment.new_pages(event))
+        return self._target.take(self._moment.new_pages(event))
 
 
-class _Table:
-    """All pages of a table. `watched`: for each, the page of the tree that has its row."""
+class _WatchedTable:
+    """Watches all pages of a table, including the overflow pages of its rows."""
 
-    def __init__(self, rows: RowChanges, table: Definition) -> None:
+    def __init__(self, rows: RowChanges, table: SchemaObject) -> None:
         self._rows = rows
         self._table = table
         self._trees = Trees()
         self._trees.add([table.root], rows.pages.read)
-        self.watched: dict[int, int] = {}
-        self._chains: dict[int, list[int]] = {}
+        self.watched: dict[int, int] = {}  # for each page, the page of the tree that has its rows
+        self._chains: dict[int, list[int]] = {}  # for each page of the tree, the overflow pages of its rows
         for number in self._trees.pages():
             self._watch(number)
 
     def _watch(self, number: int) -> None:
         read = self._rows.pages.read
-        found = cells(read(number) or b"", number)
-        self._chains[number] = [one for cell in found if cell.overflow for one in chain(cell, read)]
+        page_cells = cells(read(number) or b"", number)
+        self._chains[number] = [overflow for cell in page_cells if cell.overflow for overflow in chain(cell, read)]
         self.watched.update(dict.fromkeys([number, *self._chains[number]], number))
 
     def take(self, written: dict[int, bytes]) -> list[Change]:
-        pages, roots = self._rows.pages, {self._table.root}
-        old = {self.watched[number] for number in written if number in self.watched}
-        old.update(self._trees.change(written, roots, roots, pages.read))
-        new = [number for number in {*old, *written} if self._trees.root_of(number)]
-        changes = self._rows.compare(self._table, old, new, written)
+        pages = self._rows.pages
+        roots = {self._table.root}
+        old_pages = {self.watched[number] for number in written if number in self.watched}
+        old_pages.update(self._trees.change(written, roots, roots, pages.read))
+        new_pages = [number for number in {*old_pages, *written} if self._trees.root_of(number)]
+        changes = self._rows.compare(self._table, old_pages, new_pages, written)
         for number, page in written.items():
             pages.write(number, page)
-        for number in old:
-            for one in [number, *self._chains.pop(number, ())]:
-                self.watched.pop(one, None)
-        for number in new:
+        for number in old_pages:
+            for gone in [number, *self._chains.pop(number, ())]:
+                self.watched.pop(gone, None)
+        for number in new_pages:
             self._watch(number)
         return changes
 
 
-class _Row:
-    """The pages that lead to one rowid, and those with the rest of its row: they are `watched`."""
+class _WatchedRow:
+    """Watches the pages on the way from the root to one rowid, and the overflow pages of that row."""
 
-    def __init__(self, rows: RowChanges, table: Definition, rowid: int) -> None:
+    def __init__(self, rows: RowChanges, table: SchemaObject, rowid: int) -> None:
         self._rows = rows
         self._table = table
         self._rowid = rowid
         self._leaf, self._cell, self.watched = self._find({})
 
     def _find(self, written: dict[int, bytes]) -> tuple[int, Cell | None, dict[int, bool]]:
-        """The leaf, the row, and for each page to watch whether it has the rest of the row."""
+        """Look the row up as it is after these pages were written.
+
+        Returns its leaf, its cell if it exists, and for each page to watch whether it is an overflow page.
+        """
 
         def read(number: int) -> bytes:
             return written.get(number) or self._rows.pages.read(number) or b""
@@ -133,8 +143,9 @@ class _Row:
             if not is_inner(page, number):
                 break
             number = child_with(page, number, self._rowid)
-        cell = next((one for one in cells(page, number) if one.rowid == self._rowid), None)
-        watched.update(dict.fromkeys(chain(cell, read) if cell else (), True))
+        cell = next((row for row in cells(page, number) if row.rowid == self._rowid), None)
+        if cell:
+            watched.update(dict.fromkeys(chain(cell, read), True))
         return number, cell, watched
 
     def take(self, written: dict[int, bytes]) -> list[Change]:
@@ -145,4 +156,4 @@ class _Row:
         for number, page in written.items():
             self._rows.pages.write(number, page)
         self._leaf, self._cell, self.watched = leaf, cell, watched
-        return [one for one in changes if one.rowid == self._rowid or one.why]
+        return [change for change in changes if change.rowid == self._rowid or change.why]  # `why`: it is unreadable

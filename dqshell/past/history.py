@@ -26,23 +26,20 @@ ELECTION, MEMBERS = "election", "members"
 
 _PAGES_PER_ENTRY = 20  # to look at this many pages of a table takes as long as to decode an entry
 _NODE_KEEPS = 10_000  # entries, at most
-_HELD = 32  # steps that wait for the next exact time, at most
-_VAGUE = 600.0  # seconds between two known times
+_MOST_HELD = 32  # steps that wait for the next exact time
+_VAGUE_INTERVAL = 600.0  # seconds; known times that are further apart say too little about the entries between
 
 
 @dataclass(frozen=True)
 class HistoryEntry:
-    """The changes of one entry, which was written at about this `time`. `database` is "" if it concerns the cluster.
-
-    `is_exact`: the time was read from a row or a file. `tables`: the names of all tables in the database.
-    """
+    """One step of the history: what an entry of the log has changed, and about when."""
 
     event: LogEvent
-    time: float
-    database: str
+    time: float  # about when it was written, in seconds since 1970
+    database: str  # "" for an election or a change of the members
     changes: Sequence[Change]
-    is_exact: bool = False
-    tables: frozenset[str] = frozenset()
+    is_exact: bool = False  # whether the time was read from a row or a file, rather than estimated
+    tables: frozenset[str] = frozenset()  # the names of all tables in the database
 
 
 def history(
@@ -50,36 +47,46 @@ def history(
 ) -> Iterator[HistoryEntry]:
     """Yield what the entries from `first` to `last` have changed, in one database or in all.
 
-    `table`: only its changes, and those that may be its. `key`: other rows of it may be left out.
+    With `table`, only its changes are yielded, and those that may be its. With `key`, its other rows may be left out.
     """
-    reader = _Reader(log, last, database, table, key)
+    reader = _HistoryReader(log, last, database, table, key)
     while first <= last:
         try:
             steps = reader.steps(first)
-            yield from steps if isinstance(log.files, PackedFolder) else _in_order(steps)
+            if not isinstance(log.files, PackedFolder):
+                steps = _with_ordered_times(steps)
+            yield from steps
             return
         except DamagedSegment as error:  # the next snapshot has the result of its entries
             first = reader.index
-            end = min([last, *(one.index for one in log.snapshots if one.index >= max(error.last, first))])
+            later = [snapshot.index for snapshot in log.snapshots if snapshot.index >= max(error.last, first)]
+            end = min([last, *later])
             change = Change("", UNREADABLE, None, None, None, why=f"{entries(first, end)} need {error.message}")
             yield HistoryEntry(LogEvent(first, log.term), log.bounds(first)[1], database or "", [change])
             first = end + 1
 
 
-def _in_order(steps: Iterator[HistoryEntry]) -> Iterator[HistoryEntry]:
+def _with_ordered_times(steps: Iterator[HistoryEntry]) -> Iterator[HistoryEntry]:
     """Hold a few steps with estimated times back, so that none is later than the next one whose time is known."""
     held: deque[HistoryEntry] = deque()
     for step in steps:
         if step.is_exact:
-            held = deque(replace(one, time=step.time) if one.time > step.time else one for one in held)
+            held = deque(_no_later_than(step.time, earlier) for earlier in held)
         held.append(step)
-        while held and (step.is_exact or len(held) > _HELD or len(step.changes) > _HELD**2):
+        is_large = len(step.changes) > _MOST_HELD**2  # to hold many of these would take too much memory
+        while held and (step.is_exact or is_large or len(held) > _MOST_HELD):
             yield held.popleft()
     yield from held
 
 
-class _Reader:
-    """Reads entries up to `last`. `index`: the one that it is at."""
+def _no_later_than(time: float, step: HistoryEntry) -> HistoryEntry:
+    if step.time > time:
+        return replace(step, time=time)
+    return step
+
+
+class _HistoryReader:
+    """Turns the entries of a log into steps, up to the entry `last`. The arguments are those of `history`."""
 
     def __init__(self, log: Log, last: int, database: str | None, table: str | None, key: str | None) -> None:
         self._log = log
@@ -88,10 +95,10 @@ class _Reader:
         self._table = table
         self._key = key
         self._clock = EntryClock(log)
-        self._rows: dict[str, RowChanges | Follower] = {}
+        self._rows: dict[str, RowChanges | Follower] = {}  # by database
         self._unreadable: set[str] = set()  # databases
         self._follow_from = _timed_from(log) if table is not None else last + 1
-        self.index = 0
+        self.index = 0  # the entry that is being read
 
     def steps(self, first: int) -> Iterator[HistoryEntry]:
         """Yield the steps from this entry on. Raises DamagedSegment."""
@@ -106,14 +113,16 @@ class _Reader:
     def _steps_after(self, moment: Moment, first: int) -> Iterator[HistoryEntry]:
         events = self._log.events
         begin = bisect_left(events, first, key=lambda event: event.index)
-        members = next((one.members for one in reversed(events[:begin]) if one.members is not None), self._log.members)
+        earlier_members = (event.members for event in reversed(events[:begin]) if event.members is not None)
+        members = next(earlier_members, self._log.members)
         for event in events[begin:]:
             if event.index > self._last:
                 break
             look()
             self.index = event.index
             if event.elected or event.members is not None:
-                steps = list(_of_cluster(event, members, self._clock))  # even if they are not shown: it sets the clock
+                # The steps are made even if they are not shown, because that sets the clock.
+                steps = list(_cluster_steps(event, members, self._clock))
                 if self._table is None:
                     yield from steps
                 if event.members is not None:
@@ -123,32 +132,35 @@ class _Reader:
                 if step:
                     yield step
 
-    def _step(self, moment: Moment, event: LogEvent, name: str) -> HistoryEntry | None:
+    def _step(self, moment: Moment, event: LogEvent, database: str) -> HistoryEntry | None:
+        """Decode one transaction. Returns None if a table was asked for, and no changes were found."""
         try:
-            rows = self._rows_of(moment, event.index, name)
-            changes = rows.take(event) if isinstance(rows, Follower) else rows.take(moment.new_pages(event))
+            rows = self._change_finder(moment, event.index, database)
+            if isinstance(rows, Follower):
+                changes = rows.take(event)
+            else:
+                changes = rows.take(moment.new_pages(event))
             tables = rows.schema.tables
         except (IndexError, ValueError, struct_error, Unreadable) as error:
-            why = error.message if isinstance(error, Unreadable) else f"the database {name!r} is damaged"
+            why = error.message if isinstance(error, Unreadable) else f"the database {database!r} is damaged"
             changes, tables = [Change("", UNREADABLE, None, None, None, why=why)], frozenset()
             # Later entries may be readable again, so the pages must move on all the same.
             for number, page in moment.new_pages(event).items():
-                moment.of(name).write(number, page)
-            self._unreadable.add(name)
-            if name in self._rows:
-                self._rows.pop(name).close()
+                moment.of(database).write(number, page)
+            self._unreadable.add(database)
+            if database in self._rows:
+                self._rows.pop(database).close()
         if self._table is not None and not changes:
             return None
+        # The clock gets the changes of all tables, because any of them may hold a time.
         time = self._clock.time(event, changes)
         if self._table is not None:
-            table = fold(self._table)
-            anywhere = UNKNOWN, UNREADABLE
-            changes = [one for one in changes if fold(one.table) == table or (one.change in anywhere and not one.table)]
-        return HistoryEntry(event, time, name, changes, self._clock.is_exact, tables)
+            changes = _changes_in(fold(self._table), changes)
+        return HistoryEntry(event, time, database, changes, self._clock.is_exact, tables)
 
-    def _rows_of(self, moment: Moment, index: int, name: str) -> RowChanges | Follower:
-        """What finds the changes of this entry."""
-        rows = self._rows.get(name)
+    def _change_finder(self, moment: Moment, index: int, database: str) -> RowChanges | Follower:
+        """Return the object that finds the changes of this entry: the fastest that the known pages allow."""
+        rows = self._rows.get(database)
         if isinstance(rows, Follower):
             return rows
         is_known = moment.is_complete or index > moment.known_from
@@ -156,18 +168,27 @@ class _Reader:
             if rows:
                 rows.close()
             if is_known:
-                rows = RowChanges(moment.of(name))
-            elif name in self._unreadable:
-                rows = RowChanges(moment.of(name), places={})
+                rows = RowChanges(moment.of(database))
+            elif database in self._unreadable:
+                rows = RowChanges(moment.of(database), places={})
             else:
-                rows = rows_at(moment, name)
-            self._rows[name] = rows
+                rows = rows_at(moment, database)
+            self._rows[database] = rows
         if self._table is not None and is_known and index >= self._follow_from:
             # A Follower skips most entries, but to follow a whole table, it first reads all of its pages.
             is_worth_it = self._key is not None or rows.pages.last < _PAGES_PER_ENTRY * (self._last - index)
             if is_worth_it:
-                self._rows[name] = Follower(moment, rows, self._table, self._key)
-        return self._rows[name]
+                self._rows[database] = Follower(moment, rows, self._table, self._key)
+        return self._rows[database]
+
+
+def _changes_in(table: str, changes: Sequence[Change]) -> list[Change]:
+    """Return the changes of the table with this folded name, and those whose table is not known."""
+    return [
+        change
+        for change in changes
+        if fold(change.table) == table or (change.change in (UNKNOWN, UNREADABLE) and not change.table)
+    ]
 
 
 def _timed_from(log: Log) -> int:
@@ -178,9 +199,10 @@ def _timed_from(log: Log) -> int:
     if not isinstance(log.files, PackedFolder):
         return log.last + 1
     run = next((run for run in log.files.runs() if run[-1].last >= log.last), None)
-    end = (run[0].first if run else log.first) + _NODE_KEEPS
+    first = run[0].first if run else log.first
+    end = first + _NODE_KEEPS  # of the entries that the first copy may have brought
     spans = zip(log.ends[1:], log.times, log.times[1:], strict=False)
-    return max([index + 1 for index, begin, time in spans if index < end and time - begin > _VAGUE], default=0)
+    return max([index + 1 for index, begin, time in spans if index < end and time - begin > _VAGUE_INTERVAL], default=0)
 
 
 def cluster_history(log: Log) -> Iterator[HistoryEntry]:
@@ -188,13 +210,15 @@ def cluster_history(log: Log) -> Iterator[HistoryEntry]:
     clock = EntryClock(log)
     members = log.members
     for event in log.events:
-        yield from _of_cluster(event, members, clock)
+        yield from _cluster_steps(event, members, clock)
         if event.members is not None:
             members = event.members
 
 
-def _of_cluster(event: LogEvent, members: Sequence[StoredMember] | None, clock: EntryClock) -> Iterator[HistoryEntry]:
-    """What an entry has changed in the cluster, which had these members before."""
+def _cluster_steps(
+    event: LogEvent, members: Sequence[StoredMember] | None, clock: EntryClock
+) -> Iterator[HistoryEntry]:
+    """Yield the election and the change of members in an entry. `members` are those before it."""
     if event.elected:
         change = Change("", ELECTION, None, {"term": event.term - 1}, {"term": event.term})
         yield HistoryEntry(event, clock.time(event), "", [change], clock.is_exact)
@@ -203,14 +227,15 @@ def _of_cluster(event: LogEvent, members: Sequence[StoredMember] | None, clock: 
 
 
 def _changed_members(old: Sequence[StoredMember], new: Sequence[StoredMember]) -> Iterator[Change]:
-    before, after = ({one.id: one for one in members} for members in (old, new))
+    before = {member.id: member for member in old}
+    after = {member.id: member for member in new}
     for id in dict.fromkeys([*before, *after]):
         was, now = before.get(id), after.get(id)
         if was != now:
-            yield Change("", MEMBERS, str(id), _fields(was), _fields(now))
+            yield Change("", MEMBERS, str(id), _member_fields(was), _member_fields(now))
 
 
-def _fields(member: StoredMember | None) -> dict[str, Value] | None:
+def _member_fields(member: StoredMember | None) -> dict[str, Value] | None:
     if member is None:
         return None
     return {"id": str(member.id), "address": member.address, "role": ROLE_NAMES[member.role]}

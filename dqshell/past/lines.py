@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from itertools import groupby
+from operator import attrgetter
 from time import strftime
 
 from ..products import Product
@@ -19,26 +20,30 @@ from .history import MEMBERS, HistoryEntry
 from .reach import shown_time
 
 _LONGEST = 60  # characters of a value on a terminal
-_MOST_KEYS = 10
+_MOST_KEYS = 10  # of rows that may have changed
 _INDENT = "    "
 _MASK, _OTHER_MASK = "(secret)", "(another secret)"
 
 
 def masked(change: Change, product: Product) -> Change:
-    """A change without the secrets of a product. It still shows which of them differ."""
+    """Replace the secrets of a product in a change by masks, which still show whether a secret has changed."""
     if change.change == SCHEMA:
         return change
     before, after = change.before or {}, change.after or {}
-    secret = _secret_columns(change.table, [before, after], product)
-    if not secret:
+    secret_columns = _secret_columns(change.table, [before, after], product)
+    if not secret_columns:
         return change
-    differing = changed_columns(before, after) if before and after else []
-    old_masks = dict.fromkeys(secret, _MASK)
-    new_masks = {name: _OTHER_MASK if name in differing else _MASK for name in secret}
+    old_masks = dict.fromkeys(secret_columns, _MASK)
+    new_masks = dict(old_masks)
+    if before and after:
+        differing = secret_columns.intersection(changed_columns(before, after))
+        new_masks.update(dict.fromkeys(differing, _OTHER_MASK))
     key = change.key
-    if _reveals(key, [row.get(name) for row in (before, after) for name in secret]):
+    if _reveals(key, [row.get(name) for row in (before, after) for name in secret_columns]):
         key = _MASK
-    return replace(change, key=key, before=_hidden(change.before, old_masks), after=_hidden(change.after, new_masks))
+    masked_before = _with_masks(change.before, old_masks)
+    masked_after = _with_masks(change.after, new_masks)
+    return replace(change, key=key, before=masked_before, after=masked_after)
 
 
 def _secret_columns(table: str, rows: Sequence[Fields], product: Product) -> set[str]:
@@ -53,35 +58,39 @@ def _reveals(key: Key, secrets: Sequence[Key]) -> bool:
     return any(isinstance(part, (str, bytes)) and part in secrets for part in parts)
 
 
-def _hidden(row: Fields | None, masks: Mapping[str, str]) -> Fields | None:
-    """A row with masks in place of these columns. NULL stays visible."""
+def _with_masks(row: Fields | None, masks: Mapping[str, str]) -> Fields | None:
+    """Return a row with masks in place of these columns. NULL stays visible."""
     if row is None:
         return None
-    return {name: None if value is None else masks.get(name, value) for name, value in row.items()}
+    masked_values = {name: mask for name, mask in masks.items() if row.get(name) is not None}
+    return {**row, **masked_values}
 
 
 def step_lines(step: HistoryEntry, with_database: bool, width: int | None) -> Iterator[str]:
-    """A line for each changed row, with the entry and the time. With a `width`, it may continue on further lines."""
+    """Yield a line for each changed row, with the entry and the time. With a `width`, long lines are wrapped."""
     time = shown_time(step.time)
     longest = None
     if width is not None:  # a terminal is narrow
         time = time.removeprefix(strftime("%Y-%m-%d "))
         longest = _LONGEST
-    where = f"{step.database}." if with_database and step.database else ""
-    for first, *parts in _described(step.changes, where, longest):
+    prefix = f"{step.database}." if with_database and step.database else ""
+    for first, *parts in _line_parts(step.changes, prefix, longest):
         parts.insert(0, f"{step.event.index}  ~{time}  {first}")
         if width is None:
             yield " ".join(parts)
         else:
-            yield from _wrapped(parts, width)
+            yield from _wrap(parts, width)
 
 
-def lines_of(changes: Iterable[Change], where: str = "", longest: int | None = _LONGEST) -> list[str]:
-    """A line for each changed row, with the columns that changed. `longest`: characters of a value."""
-    return [" ".join(parts) for parts in _described(changes, where, longest)]
+def lines_of(changes: Iterable[Change], prefix: str = "", longest: int | None = _LONGEST) -> list[str]:
+    """Return a line for each changed row, with the columns that changed.
+
+    `prefix` stands before the names of tables. Values are shortened to `longest` characters.
+    """
+    return [" ".join(parts) for parts in _line_parts(changes, prefix, longest)]
 
 
-def _wrapped(parts: Sequence[str], width: int) -> Iterator[str]:
+def _wrap(parts: Sequence[str], width: int) -> Iterator[str]:
     """Break a line between its parts, or within one that is too long for any line."""
     line = ""
     for part in parts:
@@ -100,99 +109,107 @@ def _wrapped(parts: Sequence[str], width: int) -> Iterator[str]:
     yield line
 
 
-def _described(changes: Iterable[Change], where: str, longest: int | None) -> Iterator[list[str]]:
+def _line_parts(changes: Iterable[Change], prefix: str, longest: int | None) -> Iterator[list[str]]:
     """Yield the parts of a line for each changed row. A line may be broken between them."""
-    for (change, table), some in groupby(changes, lambda one: (one.change, one.table)):
-        subject = f"{change} {where}{table}" if table else f"{change} {where[:-1]}".strip()
-        if change == UNKNOWN:
-            yield sanitize(f"{subject}: {_unknown(list(some), longest)}").split(" ")
+    for (kind, table), group in groupby(changes, attrgetter("change", "table")):
+        if table:
+            subject = f"{kind} {prefix}{table}"
+        else:
+            subject = f"{kind} {prefix.removesuffix('.')}".strip()
+        if kind == UNKNOWN:
+            yield sanitize(f"{subject}: {_describe_unknown(list(group), longest)}").split(" ")
             continue
-        for one in some:
+        for change in group:
             look()
-            parts = _parts_of(one, subject, where, longest)
+            parts = _change_parts(change, subject, prefix, longest)
             yield list(map(sanitize, parts))  # names can contain control characters, too
 
 
-def _parts_of(one: Change, subject: str, where: str, longest: int | None) -> list[str]:
-    if one.change == MEMBERS:
-        address = (one.after or one.before or {})["address"]
-        return [f"{MEMBERS} {address!s}:", f"{_role(one.before)} -> {_role(one.after)}"]
-    if one.change == SCHEMA:
-        definition = str(one.after["sql"]) if one.after else "dropped"
-        return [f"{SCHEMA} {where}{one.key!s}:", *definition.split()]
-    if one.change == UNREADABLE:
-        return [f"{subject}:", *one.why.split()]
-    if not one.table:  # an election
-        return [f"{one.change}:", *_values(one, longest)]
-    return [f"{subject} {shown_value(one.key, longest)}:", *_values(one, longest)]
+def _change_parts(change: Change, subject: str, prefix: str, longest: int | None) -> list[str]:
+    """Return the parts of the line for one change. `subject` has its kind and its table."""
+    if change.change == MEMBERS:
+        address = (change.after or change.before or {})["address"]
+        return [f"{MEMBERS} {address!s}:", f"{_role(change.before)} -> {_role(change.after)}"]
+    if change.change == SCHEMA:
+        definition = str(change.after["sql"]) if change.after else "dropped"
+        return [f"{SCHEMA} {prefix}{change.key!s}:", *definition.split()]
+    if change.change == UNREADABLE:
+        return [f"{subject}:", *change.why.split()]
+    if not change.table:  # an election
+        return [f"{change.change}:", *_column_parts(change, longest)]
+    return [f"{subject} {shown_value(change.key, longest)}:", *_column_parts(change, longest)]
 
 
 def _role(member: Fields | None) -> str:
-    return str(member["role"]) if member else "no member"
+    if not member:
+        return "no member"
+    return str(member["role"])
 
 
-def _values(change: Change, longest: int | None) -> list[str]:
-    """The changed columns of an update, or else all columns, with commas between them."""
+def _column_parts(change: Change, longest: int | None) -> list[str]:
+    """Return the changed columns of an update, or else all columns, with commas between them."""
     before, after = change.before or {}, change.after or {}
     parts = []
     if before and after:
         for name in changed_columns(before, after):
-            old, new = _difference(before.get(name), after.get(name), longest)
+            old, new = _old_and_new(before.get(name), after.get(name), longest)
             if len(old) + len(new) < _LONGEST:
                 parts.append(f"{name} {old} -> {new},")
             else:  # the new value may go on the next line
                 parts += [f"{name} {old}", f"-> {new},"]
     else:
-        parts = [f"{name} {_shown(value, longest)}," for name, value in (before or after).items()]
+        parts = [f"{name} {_column_text(value, longest)}," for name, value in (before or after).items()]
     if parts:
         parts[-1] = parts[-1].removesuffix(",")
     return parts
 
 
-def _difference(old: Key, new: Key, longest: int | None) -> list[str]:
-    """Both values. Long ones are shown from where they differ."""
-    both = [_shown(old, None), _shown(new, None)]
-    if longest is not None and max(map(len, both)) > longest:
-        same = next((place for place, pair in enumerate(zip(*both, strict=False)) if pair[0] != pair[1]), 0)
-        if same > longest // 2:
-            both = [f"...{text[same - longest // 3 :]}" for text in both]
-    return [_cut(text, longest) for text in both]
+def _old_and_new(old: Key, new: Key, longest: int | None) -> list[str]:
+    """Return the texts of both values. Long ones are shown from where they differ."""
+    texts = [_column_text(old, None), _column_text(new, None)]
+    if longest is not None and max(map(len, texts)) > longest:
+        common = next((place for place, pair in enumerate(zip(*texts, strict=False)) if pair[0] != pair[1]), 0)
+        if common > longest // 2:
+            texts = [f"...{text[common - longest // 3 :]}" for text in texts]
+    return [_shorten(text, longest) for text in texts]
 
 
-def _unknown(changes: list[Change], longest: int | None) -> str:
-    """What may have changed on pages whose earlier content is not in the log."""
-    keys = [shown_value(one.key, longest) for one in changes if one.key is not None]
+def _describe_unknown(changes: list[Change], longest: int | None) -> str:
+    """Say what may have changed on pages whose earlier content is not in the log."""
+    keys = [shown_value(change.key, longest) for change in changes if change.key is not None]
     if not keys:
         return "rows may have been deleted"
     return f"perhaps {listed(keys, _MOST_KEYS)}; others may have been deleted"
 
 
-def _shown(value: Key, longest: int | None) -> str:
-    """The value of a column. A blob with JSON is shown as b'TEXT'."""
+def _column_text(value: Key, longest: int | None) -> str:
+    """Return the text for the value of a column. A blob with JSON is shown as b'TEXT'."""
     if isinstance(value, bytes) and value[:1] in (b"{", b"["):
         with suppress(ValueError, RecursionError):
             text = value.decode()
             json.loads(text)
-            return _cut(f"b{shown_value(text, None)}", longest)
+            return _shorten(f"b{shown_value(text, None)}", longest)
     return shown_value(value, longest)
 
 
 def shown_value(value: Key, longest: int | None = _LONGEST) -> str:
     """A value as an SQL literal, on one line."""
     if isinstance(value, tuple):
-        return f"({', '.join([shown_value(one, longest) for one in value])})"
+        return f"({', '.join([shown_value(part, longest) for part in value])})"
     if isinstance(value, str):
         text = sanitize(text_literal(value).replace("\n", "\\n"))
     elif isinstance(value, bytes):
-        text = blob_literal(value if longest is None else value[:longest])
+        text = blob_literal(value[:longest])  # the rest of a large blob need not be converted
     elif isinstance(value, float):
         text = real_text(value)
     elif value is None:
         text = "NULL"
     else:
         text = str(value)
-    return _cut(text, longest)
+    return _shorten(text, longest)
 
 
-def _cut(text: str, longest: int | None) -> str:
-    return text if longest is None or len(text) <= longest else f"{text[: longest - 3]}..."
+def _shorten(text: str, longest: int | None) -> str:
+    if longest is None or len(text) <= longest:
+        return text
+    return f"{text[: longest - 3]}..."

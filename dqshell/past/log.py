@@ -27,35 +27,27 @@ from ..storage.source import ByteSource
 from ..storage.stale import StaleWatch
 from ..system.atomic_file import explained
 from ..system.interrupts import look
-from .outline import Effect, read_effect, read_outline
+from .outline import EntryEffect, read_effect, read_outline
 
-_COPYING = 5.0  # seconds
+_COPY_SECONDS = 5.0  # files whose times are all this close together may have got them from being copied
 
 
 @dataclass(frozen=True)
 class LogEvent:
-    """An entry that did something.
-
-        frames   the pages that a transaction has written
-        members  the members from this entry on
-        elected  the first entry of its term
-        version  that of the schema, if the transaction has written page 1
-
-    Entries that did none of this are left out.
-    """
+    """An entry that has written pages, changed the members, or begun a term. A Log keeps no others."""
 
     index: int
     term: int
-    frames: Frames | None = None
-    members: tuple[StoredMember, ...] | None = None
-    elected: bool = False
-    version: int | None = None
+    frames: Frames | None = None  # the pages that a transaction has written
+    members: tuple[StoredMember, ...] | None = None  # the members from this entry on
+    elected: bool = False  # whether it is the first entry of its term
+    version: int | None = None  # of the schema, if the transaction has written page 1
 
 
 class _OutlineReader(LogReader):
     """Passes the outline of an archive's segment to `take_effect`, instead of unpacking it."""
 
-    take_effect: Callable[[int, int, Effect], None]
+    take_effect: Callable[[int, int, EntryEffect], None]
 
     def read_closed(self, segment: ClosedSegment) -> None:
         outline = b""
@@ -73,20 +65,24 @@ class _OutlineReader(LogReader):
 
 
 class Log:
-    """The readable entries of a data directory, from `first` to `last`, without a gap. `term`: that of the last one.
+    """The readable entries of a data directory, from `first` to `last`, without a gap.
 
-    `segments` and `ends` have the file and the last entry of each segment, and `times` the time of that entry. Segments
-    of an archive have a time for several entries, and are there several times.
-    `members`: those before the first entry, if known. `damage`: why the log ends early, or lacks older entries.
-    `loss`: the entries after its end that damage makes unreadable. `stale`: open segments of an older copy.
+        term      the term of the last entry
+        events    the entries that did something
+        members   the members before the first entry, if they are known
+        damage    why the log ends early, or lacks older entries
+        loss      the entries after its end that damage makes unreadable
+        stale     open segments that are left from an older copy
 
-    `is_lazy`: unpack a segment of an archive only when its pages are needed. Damage is found only then.
+    `segments`, `ends` and `times` are parallel lists: the file of each segment, its last entry, and the time of that
+    entry. A segment of an archive has a time for several entries, and is listed once for each.
 
+    With `is_lazy`, a segment of an archive is unpacked only when its pages are needed, and damage is found only then.
     Raises OSError.
     """
 
     last: int
-    _watch: StaleWatch
+    _stale_watch: StaleWatch
     _reader: LogReader
 
     def __init__(self, place: DataPlace, files: Folder, is_lazy: bool = False) -> None:
@@ -94,14 +90,17 @@ class Log:
         self.files = files
         names = files.names()
         self.snapshots = complete_snapshots(names)
-        chosen = chain(files, self.snapshots[-1].index if self.snapshots else 0)
+        covered = self.snapshots[-1].index if self.snapshots else 0
+        chosen = chain(files, covered)
         reader = self._read(chosen, is_lazy)
-        self.stale = self._watch.stale()
+        self.stale = self._stale_watch.stale()
         if self.stale:  # this shows only after their entries were taken, so begin again without them
-            opened = [name for name in chosen.opened if all(name != one.file for one in self.stale)]
+            stale_files = {finding.file for finding in self.stale}
+            opened = [name for name in chosen.opened if name not in stale_files]
             reader = self._read(replace(chosen, opened=opened), is_lazy)
         if self.last < chosen.covered:  # the last entries are damaged, but the snapshot has their result
-            self.first, self.last, self.term = chosen.covered + 1, chosen.covered, self.snapshots[-1].term
+            self.first, self.last = chosen.covered + 1, chosen.covered
+            self.term = self.snapshots[-1].term
             self.events.clear()
         self.segments: list[str] = []
         self.ends: list[int] = []
@@ -126,33 +125,36 @@ class Log:
         return [*times.items(), (segment.last, self.files.modified(segment.file))]
 
     def _read(self, chosen: Chain, is_lazy: bool) -> LogReader:
+        """Read these segments, and forget what an earlier call has read."""
         self.first, self.last, self.term = chosen.first, chosen.first - 1, 0
         self.events: list[LogEvent] = []
         self.damage: list[Finding] = []
-        self._watch = StaleWatch(self.files, self.snapshots)
+        self._stale_watch = StaleWatch(self.files, self.snapshots)
         if is_lazy:
-            self._reader = outlines = _OutlineReader(self.files, chosen, self.damage.append, self._take)
-            outlines.take_effect = self._add
+            self._reader = outlines = _OutlineReader(self.files, chosen, self.damage.append, self._take_entry)
+            outlines.take_effect = self._add_event
         else:
-            self._reader = LogReader(self.files, chosen, self.damage.append, self._take)
+            self._reader = LogReader(self.files, chosen, self.damage.append, self._take_entry)
         self._reader.read()
         return self._reader
 
-    def _take(self, source: ByteSource, entry: Entry) -> None:
+    def _take_entry(self, source: ByteSource, entry: Entry) -> None:
         look()
         if self.damage and self.damage[-1].first <= entry.index <= self.damage[-1].last:
             return
         effect = read_effect(source, entry)
-        self._watch.see(self._reader.file, source, entry, effect[0])
-        self._add(entry.index, entry.term, effect)
+        self._stale_watch.see(self._reader.file, source, entry, effect[0])
+        self._add_event(entry.index, entry.term, effect)
 
-    def _add(self, index: int, term: int, effect: Effect) -> None:
+    def _add_event(self, index: int, term: int, effect: EntryEffect) -> None:
+        """Extend the log by one entry, and keep it as an event if it did something."""
         if index != self.last + 1:  # older entries are damaged, so their successors do not tell everything
             self.first, self.term = index, 0
             self.events.clear()
         frames, version, members = effect
         elected = 0 < self.term < term
-        if (frames and frames.numbers) or members is not None or elected:
+        writes_pages = frames and frames.numbers
+        if writes_pages or members is not None or elected:
             self.events.append(LogEvent(index, term, frames, members, elected, version))
         self.term = term
         self.last = index
@@ -161,9 +163,9 @@ class Log:
         """The members before the first entry, as a snapshot has them."""
         for snapshot in self.snapshots:
             with suppress(Damaged, OSError), self.files.open(snapshot.file + META) as file:
-                found = decode_snapshot_meta(file.read(MOST + 32))
-                if found.index < self.first:
-                    return found.members
+                configuration = decode_snapshot_meta(file.read(MOST + 32))
+                if configuration.index < self.first:
+                    return configuration.members
         return None
 
     def check(self, index: int) -> int:
@@ -175,7 +177,7 @@ class Log:
         return index
 
     def extent(self) -> str:
-        """The entries that there are, in words. Of an archive, also those that were not read."""
+        """Say in words which entries there are. For an archive, this includes those that were not read."""
         if self.loss or self.follows_damage:
             return f"{self.first} to {self.last}; others are lost because of damage"
         if isinstance(self.files, PackedFolder):
@@ -184,51 +186,55 @@ class Log:
 
     def left_out(self) -> list[str]:
         """A notice for each segment that is no part of the log, although it may have other transactions."""
-        found = {one.file: one.what for one in (*self.stale, *self.damage) if one.kind in ("misplaced", "behind")}
+        reasons = {
+            finding.file: finding.what
+            for finding in (*self.stale, *self.damage)
+            if finding.kind in ("misplaced", "behind")
+        }
         if not isinstance(self.files, PackedFolder):
             for name in self.files.names():
                 segment = segment_in(name)
                 if segment and segment.last > self.last and not is_read_by_nodes(name):
-                    found[name] = "no node reads it under this name"
-        return [f"{name} is left out: {why}" for name, why in found.items()]
+                    reasons[name] = "no node reads it under this name"
+        return [f"{name} is left out: {why}" for name, why in reasons.items()]
 
     @property
     def certain_from(self) -> int:
         """The first entry whose old values are all known."""
         if self.first == 1:
             return 1
-        bases = [one.index for one in self.snapshots if one.index >= self.first - 1]
+        bases = [snapshot.index for snapshot in self.snapshots if snapshot.index >= self.first - 1]
         return min(bases, default=self.last) + 1
 
     @property
     def follows_damage(self) -> bool:
         """Whether there are damaged entries before the first one."""
-        return any(0 < one.last < self.first for one in self.damage)
+        return any(0 < finding.last < self.first for finding in self.damage)
 
-    def check_snapshots(self, what: str) -> None:
-        """Raise InterfaceError, which begins with `what`, if a snapshot was needed and turned out to be damaged."""
-        for one in self.damage:
-            if one.file.startswith("snapshot"):
+    def check_snapshots(self, context: str) -> None:
+        """Raise InterfaceError, whose message begins with `context`, if a needed snapshot turned out to be damaged."""
+        for finding in self.damage:
+            if finding.file.startswith("snapshot"):
                 advice = "Run dqshell inspect on it."
                 if isinstance(self.files, PackedFolder):
                     advice = "Move that file out of the archive. Then an older snapshot is used, if there is one."
-                raise InterfaceError(f"{what}: {one.file}: {one.what}", advice=advice)
+                raise InterfaceError(f"{context}: {finding.file}: {finding.what}", advice=advice)
 
     def segment_of(self, index: int) -> int:
-        """The number of the segment with this entry."""
+        """Return the position in `segments`, `ends` and `times` of the segment with this entry."""
         return min(bisect_left(self.ends, index), len(self.ends) - 1)
 
     def bounds(self, index: int) -> tuple[float | None, float]:
-        """The times before and after which an entry was written."""
-        at = self.segment_of(index)
-        if at == 0 or not self.has_times:
-            return None, self.times[at]
-        return self.times[at - 1], self.times[at]
+        """Return the earliest and the latest time at which an entry was written. The earliest may be unknown."""
+        segment = self.segment_of(index)
+        if segment == 0 or not self.has_times:
+            return None, self.times[segment]
+        return self.times[segment - 1], self.times[segment]
 
     @cached_property
     def has_times(self) -> bool:
         """Whether the times are those of the node. A copy may have others, which are close together."""
-        return max(self.times) - min(self.times) > _COPYING
+        return max(self.times) - min(self.times) > _COPY_SECONDS
 
     @property
     def committed(self) -> int:
@@ -237,20 +243,22 @@ class Log:
         A leader writes a transaction only when the one before it, in the same database, is committed. So are all
         entries before that.
         """
-        members = next((one.members for one in reversed(self.events) if one.members), self.members) or ()
+        members = next((event.members for event in reversed(self.events) if event.members), self.members) or ()
         if sum(member.role == VOTER for member in members) == 1:  # it is a majority by itself
             return self.last
-        last: dict[str, int] = {}
-        found = max([one.index for one in self.snapshots], default=0)
+        latest_write: dict[str, int] = {}  # the entry, by database
+        committed = max([snapshot.index for snapshot in self.snapshots], default=0)
         for event in self.events:
             if event.frames:
-                found = max(found, last.get(event.frames.database, 0))
-                last[event.frames.database] = event.index
-        return found
+                committed = max(committed, latest_write.get(event.frames.database, 0))
+                latest_write[event.frames.database] = event.index
+        return committed
 
     def databases(self) -> Iterator[str]:
-        """Yield the name of each database: first those that entries have changed, then those that only the newest
-        snapshot has, which takes longer."""
+        """Yield the name of each database.
+
+        Those that only the newest snapshot has come last, because it takes long to read it.
+        """
         changed = dict.fromkeys(event.frames.database for event in self.events if event.frames)
         yield from changed
         sizes = SizeCollector()
@@ -262,8 +270,10 @@ class Log:
 
 @contextmanager
 def open_log(place: DataPlace, is_lazy: bool = False) -> Iterator[Log]:
-    """Read the log of a directory, whether its node runs or not. Its files stay readable inside the block. Raises
-    Error."""
+    """Read the log of a directory, whether its node runs or not.
+
+    Its files stay readable inside the block. Raises Error.
+    """
     with ExitStack() as stack:
         with explained("read", place.shown, sudo=True):
             files, _ = stack.enter_context(steady(place.files))
@@ -272,31 +282,37 @@ def open_log(place: DataPlace, is_lazy: bool = False) -> Iterator[Log]:
 
 
 def open_newest(places: Sequence[DataPlace], is_lazy: bool = False) -> AbstractContextManager[Log]:
-    """The same for the directory with the newest log."""
+    """Open the newest of the logs in these directories, as `open_log` does."""
     if len(places) == 1:  # to compare, each log must be read once more
         return open_log(places[0], is_lazy)
     return open_log(max(places, key=_last_entry), is_lazy)
 
 
 def open_rest(log: Log, first: int | None = None) -> AbstractContextManager[Log]:
-    """The same log up to its end, of which an archive's may be only a part: from `first` on, or only the end."""
+    """Open a log up to its real end, because only a part of an archive may have been read.
+
+    The result has the entries from `first` on, or by default only the state at the end.
+    """
     files = log.files
     if not isinstance(files, PackedFolder):
         return nullcontext(log)
     end = next(run[-1].last for run in files.runs() if run[-1].last >= log.last)
-    rest = files.during(end if first is None else first - 1, end)
+    begin = end if first is None else first - 1
+    rest = files.during(begin, end)
     return open_log(DataPlace(log.place.path, log.place.shown, rest), is_lazy=first is not None)
 
 
 def _last_entry(place: DataPlace) -> tuple[int, int]:
+    """Return the term and the index of a log's last entry. By these, Raft decides which log is newer."""
     with open_log(place) as log:
         return log.term, log.last
 
 
 def elections(files: Folder) -> dict[int, float]:
     """The times of the last elections in which this node voted, by term."""
-    found = {}
+    times = {}
+    # A node writes these two in turn, so they tell of two elections at most.
     for name in ("metadata1", "metadata2"):
         with suppress(OSError, Damaged), files.open(name) as file:
-            found[decode_metadata(file.read(64)).term] = files.modified(name)
-    return found
+            times[decode_metadata(file.read(64)).term] = files.modified(name)
+    return times

@@ -29,7 +29,7 @@ from .opened import write_moment
 from .schema import ROOT
 
 _PIECE = 1 << 20  # bytes; a multiple of each page size
-_MOST = 1 << 28  # bytes in one entry, which nodes pass on in one message
+_LARGEST_ENTRY = 1 << 28  # bytes; nodes pass an entry on in one message
 
 
 class Amendment:
@@ -38,51 +38,59 @@ class Amendment:
     def __init__(self, log: Log, database: str, file: BinaryIO) -> None:
         self._log = log
         self._database = database
-        self.pages = self._compare(file)
+        self.pages = self._differing_pages(file)
 
-    def _compare(self, copy: BinaryIO) -> dict[int, bytes]:
-        """The pages that differ. Raises Refused if they are too many or of another size, and OSError."""
-        found: dict[int, bytes] = {}
+    def _differing_pages(self, copy: BinaryIO) -> dict[int, bytes]:
+        """Return the pages of the copy that differ from the original, by number.
+
+        Raises Refused if they are too many or of another size, and OSError.
+        """
+        pages: dict[int, bytes] = {}
         with scratch_file() as original:
             write_moment(self._log, self._database, self._log.last, original)
-            first = os.pread(copy.fileno(), 512, 0)
-            size = page_size(first)
+            header = os.pread(copy.fileno(), 512, 0)
+            size = page_size(header)
             if size != page_size(os.pread(original.fileno(), 512, 0)):
                 raise Refused("not done: nodes cannot change the page size of a database")
             self.shrinks = os.fstat(copy.fileno()).st_size < os.fstat(original.fileno()).st_size
-            for at in range(0, os.fstat(copy.fileno()).st_size, _PIECE):
-                now, before = (os.pread(file.fileno(), _PIECE, at) for file in (copy, original))
+            for offset in range(0, os.fstat(copy.fileno()).st_size, _PIECE):
+                now, before = (os.pread(file.fileno(), _PIECE, offset) for file in (copy, original))
                 if now == before:
                     continue
                 for start in range(0, len(now), size):
                     page = now[start : start + size]
                     if page != before[start : start + size]:
-                        found[(at + start) // size + 1] = page
-                if len(found) * size > _MOST:
+                        pages[(offset + start) // size + 1] = page
+                if len(pages) * size > _LARGEST_ENTRY:
                     raise Refused(
-                        f"the change writes more than {_MOST >> 20} MB", advice="Do it in several smaller steps."
+                        f"the change writes more than {_LARGEST_ENTRY >> 20} MB",
+                        advice="Do it in several smaller steps.",
                     )
-        if ROOT in found:
-            found[ROOT] = found[ROOT][:JOURNAL_MODE] + b"\2\2" + found[ROOT][JOURNAL_MODE + 2 :]
-        return found
+        if ROOT in pages:  # the copy was changed with a journal, but on a node the header must say WAL
+            pages[ROOT] = pages[ROOT][:JOURNAL_MODE] + b"\2\2" + pages[ROOT][JOURNAL_MODE + 2 :]
+        return pages
 
     def changes(self) -> Sequence[Change]:
-        """The changed rows."""
+        """Return the rows that the transaction changes."""
         moment = Moment(self._log, self._log.last, self._database)
         with closing(moment), closing(rows_at(moment, self._database)) as rows:
             return rows.take(dict(self.pages))
 
     def write(self, place: DataPlace) -> tuple[str, int]:
-        """Add the transaction to the log in a stopped node's directory. Returns the path of the old directory, and the
-        number of voters. Raises Refused if the node runs or its data is damaged, and otherwise as `replace` does."""
-        found = read_directory(place.files)
-        members = found.members
+        """Add the transaction to the log in a stopped node's directory.
+
+        Returns the path of the old directory, and the number of voters. Raises Refused if the node runs or its data is
+        damaged, and otherwise as `replace` does.
+        """
+        directory = read_directory(place.files)
+        members = directory.members
         if not members:
             raise Refused(f"{place.shown} does not say who the members are")
         if why := why_running(place.path, [member.address for member in members]):
             raise Refused(f"a node runs: {why}", advice="Stop all nodes first.")
-        if found.damage or found.last.index != self._log.last:
-            what = found.damage[0].what if found.damage else "it was changed in the meantime"
-            raise Refused(f"{place.shown} is not written to: {what}", advice="Run dqshell inspect on it.")
-        log = recover_log(found, members, encode_frames(self._database, self.pages))
-        return replace(place.path, place.files, log, {}), sum(member.role == VOTER for member in members)
+        if directory.damage or directory.last.index != self._log.last:
+            reason = directory.damage[0].what if directory.damage else "it was changed in the meantime"
+            raise Refused(f"{place.shown} is not written to: {reason}", advice="Run dqshell inspect on it.")
+        log = recover_log(directory, members, encode_frames(self._database, self.pages))
+        voters = sum(member.role == VOTER for member in members)
+        return replace(place.path, place.files, log, {}), voters

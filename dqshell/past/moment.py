@@ -1,4 +1,11 @@
-"""Rebuild databases as of one entry, from a snapshot and the log."""
+"""Rebuild databases as of one entry, from a snapshot and the log.
+
+Both hold whole pages. So the state after an entry is the last snapshot before it, overwritten with the newest version
+of each page that the entries in between have written.
+
+A node keeps some entries from before its oldest snapshot. At these, a database can be rebuilt only in part: a page is
+known from the first entry that writes it, and also earlier if no entry up to the snapshot writes it.
+"""
 
 from __future__ import annotations
 
@@ -22,15 +29,15 @@ from .log import Log, LogEvent
 from .schema import ROOT
 
 _MOST_SEGMENTS = 8  # that are open at the same time; to unpack one takes 4 MB
-_TOGETHER = 64  # pages that are copied at once
+_PAGES_AT_ONCE = 64  # when a snapshot is copied
 
-_Fetch = Callable[[LogEvent, int], bytes]
+_Fetch = Callable[[LogEvent, int], bytes]  # returns the page at a position among those of a transaction
 
 
 class DamagedSegment(Error):
-    """A segment of an archive, which ends with the entry `last`, turned out to be damaged when it was unpacked."""
+    """A segment of an archive turned out to be damaged when it was unpacked."""
 
-    last = 0
+    last = 0  # the last entry of the segment
 
 
 class Pages(PageFile):
@@ -42,12 +49,12 @@ class Pages(PageFile):
     def __init__(self, file: BinaryIO | None = None) -> None:
         super().__init__(file or scratch_file())
         self.page_size = 4096
-        self._is_ours = file is None
+        self._owns_file = file is None
         self._known = bytearray(1024)  # 1 for each known page, by number; with room for more
         self._deferred: dict[int, tuple[_Fetch, LogEvent, int]] = {}
 
     def close(self) -> None:
-        if self._is_ours:
+        if self._owns_file:
             self.file.close()
 
     @property
@@ -63,10 +70,10 @@ class Pages(PageFile):
         return number < len(self._known) and self._known[number] == 1
 
     def read(self, number: int) -> bytes | None:
-        """A page; None if its content is unknown."""
+        """Return a page, or None if its content is unknown."""
         if number in self._deferred:
-            fetch, event, at = self._deferred[number]
-            self.write(number, fetch(event, at))
+            fetch, event, position = self._deferred[number]
+            self.write(number, fetch(event, position))
         if not self.knows(number):
             return None
         self.flush()
@@ -81,8 +88,8 @@ class Pages(PageFile):
     def defer(self, event: LogEvent, fetch: _Fetch) -> None:
         """Note the pages of a transaction, and `fetch` one only if it is read."""
         assert event.frames
-        for at, number in enumerate(event.frames.numbers):
-            self._deferred[number] = fetch, event, at
+        for position, number in enumerate(event.frames.numbers):
+            self._deferred[number] = fetch, event, position
 
     def write_run(self, number: int, pages: bytes) -> None:
         """Write consecutive pages after the first one of the database."""
@@ -91,6 +98,7 @@ class Pages(PageFile):
         self.put(pages, (number - 1) * self.page_size)
 
     def _learn(self, number: int, count: int) -> None:
+        """Mark `count` pages as known, from this number on."""
         end = number + count
         if end > len(self._known):
             self._known.extend(bytes(end + 1024 - len(self._known)))
@@ -100,24 +108,23 @@ class Pages(PageFile):
 class Moment(Collector):
     """All databases as of the entry `index`, by name, in temporary files.
 
-    `only`: rebuild no other database than this one, in `file`. Everything is known if `is_complete`: from the oldest
-    snapshot on, or if the log begins with the first entry of all. Before that, a page is known from the first entry
-    that writes it, and also earlier if no entry up to the snapshot, `known_from`, writes it. Raises Error.
+    With `only`, just that database is rebuilt, in `file` if one is given. All pages are known from the oldest snapshot
+    on, or if the log begins with the first entry of all. Raises Error.
     """
 
     def __init__(self, log: Log, index: int, only: str | None = None, file: BinaryIO | None = None) -> None:
         self.log = log
         self.index = index
         self.only = only
-        self.is_complete = log.first == 1
-        self.known_from = log.last
+        self.is_complete = log.first == 1  # whether all pages are known
+        self.known_from = log.last  # the entry of the snapshot that was read
         self.databases: dict[str, Pages] = {}
         self._file = file
-        self._open: dict[str, ByteSource] = {}  # segments by name
+        self._open_segments: dict[str, ByteSource] = {}  # by name
         self._stack = ExitStack()  # closes them
-        self._later: set[tuple[str, int]] = set()
+        self._written_later: set[tuple[str, int]] = set()  # pages that are newer in the snapshot than at `index`
         try:
-            self._begin()
+            self._replay(after=self._load_snapshot())
         except OSError as error:
             self.close()
             raise Error(
@@ -132,12 +139,12 @@ class Moment(Collector):
         for pages in self.databases.values():
             pages.close()
 
-    def new_page(self, event: LogEvent, at: int) -> bytes:
-        """One of the pages that a transaction has written. `at`: its place among them."""
+    def new_page(self, event: LogEvent, position: int) -> bytes:
+        """Read the page at this position among those that a transaction has written."""
         assert event.frames
         name = self.log.segments[self.log.segment_of(event.index)]
         try:
-            return event.frames.page(self._source(name), at)
+            return event.frames.page(self._source(name), position)
         except OSError as error:
             if error.errno:  # it has none if a file of an archive is damaged
                 raise
@@ -148,61 +155,73 @@ class Moment(Collector):
     def new_pages(self, event: LogEvent) -> dict[int, bytes]:
         """The pages that a transaction has written, by number."""
         assert event.frames
-        return {number: self.new_page(event, at) for at, number in enumerate(event.frames.numbers)}
+        return {number: self.new_page(event, position) for position, number in enumerate(event.frames.numbers)}
 
     def of(self, database: str) -> Pages:
-        """The pages of a database."""
+        """Return the pages of a database. One that does not exist yet has none."""
         pages = self.databases.get(database)
         if pages is None:
-            pages = self.databases[database] = Pages(self._file if database == self.only else None)
+            file = self._file if database == self.only else None
+            pages = self.databases[database] = Pages(file)
         return pages
 
-    def _begin(self) -> None:
-        base = 0
-        for snapshot in self._candidates():
+    def _load_snapshot(self) -> int:
+        """Read the best snapshot that is not damaged. Returns the last entry that need not be replayed, or 0."""
+        for snapshot in self._usable_snapshots():
             self.is_complete = snapshot.index <= self.index
-            self._later = {
+            self._written_later = {
                 (event.frames.database, number)
                 for event in self.log.events
                 if event.frames and self.index < event.index <= snapshot.index
                 for number in event.frames.numbers
             }
+            # To leave single pages out, they must be offered one by one.
+            pages_at_once = 1 if self._written_later else _PAGES_AT_ONCE
             try:
                 with self.log.files.source(snapshot.file) as source:
-                    read_snapshot(source, self, 1 if self._later else _TOGETHER)
-                base = snapshot.index if self.is_complete else 0
-                self.known_from = snapshot.index
-                break
+                    read_snapshot(source, self, pages_at_once)
             except (Damaged, OSError) as error:
                 if isinstance(error, OSError) and error.errno:  # it has none if a file of an archive is damaged
                     raise
                 self.log.damage.append(finding(snapshot.file, error))
                 self.restart()
                 self.is_complete = self.log.first == 1
-        last = {}
-        for event in self.log.events:
-            if event.frames and base < event.index <= self.index and self.only in (None, event.frames.database):
-                for at, number in enumerate(event.frames.numbers):
-                    last[event.frames.database, number] = event, at
-        for (database, number), (event, at) in sorted(last.items(), key=lambda one: one[1][0].index):
-            self.of(database).write(number, self.new_page(event, at))
+            else:
+                self.known_from = snapshot.index
+                return snapshot.index if self.is_complete else 0
+        return 0
 
-    def _candidates(self) -> Iterator[SnapshotName]:
-        """The snapshots that the log continues, best first: the last before the entry, or else the first after it."""
-        usable = [one for one in self.log.snapshots if one.index >= self.log.first - 1]
-        yield from [one for one in reversed(usable) if one.index <= self.index]
+    def _replay(self, after: int) -> None:
+        """Write the newest version of each page that the entries after this one have written, up to `index`."""
+        newest = {}
+        for event in self.log.events:
+            if event.frames and after < event.index <= self.index and self.only in (None, event.frames.database):
+                for position, number in enumerate(event.frames.numbers):
+                    newest[event.frames.database, number] = event, position
+        # In the order of the log, each segment has to be opened only once.
+        for (database, number), (event, position) in sorted(newest.items(), key=lambda item: item[1][0].index):
+            self.of(database).write(number, self.new_page(event, position))
+
+    def _usable_snapshots(self) -> Iterator[SnapshotName]:
+        """Yield the snapshots that the log continues, best first: those before the entry, then those after it."""
+        usable = [snapshot for snapshot in self.log.snapshots if snapshot.index >= self.log.first - 1]
+        yield from [snapshot for snapshot in reversed(usable) if snapshot.index <= self.index]
         if self.log.first > 1:
-            yield from [one for one in usable if one.index > self.index]
+            yield from [snapshot for snapshot in usable if snapshot.index > self.index]
 
     def _source(self, name: str) -> ByteSource:
-        if name not in self._open:
-            if len(self._open) == _MOST_SEGMENTS:
+        """Open a segment, or return it if it is open already."""
+        if name not in self._open_segments:
+            if len(self._open_segments) == _MOST_SEGMENTS:
                 self._stack.close()
-                self._open.clear()
+                self._open_segments.clear()
             files = self.log.files
-            source = files.source_as_needed(name) if isinstance(files, PackedFolder) else files.source(name)
-            self._open[name] = self._stack.enter_context(source)
-        return self._open[name]
+            if isinstance(files, PackedFolder):
+                source = files.source_as_needed(name)
+            else:
+                source = files.source(name)
+            self._open_segments[name] = self._stack.enter_context(source)
+        return self._open_segments[name]
 
     # Receives the pages of a snapshot (storage.pages.Collector).
 
@@ -215,19 +234,19 @@ class Moment(Collector):
             self.of(database)
 
     def wants(self, database: str, number: int) -> bool:
-        return self.only in (None, database) and (database, number) not in self._later
+        return self.only in (None, database) and (database, number) not in self._written_later
 
     def take(self, database: str, number: int, page: bytes) -> None:
         look()
         pages = self.of(database)
-        if number > 1 and len(page) > pages.page_size:
+        if number > 1 and len(page) > pages.page_size:  # several consecutive pages have come as one
             pages.write_run(number, page)
         else:
             pages.write(number, page)
 
 
 def earlier_places(moment: Moment, database: str) -> dict[int, int]:
-    """For pages whose place in a tree is not known at this moment: the inner page above them.
+    """Find the parent page of those pages whose place in a tree is not known at this moment.
 
     Before the oldest snapshot, a page is unknown until an entry writes it, and so are the pages below it. But no page
     moves to another table without being written. So the first known version of an inner page tells whose pages were
@@ -236,17 +255,17 @@ def earlier_places(moment: Moment, database: str) -> dict[int, int]:
     Also adds the first page to the moment, if no later transaction has changed the schema on it.
     """
     pages = moment.of(database)
-    found: dict[int, int] = {}
+    parents: dict[int, int] = {}
     placed: set[int] = set()  # pages that an entry has placed below an inner page
-    latest: dict[int, tuple[LogEvent, int]] = {}
+    latest: dict[int, tuple[LogEvent, int]] = {}  # where the log has the newest version of each page
     for event in moment.log.events:
         if event.frames is None or event.frames.database != database or event.index <= moment.index:
             continue
         if event.index > moment.known_from:
             break
-        written = {number: at for at, number in enumerate(event.frames.numbers)}
-        for number, at in written.items():
-            page = moment.new_page(event, at)
+        written = {number: position for position, number in enumerate(event.frames.numbers)}
+        for number, position in written.items():
+            page = moment.new_page(event, position)
             if not is_inner(page, number):
                 continue
             below = children(page, number)
@@ -254,20 +273,22 @@ def earlier_places(moment: Moment, database: str) -> dict[int, int]:
                 if number == ROOT and written.keys().isdisjoint(below):
                     pages.write(ROOT, page)  # a change of the schema writes a page below this one
                 for child in below:
+                    # A child that is written together with its parent may have come from another table.
                     stays = child not in written or (
                         child in latest
                         and _share_rows(moment.new_page(*latest[child]), moment.new_page(event, written[child]), child)
                     )
                     if stays and child not in placed:
-                        found.setdefault(child, number)
+                        parents.setdefault(child, number)
             placed.update(below)
-        latest.update({number: (event, at) for number, at in written.items()})
-    return found
+        latest.update({number: (event, position) for number, position in written.items()})
+    return parents
 
 
-def _share_rows(one: bytes, other: bytes, number: int) -> bool:
+def _share_rows(earlier: bytes, later: bytes, number: int) -> bool:
     """Whether two versions of a page have a row in common, so that it belonged to the same table all the time."""
     try:
-        return not {cell.data for cell in cells(one, number)}.isdisjoint([cell.data for cell in cells(other, number)])
+        earlier_rows = {cell.data for cell in cells(earlier, number)}
+        return not earlier_rows.isdisjoint([cell.data for cell in cells(later, number)])
     except ValueError:
         return False

@@ -23,14 +23,16 @@ from ..wire.framing import HANDSHAKE, Frame, encode_frame
 from ..wire.rows import DONE, PART
 from ..wire.values import BLOB, FLOAT, INTEGER, NULL, TEXT, encode_blob, encode_text
 from .log import Log
-from .moment import Moment
+from .moment import Moment, Pages
 from .schema import ROOT
 
-_HEADER = 8
+_FRAME_HEADER = 8  # bytes
+_DQLITE_PARSE = 1005  # the code with which a node answers a request that it does not know
+_SQLITE_ERROR, _SQLITE_CONSTRAINT = 1, 19
 _ROWS = 200  # in a response; the first has fewer, so that it arrives at once
 _FIRST_ROWS = 20
 _STEPS = 20_000  # of SQLite's machine between two looks for an interrupt
-_NOT_RUNNING = messages.Failure(1005, "this is a file, not a running node")
+_NOT_RUNNING = messages.Failure(_DQLITE_PARSE, "this is a file, not a running node")
 
 
 def is_sqlite_file(path: str) -> bool:
@@ -48,23 +50,27 @@ def write_moment(log: Log, database: str, index: int, file: BinaryIO) -> None:
     """Write a database as it was after an entry to a file that SQLite can open. Raises Error."""
     with closing(Moment(log, index, database, file)) as moment:
         if not moment.is_complete:
-            what = f"the state after entry {index} cannot be rebuilt"
-            log.check_snapshots(what)
+            context = f"the state after entry {index} cannot be rebuilt"
+            log.check_snapshots(context)
             if isinstance(log.files, PackedFolder):
                 log.files.check_base()
             advice = f"Entries from {moment.known_from} on can be opened."
-            raise InterfaceError(f"{what}: the node has removed what came before it", advice=advice)
+            raise InterfaceError(f"{context}: the node has removed what came before it", advice=advice)
         pages = moment.databases.get(database)
-        first = pages.read(ROOT) if pages else None
-        if pages is None or first is None or not database_size(first):
+        if pages is None or not _has_content(pages):
             known = ", ".join(log.databases()) or "none"
             raise ProgrammingError(f"there is no database {database!r} after entry {index}", advice=f"Known: {known}.")
         pages.finish()
 
 
+def _has_content(pages: Pages) -> bool:
+    first_page = pages.read(ROOT)
+    return first_page is not None and bool(database_size(first_page))
+
+
 @contextmanager
 def open_moment(log: Log, database: str, index: int, address: str) -> Iterator[FileNode]:
-    """A node that has the database as it was after an entry. Raises Error."""
+    """Yield a node that serves the database as it was after an entry. Raises Error."""
     file, connection = scratch_database("mode=rw")
     with file, closing(connection):
         try:
@@ -81,7 +87,7 @@ def open_moment(log: Log, database: str, index: int, address: str) -> Iterator[F
 
 @contextmanager
 def open_file(path: str, address: str) -> Iterator[FileNode]:
-    """A node that has an SQLite file as it is. Raises Error."""
+    """Yield a node that serves an SQLite file as it is. Raises Error."""
     with open(path, "rb", buffering=0) as file, closing(open_database(path)) as connection:
         try:
             connection.execute("SELECT 1 FROM sqlite_schema LIMIT 1")
@@ -91,7 +97,7 @@ def open_file(path: str, address: str) -> Iterator[FileNode]:
 
 
 def session_on(node: FileNode, database: str, listener: Listener, *, readonly: bool = True) -> Session:
-    """A session that uses this node."""
+    """Make a session of the driver that talks to this node."""
     return Session(
         [node.address],
         database,
@@ -108,7 +114,8 @@ class FileNode:
     """Answers the driver from an SQLite file, as a node would that leads a cluster of its own, but within this process.
 
     So a session, all commands and all formats work on a file as they do on a cluster. Requests and responses are those
-    of dqlite's protocol; no socket is involved. `address`: its name. All sessions share the `connection` to `file`.
+    of dqlite's protocol; no socket is involved, and `address` is only a name. All sessions share the `connection` to
+    `file`.
     """
 
     def __init__(self, connection: sqlite3.Connection, address: str, file: BinaryIO) -> None:
@@ -138,7 +145,7 @@ class FileNode:
     def answer(self, frame: Frame) -> Iterator[bytes]:
         """Yield the response to a request, in pieces."""
         if frame.schema > 1:
-            yield messages.encode(messages.Failure(1005, "unknown schema"))
+            yield messages.encode(messages.Failure(_DQLITE_PARSE, "unknown schema"))
             return
         try:
             request = messages.decode_request(frame)
@@ -152,89 +159,93 @@ class FileNode:
             else:
                 yield messages.encode(self._responses.get(type(request), _NOT_RUNNING))
         except RemoteProtocolError as error:
-            yield messages.encode(messages.Failure(1005, error.message))
+            yield messages.encode(messages.Failure(_DQLITE_PARSE, error.message))
         except sqlite3.Error as error:
             yield messages.encode(_failure(error))
 
     def _query(self, sql: str, params: Sequence[Value]) -> Iterator[bytes]:
         cursor = self.connection.execute(sql, params)
-        if cursor.description is None:
-            yield messages.encode(messages.Failure(1, "not an error"))
+        if cursor.description is None:  # libdqlite answers so if a statement without columns is sent as a query
+            yield messages.encode(messages.Failure(_SQLITE_ERROR, "not an error"))
             return
         names = [column[0] for column in cursor.description]
-        head = len(names).to_bytes(8, "little") + b"".join(map(_text, names))
+        head = len(names).to_bytes(8, "little") + b"".join(map(_encode_text, names))
         rows = cursor.fetchmany(_FIRST_ROWS)
         while True:
+            # Read ahead, because the end of each response says whether another one follows.
             more = cursor.fetchmany(_ROWS)
-            yield encode_frame(messages.Rows.type, 0, head + b"".join(map(_row, rows)) + (PART if more else DONE))
+            end_marker = PART if more else DONE
+            yield encode_frame(messages.Rows.type, 0, head + b"".join(map(_encode_row, rows)) + end_marker)
             if not more:
                 return
             rows = more
 
     def _dump(self, name: str) -> Iterator[bytes]:
-        """The whole file, and an empty WAL."""
+        """Yield the response to a request for a dump: the whole file, and an empty WAL."""
         [(size,)] = self.connection.execute("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
-        names = encode_text(name), encode_text(f"{name}-wal")
-        length = 8 + len(names[0]) + 8 + size + len(names[1]) + 8
+        main_name, wal_name = encode_text(name), encode_text(f"{name}-wal")
+        # The body has the number of files, and the name, size and content of each. A frame counts words of 8 bytes.
+        length = 8 + len(main_name) + 8 + size + len(wal_name) + 8
         yield pack("<IBBxx", length // 8, messages.Files.type, 0)
-        yield pack("<Q", 2) + names[0] + pack("<Q", size)
-        for at in range(0, size, PIECE):
+        yield pack("<Q", 2) + main_name + pack("<Q", size)
+        for offset in range(0, size, PIECE):
             look()
-            yield os.pread(self.file.fileno(), min(PIECE, size - at), at)
-        yield names[1] + bytes(8)
+            yield os.pread(self.file.fileno(), min(PIECE, size - offset), offset)
+        yield wal_name + bytes(8)
 
 
 class _FileStream(Stream):
-    """Passes requests to a FileNode when its answers are read."""
+    """The stand-in for a socket to a FileNode. It passes a request on only when the answer is read."""
 
     def __init__(self, node: FileNode) -> None:
         self.if_ended = self.if_silent = ""
         self._node = node
-        self._sent = b""
-        self._has_begun = self._has_opened = False
-        self._waiting: deque[Frame] = deque()
+        self._unparsed = b""
+        self._has_handshake = self._has_opened = False
+        self._waiting: deque[Frame] = deque()  # requests that have no answer yet
         self._answers: Iterator[bytes] = iter(())
-        self._rest = memoryview(b"")
+        self._unread = memoryview(b"")
 
     def send(self, data: memoryview, timeout: float) -> int:
-        self._sent += data
-        if not self._has_begun and len(self._sent) >= len(HANDSHAKE):
-            self._has_begun = True
-            self._sent = self._sent[len(HANDSHAKE) :]
-        while len(self._sent) >= _HEADER:
-            end = _HEADER + 8 * int.from_bytes(self._sent[:4], "little")
-            if len(self._sent) < end:
+        self._unparsed += data
+        if not self._has_handshake and len(self._unparsed) >= len(HANDSHAKE):
+            self._has_handshake = True
+            self._unparsed = self._unparsed[len(HANDSHAKE) :]
+        while len(self._unparsed) >= _FRAME_HEADER:
+            end = _FRAME_HEADER + 8 * int.from_bytes(self._unparsed[:4], "little")
+            if len(self._unparsed) < end:
                 break
-            self._waiting.append(Frame(self._sent[4], self._sent[5], self._sent[_HEADER:end]))
-            self._has_opened |= self._sent[4] == messages.Open.type
-            self._sent = self._sent[end:]
+            self._waiting.append(Frame(self._unparsed[4], self._unparsed[5], self._unparsed[_FRAME_HEADER:end]))
+            self._has_opened |= self._unparsed[4] == messages.Open.type
+            self._unparsed = self._unparsed[end:]
         return len(data)
 
     def receive_into(self, buffer: memoryview, timeout: float, moment: float = 0.0) -> int:
         look()
-        while not self._rest:
+        while not self._unread:
             piece = next(self._answers, None)
             if piece is not None:
-                self._rest = memoryview(piece)
+                self._unread = memoryview(piece)
             elif self._waiting:
                 self._answers = self._node.answer(self._waiting.popleft())
             else:
                 raise TimeoutError
-        count = min(len(buffer), len(self._rest))
-        buffer[:count] = self._rest[:count]
-        self._rest = self._rest[count:]
+        count = min(len(buffer), len(self._unread))
+        buffer[:count] = self._unread[:count]
+        self._unread = self._unread[count:]
         return count
 
     def has_news(self) -> bool:
-        return bool(self._rest or self._waiting)
+        return bool(self._unread or self._waiting)
 
     def close(self) -> None:
         self._answers = iter(())
+        # A node rolls back what a closed connection has left open. Ours is shared, and stays open.
         if self._has_opened and self._node.connection.in_transaction:
             self._node.connection.rollback()
 
 
-def _text(text: str) -> bytes:
+def _encode_text(text: str) -> bytes:
     """Encode a text up to its first NUL, because the protocol has no text with one."""
     return encode_text(text.partition("\0")[0])
 
@@ -243,21 +254,23 @@ _CODES = {int: INTEGER, float: FLOAT, str: TEXT, bytes: BLOB, type(None): NULL}
 _ENCODERS: dict[int, Callable[[Any], bytes]] = {
     INTEGER: Struct("<q").pack,
     FLOAT: Struct("<d").pack,
-    TEXT: _text,
+    TEXT: _encode_text,
     BLOB: encode_blob,
     NULL: lambda _: bytes(8),
 }
 
 
-def _row(row: Sequence[Value]) -> bytes:
-    """A row as in wire/rows.py."""
+def _encode_row(row: Sequence[Value]) -> bytes:
+    """Encode a row as wire/rows.py reads it."""
     types = [_CODES[type(value)] for value in row]
     values = [_ENCODERS[code](value) for code, value in zip(types, row, strict=True)]
+    # Each type takes half a byte, and together they fill whole words of 8 bytes.
     types += [0] * (-len(types) % 16)
     return bytes([low | high << 4 for low, high in zip(types[::2], types[1::2], strict=True)]) + b"".join(values)
 
 
 def _is_interrupted() -> bool:
+    """Tell SQLite whether to abort its statement. The interrupt stays noted, so that `_failure` raises it."""
     if forget():
         note()
         return True
@@ -265,9 +278,9 @@ def _is_interrupted() -> bool:
 
 
 def _failure(error: sqlite3.Error) -> messages.Failure:
-    """The failure that a node would answer."""
+    """Return the failure with which a node would answer this error."""
     look()  # if it was an interrupt
     code = getattr(error, "sqlite_errorcode", 0)  # since Python 3.11
     if not code:
-        code = 19 if isinstance(error, sqlite3.IntegrityError) else 1
+        code = _SQLITE_CONSTRAINT if isinstance(error, sqlite3.IntegrityError) else _SQLITE_ERROR
     return messages.Failure(code, str(error))

@@ -11,22 +11,19 @@ from ..storage.files import Folder
 from ..storage.names import complete_snapshots, open_segments
 from ..wording import plural
 
-_OPEN = 3  # open segments, of which some are only allocated
+_OPEN_SEGMENTS = 3  # of a node; some are only allocated, so the last entry need not be in the last file
 _UNITS = (86400, "day"), (3600, "hour"), (60, "minute"), (1, "second")
 
 
 @dataclass(frozen=True)
 class Reach:
-    """The log begins with the entry `first`. All old values are known from the entry `certain` on.
+    """How far back the log of a directory goes. Times are in seconds since 1970."""
 
-    `begun`, `since`, `until`: about when these two and the last entry were written.
-    """
-
-    first: int
-    certain: int
-    begun: float
-    since: float
-    until: float
+    first: int  # the entry with which the log begins
+    certain: int  # the entry from which on all old values are known
+    begun: float  # about when `first` was written
+    since: float  # about when `certain` was written
+    until: float  # about when the last entry was written
 
     def __str__(self) -> str:
         span = f"~{shown_time(self.since)}, {duration(self.until - self.since)} before the last entry"
@@ -34,28 +31,32 @@ class Reach:
 
 
 def reach_of(files: Folder) -> Reach | None:
-    """None if no moment can be rebuilt, or the files cannot be read. Of an archive, the part after its last gap."""
+    """Return how far back these files go; for an archive, the part after its last gap.
+
+    Returns None if no moment can be rebuilt, or the files cannot be read.
+    """
     try:
         if isinstance(files, PackedFolder):
             files = files.during(0, LAST)
         names = files.names()
         snapshots = complete_snapshots(names)
-        log = chain(files, snapshots[-1].index if snapshots else 0)
+        covered = snapshots[-1].index if snapshots else 0
+        log = chain(files, covered)
         bases = []  # the snapshots that the log continues; a log that has entry 1 needs none
         if log.first > 1:
-            bases = [one for one in snapshots if one.index >= log.first - 1]
+            bases = [snapshot for snapshot in snapshots if snapshot.index >= log.first - 1]
             if not bases:
                 return None
-        written = [one.file for one in log.used] + open_segments(names)
+        written = [segment.file for segment in log.used] + open_segments(names)
         if not written:
-            written = [one.file for one in bases]
+            written = [snapshot.file for snapshot in bases]
         if not written or log.cut_off:
             return None
         begun = _first_time(files, written[0])
         certain, since = 1, begun
         if bases:
             certain, since = bases[0].index + 1, files.modified(bases[0].file)
-        newest = [*written[-_OPEN - 1 :], *(one.file for one in bases[-1:])]
+        newest = [*written[-_OPEN_SEGMENTS - 1 :], *(snapshot.file for snapshot in bases[-1:])]
         until = min(max(map(files.modified, newest)), time())
     except OSError:
         return None
@@ -75,7 +76,7 @@ def shown_time(when: float) -> str:
 
 
 def duration(seconds: float) -> str:
-    """A duration in words, rounded down."""
-    size, unit = next((one for one in _UNITS if seconds >= 2 * one[0]), _UNITS[-1])
+    """Put a duration into words, rounded down, in the largest unit of which it has at least two."""
+    size, unit = next(((size, unit) for size, unit in _UNITS if seconds >= 2 * size), _UNITS[-1])
     count = int(max(seconds, 0) // size)
     return f"{count} {plural(count, unit)}"

@@ -11,14 +11,13 @@ from __future__ import annotations
 import os
 import re
 import sqlite3
-from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Container, Iterable, Iterator, Sequence
 
 from ..datadir.page_file import scratch_database
 from ..driver import Value
 from ..errors import Error
 from ..sqltext.quoting import quoted
-from ..sqltext.schema import SchemaReader
+from ..sqltext.schema import SchemaObject, SchemaReader
 from ..sqltext.target import target_of
 from ..storage.header import COUNTER, SCHEMA_VERSION, page_count
 from ..system.interrupts import look
@@ -31,7 +30,8 @@ ROOT = 1
 """The root page of the schema's own tree."""
 
 OBJECTS = "CREATE TABLE objects(type TEXT, name TEXT, tbl_name TEXT, rootpage INTEGER, sql TEXT)"
-_TOGETHER = 64  # cells that are tried on one page
+_CELLS_AT_ONCE = 64  # that are tried on one page
+_ENCODINGS = "UTF-8", "UTF-16le", "UTF-16be"  # the header of a database numbers them from 1
 
 
 class Unreadable(Error):
@@ -39,14 +39,7 @@ class Unreadable(Error):
 
 
 class TableDecoder:
-    """A table of a database, as its CREATE statement `sql` describes it.
-
-        columns  the names of all columns
-        keys     the positions of the columns of the primary key, if it has one
-        is_rowid whether the only column of the key represents the rowid
-
-    Raises Unreadable.
-    """
+    """Decodes the rows of one table, which the CREATE statement `sql` describes. Raises Unreadable."""
 
     def __init__(self, name: str, sql: str, page_size: int, encoding: int = 1) -> None:
         self.name = name
@@ -54,11 +47,11 @@ class TableDecoder:
         self.page_size = page_size
         self._file, self._connection = scratch_database("mode=rw")
         self._counter = 1 << 31
-        self._end = 0  # the last page with overflow
-        self._lacks: list[str] = []  # functions
+        self._last_page = 0  # of the file, with the overflow pages of the present cells
+        self._missing_functions: list[str] = []
         try:
             self._run(f"PRAGMA page_size={page_size}")
-            self._run(f"PRAGMA encoding='{('UTF-8', 'UTF-16le', 'UTF-16be')[encoding - 1]}'")
+            self._run(f"PRAGMA encoding='{_ENCODINGS[encoding - 1]}'")
             self._run("PRAGMA synchronous=OFF")
             self._run("PRAGMA journal_mode=MEMORY")
             self._create(sql)
@@ -66,26 +59,30 @@ class TableDecoder:
             table = schema.table(name)
             if table is None:
                 raise Unreadable(f"{name}: its definition is that of another table")
-            self._root = min(one.root for one in schema.objects() if one.root)
-            self._pages = int(self._run("PRAGMA page_count")[0][0])  # type: ignore[arg-type]
+            self._root = min(entry.root for entry in schema.objects() if entry.root)
+            self._own_pages = int(self._run("PRAGMA page_count")[0][0])  # type: ignore[arg-type]
         except BaseException:
             self.close()
             raise
-        self.columns = [column.name for column in table.columns]
-        self.keys = [self.columns.index(column) for column in table.primary_key]
-        self.is_rowid = table.is_keyed_by_rowid
+        self.columns = [column.name for column in table.columns]  # the names of all columns
+        self.keys = [self.columns.index(column) for column in table.primary_key]  # positions of the primary key
+        self.is_rowid = table.is_keyed_by_rowid  # whether the only column of the key represents the rowid
+        # Only the table's page is filled, so SQLite must not answer from one of its indexes, which are empty.
         self._select = f"SELECT * FROM {quoted(name)} NOT INDEXED"
 
     def _create(self, sql: str) -> None:
-        """The node's SQLite may have more functions. Those in checks and stored columns only need to exist."""
+        """Create the table, with a stand-in for each function that this SQLite lacks.
+
+        The node's SQLite may have more functions. Those in checks and stored columns only need to exist.
+        """
         try:
             self._connection.execute(sql)
         except sqlite3.Error as error:
-            found = re.match(r"(?:no such function:|wrong number of arguments to function) (\w+)", str(error))
-            if not found or found[1] in self._lacks:
+            missing = re.match(r"(?:no such function:|wrong number of arguments to function) (\w+)", str(error))
+            if not missing or missing[1] in self._missing_functions:
                 raise self._unreadable(error) from None
-            self._lacks.append(found[1])
-            self._connection.create_function(found[1], -1, _missing_function, deterministic=True)
+            self._missing_functions.append(missing[1])
+            self._connection.create_function(missing[1], -1, _missing_function, deterministic=True)
             self._create(sql)
 
     def close(self) -> None:
@@ -99,17 +96,19 @@ class TableDecoder:
             raise self._unreadable(error) from None
 
     def _unreadable(self, error: sqlite3.Error) -> Unreadable:
-        why = str(error).replace("user-defined function raised exception", f"it needs {', '.join(self._lacks)}")
+        needed = ", ".join(self._missing_functions)
+        why = str(error).replace("user-defined function raised exception", f"it needs {needed}")
         advice = f"The node's SQLite may be newer than that of this Python, {sqlite3.sqlite_version}."
         return Unreadable(f"{self.name}: {why}", advice=advice)
 
     def decode(self, cells: Sequence[Cell], read: Read) -> Iterator[Row]:
         """Yield the row in each cell. `read` returns the overflow pages. Raises Unreadable."""
-        at = 0
-        while at < len(cells):
+        done = 0
+        while done < len(cells):
             look()
-            self._end = self._pages
-            page, count = leaf([self._complete(cell, read) for cell in cells[at : at + _TOGETHER]], self.page_size)
+            self._last_page = self._own_pages
+            batch = [self._copy_overflow(cell, read) for cell in cells[done : done + _CELLS_AT_ONCE]]
+            page, count = leaf(batch, self.page_size)
             self._write(self._root, page)
             # SQLite drops its cache of pages only if the file's change counter is new.
             self._counter = (self._counter + 1) % (1 << 32)
@@ -118,27 +117,30 @@ class TableDecoder:
             if len(rows) != count:
                 raise Unreadable(f"{self.name}: {len(rows)} rows instead of {count}")
             yield from rows
-            at += count
+            done += count
 
     def key(self, cell: Cell, row: Row) -> Value | Row:
         """The primary key of a row, or else its rowid."""
         if self.is_rowid or not self.keys:
             return cell.rowid
-        return row[self.keys[0]] if len(self.keys) == 1 else tuple([row[at] for at in self.keys])
+        if len(self.keys) == 1:
+            return row[self.keys[0]]
+        return tuple([row[position] for position in self.keys])
 
-    def _complete(self, cell: Cell, read: Read) -> Cell:
+    def _copy_overflow(self, cell: Cell, read: Read) -> Cell:
         """Copy the overflow pages of a cell into the file. Returns the cell with the new number of the first one."""
         number = cell.overflow
         if not number:
             return cell
-        first = self._end + 1
+        first = self._last_page + 1
         while number:
             page = read(number)
             if page is None:
                 raise Unreadable(f"{self.name}: a part of a long value is unknown")
-            self._end += 1
+            self._last_page += 1
             number = next_page(page)
-            self._write(self._end, (self._end + 1 if number else 0).to_bytes(4, "big") + page[4:])
+            link = self._last_page + 1 if number else 0  # in our file, the pages of a chain are consecutive
+            self._write(self._last_page, link.to_bytes(4, "big") + page[4:])
         return Cell(cell.rowid, cell.data[:-4] + first.to_bytes(4, "big"), first)
 
     def _write(self, number: int, page: bytes) -> None:
@@ -150,44 +152,24 @@ def _missing_function(*_: object) -> None:
     raise NotImplementedError
 
 
-@dataclass(frozen=True)
-class Definition:
-    """A table, index, view or trigger. `root` is its first page, or 0."""
-
-    kind: str
-    name: str
-    table: str
-    root: int
-    sql: str
-
-    @property
-    def has_rows(self) -> bool:
-        """Whether it is a table with its own rows, and not one of SQLite's."""
-        return self.kind == "table" and self.root > 0 and not self.is_internal
-
-    @property
-    def is_internal(self) -> bool:
-        """Whether SQLite has made it by itself, such as the index of a primary key."""
-        return self.name.startswith("sqlite_")
-
-    def fields(self) -> Mapping[str, Value]:
-        """The row of the table sqlite_schema."""
-        return {"type": self.kind, "name": self.name, "tbl_name": self.table, "rootpage": self.root, "sql": self.sql}
+def has_rows(definition: SchemaObject) -> bool:
+    """Whether this is a table with its own rows, and not one of SQLite's."""
+    return definition.is_stored_table and not definition.is_internal
 
 
 class Schema:
-    """The definitions in `rows` of sqlite_schema, by kind and name, and by root. `is_whole`: none is unknown."""
+    """The tables, indexes, views and triggers of a database, from the `rows` of its sqlite_schema."""
 
     def __init__(self, rows: Iterable[Row] = (), is_whole: bool = True) -> None:
         definitions = [
-            Definition(str(kind), str(name), str(table), int(root or 0), str(sql or ""))
+            SchemaObject(str(kind), str(name), str(table), int(root or 0), str(sql or ""))
             for kind, name, table, root, sql in rows
         ]
-        self.is_whole = is_whole
-        self.all = {(one.kind, one.name): one for one in definitions}
-        self.by_root = {one.root: one for one in self.all.values() if one.root}
+        self.is_whole = is_whole  # false if some definitions are on unknown pages
+        self.all = {(entry.kind, entry.name): entry for entry in definitions}  # by kind and name
+        self.by_root = {entry.root: entry for entry in self.all.values() if entry.root}
         self.roots = {ROOT, *self.by_root}
-        self.tables = frozenset(one.name for one in self.all.values() if one.kind == "table")
+        self.tables = frozenset(entry.name for entry in self.all.values() if entry.kind == "table")
 
     def renamed(self, new: Schema, written: Container[int]) -> dict[str, str]:
         """The new names of renamed tables. They keep their root.
@@ -215,17 +197,17 @@ def _renamed_sql(sql: str, name: str) -> str:
 
 
 def version(first_page: bytes | None) -> bytes | None:
-    """Changes with each change of the schema."""
+    """Return the bytes that change with each change of the schema; None if the database is empty or unknown."""
     if first_page and page_count(first_page):
         return first_page[SCHEMA_VERSION : SCHEMA_VERSION + 4]
     return None
 
 
 def read_table(read: Read, root: int, table: TableDecoder) -> tuple[list[Row], bool]:
-    """The known rows of a small table, and whether these are all."""
+    """Return the known rows of a small table, and whether these are all of its rows."""
     tree = Trees()
     tree.add([root], read)
     pages = {number: read(number) for number in tree.pages()}
-    found = [cell for number, page in pages.items() if page for cell in cells(page, number)]
-    known = [cell for cell in found if None not in map(read, chain(cell, read))]
-    return list(table.decode(known, read)), all(pages.values()) and len(known) == len(found)
+    all_cells = [cell for number, page in pages.items() if page for cell in cells(page, number)]
+    known = [cell for cell in all_cells if None not in map(read, chain(cell, read))]
+    return list(table.decode(known, read)), all(pages.values()) and len(known) == len(all_cells)

@@ -1,4 +1,8 @@
-"""Choose which entries and which changes to show."""
+"""Choose which entries and which changes to show.
+
+Users name entries by their index or by a time. Only the ends of segments have known times, so a time first selects
+whole segments, and then the estimates of clock.py select among their entries.
+"""
 
 from __future__ import annotations
 
@@ -25,8 +29,8 @@ from .log import Log, open_newest
 from .moment import Moment
 from .times import SECONDS, read_time
 
-_PART = re.compile(rf"(\s*{CLOSED_STRING}\s*|[^,]*),")  # of a key
-_MORE = 8  # how much further back to look if too few transactions were found
+_KEY_PART = re.compile(rf"(\s*{CLOSED_STRING}\s*|[^,]*),")  # a quoted text may contain commas
+_WIDENING = 8  # how many times further back to look if too few transactions were found
 
 ESTIMATE = "that entry is an estimate: `dqshell history` shows what came before and after it"
 """The notice for an entry that `entry_of` has chosen for a time."""
@@ -34,49 +38,33 @@ ESTIMATE = "that entry is an estimate: `dqshell history` shows what came before 
 
 @dataclass
 class HiddenEntries:
-    """The entries that a list does not show, although they may matter.
+    """The entries that a list does not show, although they may matter. The user is told about them."""
 
-    noise     have changes that only say that a member of the `product` is alive
-    unknown   may have changed what was asked for, but the log does not tell
-    near      have an estimated time outside the span, but may have been written within it
-
-    `has_table`: the table that was asked for was seen.
-    """
-
-    noise: list[int] = field(default_factory=list)
-    unknown: list[int] = field(default_factory=list)
-    near: list[int] = field(default_factory=list)
-    product: str = ""
-    has_table: bool = False
+    noise: list[int] = field(default_factory=list)  # have heartbeats, which only say that a member is alive
+    unknown: list[int] = field(default_factory=list)  # may have changed what was asked for, but the log does not tell
+    near: list[int] = field(default_factory=list)  # are outside the span, but only by an estimated time
+    product: str = ""  # the title of the product whose heartbeats these are
+    has_table: bool = False  # whether the table that was asked for was seen
 
     def forget_before(self, first: int) -> None:
         for entries in self.noise, self.unknown, self.near:
-            entries[:] = [one for one in entries if one >= first]
+            entries[:] = [index for index in entries if index >= first]
 
 
 @dataclass(frozen=True)
 class Selection:
-    """What to show.
-
-    key           the text of a key
-    since, until  entries or times
-    last          so many transactions
-    grep          a text in the key or in a value, in any letter case
-    kinds         the kinds of changes; all if there are none
-    without       tables to leave out
-    hides_noise   leave out the heartbeats of a product
-    """
+    """The entries and changes that a user has asked for. An option that is not set selects everything."""
 
     database: str | None = None
     table: str | None = None
-    key: str | None = None
-    since: str | None = None
-    until: str | None = None
-    last: int | None = None
-    grep: str | None = None
-    kinds: Sequence[str] = ()
-    without: Sequence[str] = ()
-    hides_noise: bool = False
+    key: str | None = None  # as the user has typed it
+    since: str | None = None  # an entry or a time
+    until: str | None = None  # an entry or a time
+    last: int | None = None  # only so many transactions
+    grep: str | None = None  # a text in the key or in a value, in any letter case
+    kinds: Sequence[str] = ()  # the kinds of changes; all if there are none
+    without: Sequence[str] = ()  # tables to leave out
+    hides_noise: bool = False  # whether to leave out the heartbeats of a product
 
     @contextmanager
     def open(self, places: Sequence[DataPlace]) -> Iterator[tuple[Log, Iterator[HistoryEntry], HiddenEntries]]:
@@ -88,33 +76,36 @@ class Selection:
         count = self.last if self.since is None else None
         while True:
             with open_newest(during(places, self.since, self.until, count), is_lazy=True) as log:
-                found = self._steps(log) if log.last >= log.first else (iter(()), HiddenEntries())
-                if found is not None:
-                    yield log, *found
+                selected = self._steps(log)
+                if selected is not None:
+                    yield log, *selected
                     return
+            # The part of the archive that was read has too few matching transactions.
             assert count
-            count *= _MORE
+            count *= _WIDENING
 
-    def reaches_back(self, log: Log, found: int) -> bool:
-        """Whether entries before the log's first one may belong to it. `found`: the transactions that do."""
-        if log.first == 1 or (self.last is not None and found >= self.last):
+    def reaches_back(self, log: Log, transactions: int) -> bool:
+        """Whether entries before the log's first one may be selected, too, given that so many `transactions` were."""
+        if log.first == 1 or (self.last is not None and transactions >= self.last):
             return False
         if self.since is None or self.since.isdecimal():
             return int(self.since or 0) < log.first
-        return not log.ends or _read(self.since, now())[0] <= log.times[log.segment_of(log.first)]
+        return not log.ends or _read_time(self.since, now())[0] <= log.times[log.segment_of(log.first)]
 
     def _steps(self, log: Log) -> tuple[Iterator[HistoryEntry], HiddenEntries] | None:
-        """The selected changes; None if an archive has earlier entries that may be among them."""
+        """Return the selected changes, or None if an archive has earlier entries that may be among them."""
+        if log.last < log.first:
+            return iter(()), HiddenEntries()
         first, last = self._first_entry(log), self._last_entry(log)
-        left_out = HiddenEntries()
+        hidden = HiddenEntries()
         if self.last is None:
-            return self._between(log, first, last, left_out), left_out
+            return self._steps_between(log, first, last, hidden), hidden
         return self._last_steps(log, first, last, self.last)
 
     def _last_steps(
         self, log: Log, first: int, last: int, wanted: int
     ) -> tuple[Iterator[HistoryEntry], HiddenEntries] | None:
-        """The same for the last `wanted` transactions that have something to show.
+        """Do what `_steps` does, for the last `wanted` transactions that have something to show.
 
         Entries can only be read forwards. So we begin `wanted` transactions before the end, and if the filters leave
         too few of these, again much earlier.
@@ -131,22 +122,24 @@ class Selection:
         count = wanted
         while True:
             begin = transactions[-count] if count < len(transactions) else first
-            left_out = HiddenEntries()
-            steps = self._between(log, begin, last, left_out)
+            hidden = HiddenEntries()
+            steps = self._steps_between(log, begin, last, hidden)
             if shows_all and count == wanted:
                 # Then the output can begin at once, unless the first step shows that heartbeats will be left out.
                 begun = list(islice(steps, 1))
                 steps = chain(begun, steps)
-                may_hide = self.hides_noise and any(product_of(one.tables) for one in begun)
-                if not left_out.noise and not may_hide:
-                    return steps, left_out
-            found = deque(steps, wanted)
-            if len(found) == wanted:
-                left_out.forget_before(found[0].event.index)
-                return iter(found), left_out
+                may_hide = self.hides_noise and any(product_of(step.tables) for step in begun)
+                if not hidden.noise and not may_hide:
+                    return steps, hidden
+            newest = deque(steps, wanted)
+            if len(newest) == wanted:
+                hidden.forget_before(newest[0].event.index)
+                return iter(newest), hidden
             if begin == first:
-                return None if goes_back else (iter(found), left_out)
-            count *= _MORE
+                if goes_back:
+                    return None
+                return iter(newest), hidden
+            count *= _WIDENING
 
     def _transactions(self, log: Log, first: int, last: int) -> list[int]:
         """The entries in this range that write to the selected database."""
@@ -159,7 +152,8 @@ class Selection:
     @property
     def _takes_all(self) -> bool:
         """Whether each transaction in the range is shown, unless it is noise."""
-        return not (self.table is not None or self._seeks_rows or self.without or self._span() != (-inf, inf))
+        has_filter = self.table is not None or self._seeks_rows or self.without
+        return not has_filter and self._span() == (-inf, inf)
 
     @property
     def _seeks_rows(self) -> bool:
@@ -169,59 +163,67 @@ class Selection:
         """The times between which to show entries."""
         begin, end = -inf, inf
         if self.since is not None and not self.since.isdecimal():
-            begin = _read(self.since, now())[0]
-        if self.until is not None and not self.until.isdecimal() and not _is_now(self.until):
-            end = _end(self.since, self.until)
+            begin = _read_time(self.since, now())[0]
+        if self.until is not None and not (self.until.isdecimal() or _is_now(self.until)):
+            end = _end_of_span(self.since, self.until)
         return begin, end
 
-    def _between(self, log: Log, first: int, last: int, left_out: HiddenEntries) -> Iterator[HistoryEntry]:
+    def _steps_between(self, log: Log, first: int, last: int, hidden: HiddenEntries) -> Iterator[HistoryEntry]:
+        """Yield the selected steps from `first` to `last`, and note in `hidden` what is left out."""
         begin, end = self._span()
         for step in history(log, first, last, self.database, self.table, self.key):
             # Only an exact time proves that all later entries, or all earlier ones, are outside the span.
             if step.is_exact and step.time > end:
                 break
             if step.is_exact and step.time < begin:
-                left_out.near.clear()
+                hidden.near.clear()
                 continue
             is_inside = begin <= step.time <= end
-            changes = self._filtered(step, left_out if is_inside else HiddenEntries())
-            if changes and (is_inside or any(one.change == UNREADABLE for one in changes)):
-                yield step if changes is step.changes else replace(step, changes=changes)
-            elif changes:
-                left_out.near.append(step.event.index)
+            # What the filters remove from a step outside the span is not worth a notice.
+            notes = hidden if is_inside else HiddenEntries()
+            changes = self._apply_filters(step, notes)
+            if not changes:
+                continue
+            if not is_inside and all(change.change != UNREADABLE for change in changes):
+                hidden.near.append(step.event.index)
+            elif changes is step.changes:
+                yield step
+            else:
+                yield replace(step, changes=changes)
 
-    def _filtered(self, step: HistoryEntry, left_out: HiddenEntries) -> Sequence[Change]:
+    def _apply_filters(self, step: HistoryEntry, hidden: HiddenEntries) -> Sequence[Change]:
+        """Return the changes of a step that are selected, and note in `hidden` what is left out."""
         changes, index = step.changes, step.event.index
-        left_out.has_table |= any(one.table for one in changes)
+        hidden.has_table |= any(change.table for change in changes)
         if self.without:
-            changes = [one for one in changes if fold(one.table) not in map(fold, self.without)]
+            changes = [change for change in changes if fold(change.table) not in map(fold, self.without)]
         if self._seeks_rows or self.table is not None:
-            changes = self._sought(changes, index, left_out)
+            changes = self._search(changes, index, hidden)
         if self.hides_noise and (product := product_of(step.tables)):
-            shown = [one for one in changes if not _is_noise(product, one)]
+            shown = [change for change in changes if not _is_noise(product, change)]
             if len(shown) < len(changes):
-                left_out.noise.append(index)
-                left_out.product = product.title
+                hidden.noise.append(index)
+                hidden.product = product.title
             return shown
         return changes
 
-    def _sought(self, changes: Sequence[Change], index: int, left_out: HiddenEntries) -> list[Change]:
-        """The changes of an entry that match the search. Notes the entry if rows that the log lacks may match."""
-        vague = [one for one in changes if one.change == UNKNOWN and one.key is None]
+    def _search(self, changes: Sequence[Change], index: int, hidden: HiddenEntries) -> list[Change]:
+        """Return the changes that match the search. Notes their entry if rows that the log lacks may match."""
+        vague = [change for change in changes if change.change == UNKNOWN and change.key is None]
         if not self._seeks_rows:  # for a whole table, "rows may have been deleted" is a result
-            vague = [one for one in vague if not one.table]
-        found = [one for one in changes if one not in vague and self._is_sought(one)]
-        has_the_row = self.key is not None and bool(found)
+            vague = [change for change in vague if not change.table]
+        matching = [change for change in changes if change not in vague and self._is_sought(change)]
+        has_the_row = self.key is not None and bool(matching)
         if vague and not has_the_row:
-            left_out.unknown.append(index)
-        return found
+            hidden.unknown.append(index)
+        return matching
 
     def _is_sought(self, change: Change) -> bool:
         if change.change == UNREADABLE:
             return True
         if self.kinds and change.change not in self.kinds:
             return False
-        if self.key is not None and (change.key is None or not _is_typed(change.key, self.key)):
+        if self.key is not None and (change.key is None or not _means_key(change.key, self.key)):
             return False
         return self.grep is None or _contains(change, self.grep.casefold())
 
@@ -235,9 +237,9 @@ class Selection:
                 first = max(first, log.first)
             return log.check(first)
         # Only the last entry of a segment has a known time. So take all of the first segment that ends late enough.
-        begin = _read(self.since, now())[0]
-        end = next((end for end, at in zip(log.ends, log.times, strict=True) if at >= begin), log.last + 1)
-        return max([log.first, *(one + 1 for one in log.ends if one < end)])
+        begin = _read_time(self.since, now())[0]
+        end = next((end for end, time in zip(log.ends, log.times, strict=True) if time >= begin), log.last + 1)
+        return max([log.first, *(index + 1 for index in log.ends if index < end)])
 
     def _last_entry(self, log: Log) -> int:
         if self.until is None or _is_now(self.until):
@@ -245,7 +247,7 @@ class Selection:
         if self.until.isdecimal():
             return log.check(int(self.until))
         # Likewise, take all of the last segment that may have begun early enough.
-        end = _end(self.since, self.until)
+        end = _end_of_span(self.since, self.until)
         return max([index for index in log.ends if (log.bounds(index)[0] or 0.0) <= end], default=log.first - 1)
 
 
@@ -261,18 +263,18 @@ def product_of(tables: frozenset[str]) -> products.Product | None:
 
 def tables_at_end(log: Log, database: str | None) -> list[frozenset[str]]:
     """The names of the tables in one database or in each, after the last entry, as far as they can be read."""
-    found = []
+    tables = []
     with suppress(Error, IndexError, ValueError), closing(Moment(log, log.last, database)) as moment:
         for pages in moment.databases.values():
             with closing(RowChanges(pages)) as rows:
-                found.append(rows.schema.tables)
-    return found
+                tables.append(rows.schema.tables)
+    return tables
 
 
 def is_noise(step: HistoryEntry) -> bool:
     """Whether a transaction only says that a member of a product is alive."""
     product = product_of(step.tables)
-    return product is not None and bool(step.changes) and all(_is_noise(product, one) for one in step.changes)
+    return product is not None and bool(step.changes) and all(_is_noise(product, change) for change in step.changes)
 
 
 def _is_noise(product: products.Product, change: Change) -> bool:
@@ -287,25 +289,30 @@ def _is_noise(product: products.Product, change: Change) -> bool:
 def _contains(change: Change, text: str) -> bool:
     """Whether the key or a value contains this text, which is in lower case."""
     values: Iterable[object] = [change.key, *(change.before or {}).values(), *(change.after or {}).values()]
-    return any(
-        text in (one.decode("utf-8", "replace") if isinstance(one, bytes) else str(one)).casefold()
-        for one in values
-        if one is not None and not isinstance(one, tuple)
-    )
+    for value in values:
+        if value is None or isinstance(value, tuple):  # the parts of a composite key are among the columns, too
+            continue
+        if isinstance(value, bytes):
+            value = value.decode("utf-8", "replace")
+        if text in str(value).casefold():
+            return True
+    return False
 
 
 def during(
     places: Sequence[DataPlace], since: str | None, until: str | None, count: int | None = None
 ) -> list[DataPlace]:
-    """The same places. Archives among them have all that is needed to know these entries or times, or the last `count`
-    entries."""
-    found = []
+    """Return these places, with each archive narrowed to what is needed to know a span of entries or times.
+
+    With `count`, the span is that of the last so many entries.
+    """
+    narrowed = []
     for place in places:
         if isinstance(place.files, PackedFolder):
             first, last = _archived_range(place.files, since, until, count)
             place = DataPlace(place.path, place.shown, place.files.during(first, last))
-        found.append(place)
-    return found
+        narrowed.append(place)
+    return narrowed
 
 
 def _archived_range(archive: PackedFolder, since: str | None, until: str | None, count: int | None) -> tuple[int, int]:
@@ -317,14 +324,14 @@ def _archived_range(archive: PackedFolder, since: str | None, until: str | None,
     elif since.isdecimal():
         first = int(since) - 1
     else:
-        first = archive.entry_before(_read(since, now())[0])
+        first = archive.entry_before(_read_time(since, now())[0])
 
     if until is None or _is_now(until):
         last = LAST
     elif until.isdecimal():
         last = int(until)
     else:
-        last = archive.entry_after(_end(since, until))
+        last = archive.entry_after(_end_of_span(since, until))
 
     if count is not None:
         newest = archive.runs()[-1][-1].last
@@ -333,19 +340,21 @@ def _archived_range(archive: PackedFolder, since: str | None, until: str | None,
 
 
 def entry_of(log: Log, text: str) -> int:
-    """The entry that was the last one at this moment: its index, or a time as people type it. Raises InterfaceError."""
+    """Return the entry that a text means: an index, or the last entry at a time. Raises InterfaceError."""
     if text.isdecimal():
         return log.check(int(text))
-    time = inf if _is_now(text) else _read(text, now())[0]
+    time = inf if _is_now(text) else _read_time(text, now())[0]
     # The files tell which segments had ended by then. In the next one, the estimates for its entries decide.
-    known = [end for end, at in zip(log.ends, log.times, strict=True) if at <= time]
-    found = max(known, default=log.first - 1)
-    steps = history(log, found + 1, min([end for end in log.ends if end > found], default=log.last))
-    found = max([step.event.index for step in steps if step.time <= time], default=found)
-    may_be_lost = log.loss and all(event.index <= found for event in log.events)
-    if found < log.first or may_be_lost:
+    known = [end for end, written in zip(log.ends, log.times, strict=True) if written <= time]
+    index = max(known, default=log.first - 1)
+    segment_end = min([end for end in log.ends if end > index], default=log.last)
+    steps = history(log, index + 1, segment_end)
+    index = max([step.event.index for step in steps if step.time <= time], default=index)
+    # If this is the last readable event, the entry for that time may be among the damaged ones after it.
+    may_be_lost = log.loss and all(event.index <= index for event in log.events)
+    if index < log.first or may_be_lost:
         raise InterfaceError(f"the log has nothing from {text}", advice=f"It has the entries {log.extent()}.")
-    return found
+    return index
 
 
 def _is_now(text: str) -> bool:
@@ -353,31 +362,31 @@ def _is_now(text: str) -> bool:
     return text.strip().lower() == "now"
 
 
-def _read(text: str, now: float) -> tuple[float, float]:
+def _read_time(text: str, now: float) -> tuple[float, float]:
     try:
         return read_time(text, now)
     except (ValueError, OverflowError) as error:
         raise InterfaceError(str(error)) from None
 
 
-def _end(since: str | None, until: str) -> float:
-    """The end of a span. From 02:10 to 02:20 is today, even if it is only 02:15."""
-    end = _read(until, now())[1]
+def _end_of_span(since: str | None, until: str) -> float:
+    """Return the time that `until` means. From 02:10 to 02:20 is today, even if it is only 02:15."""
+    end = _read_time(until, now())[1]
     if since is None or since.isdecimal():
         return end
-    begin = _read(since, now())[0]
+    begin = _read_time(since, now())[0]
     if end < begin and ":" in until:  # a time of day that is still to come was read as yesterday's
-        return _read(until, begin + SECONDS["d"])[1]
+        return _read_time(until, begin + SECONDS["d"])[1]
     return end
 
 
-def _is_typed(key: Key, text: str) -> bool:
+def _means_key(key: Key, text: str) -> bool:
     """Whether the text means this key: plain, or as `history` shows it."""
     if isinstance(key, bytes):  # 1f, \x1f or x'1f'
         return text.lower().lstrip("\\x").strip("'") == key.hex()
     if not isinstance(key, tuple):
         literal = "NULL" if key is None else text_literal(str(key))
         return text in (str(key), literal)
-    parts = [part.strip() for part in _PART.findall(text.removeprefix("(").removesuffix(")") + ",")]
-    is_plain = text == ",".join([one.hex() if isinstance(one, bytes) else str(one) for one in key])
-    return is_plain or (len(parts) == len(key) and all(map(_is_typed, key, parts)))
+    parts = [part.strip() for part in _KEY_PART.findall(text.removeprefix("(").removesuffix(")") + ",")]
+    is_plain = text == ",".join([part.hex() if isinstance(part, bytes) else str(part) for part in key])
+    return is_plain or (len(parts) == len(key) and all(map(_means_key, key, parts)))

@@ -32,14 +32,14 @@ _SLASHED = re.compile(r"(\d{1,2})/(\d{1,2})/(\d{4})")
 
 
 def read_time(text: str, now: float) -> tuple[float, float]:
-    """The beginning and the end of the time that `text` means, in seconds since 1970. Raises ValueError."""
+    """Return the beginning and the end of the time that `text` means, in seconds since 1970. Raises ValueError."""
     words = _LATE_YEAR.sub(r"\1 \3 \2", " ".join(text.lstrip("~").lower().split()))
     if re.fullmatch(r"@\d+(\.\d+)?", words):
         return float(words[1:]), float(words[1:])
-    if found := MINUTES_OR_MONTHS.fullmatch(text.strip()):
-        raise ValueError(f"{text!r} may mean minutes or months; write {found[1]}m, or {int(found[1]) * 30}d")
-    if found := _AGO.fullmatch(words):
-        then = now - int(found[1]) * SECONDS[found[2][0]]
+    if match := MINUTES_OR_MONTHS.fullmatch(text.strip()):
+        raise ValueError(f"{text!r} may mean minutes or months; write {match[1]}m, or {int(match[1]) * 30}d")
+    if match := _AGO.fullmatch(words):
+        then = now - int(match[1]) * SECONDS[match[2][0]]
         return then, then
     if words == "now":
         return now, now
@@ -47,46 +47,54 @@ def read_time(text: str, now: float) -> tuple[float, float]:
     clock = _CLOCK.search(words)
     rest = words
     if clock:
+        # The T of ISO 8601, or a colon, may join the date to the time.
         rest = re.sub(r"(?<=\d)[t:]$", "", words[: clock.start()].strip(" ,")) + " " + words[clock.end() :]
         rest = rest.strip(" ,")
     today = datetime.fromtimestamp(now, zone).date()
     if not rest and not clock:
         raise ValueError(f"{text!r} is not a time; write it like 02:13, '2026-12-24 02:13' or '2 hours ago'")
-    day = _read_date(rest, today) if rest else None
-    begin, length = _at(day or today, clock, zone)
-    if day is None and begin > now:
-        begin = _at(today - timedelta(1), clock, zone)[0]
+    day = _read_date(rest, today) if rest else today
+    begin, length = _span_on(day, clock, zone)
+    if not rest and begin > now:  # a time without a date is the last one that has passed
+        begin = _span_on(today - timedelta(1), clock, zone)[0]
     return begin, begin + length
 
 
 def _take_zone(words: str) -> tuple[tzinfo | None, str]:
-    """The zone at the end of the text, and the rest of it."""
+    """Split the time zone off the end of a text. Returns the zone, or None, and the rest. Raises ValueError."""
     # A zone follows a time of day. Otherwise, the end of 2026-12-24 would be an offset.
-    if (found := _OFFSET.search(words)) and ":" in words[: found.start()]:
-        offset = timedelta(hours=int(found[2]), minutes=int(found[3] or 0))
-        return timezone(-offset if found[1] == "-" else offset), words[: found.start()].strip()
-    found = _ZONE.search(words) if ":" in words else None
-    if not found or found[1][:3] in (*_MONTHS, *_DAYS) or found[1] in ("today", "yesterday", "am", "pm"):
+    if (match := _OFFSET.search(words)) and ":" in words[: match.start()]:
+        offset = timedelta(hours=int(match[2]), minutes=int(match[3] or 0))
+        if match[1] == "-":
+            offset = -offset
+        return timezone(offset), words[: match.start()].strip()
+    match = _ZONE.search(words)
+    if ":" not in words or not match or _is_word_of_a_time(match[1]):
         return None, words
-    rest = words[: found.start()].strip()
-    if found[1] in ("z", "utc", "gmt"):
+    rest = words[: match.start()].strip()
+    if match[1] in ("z", "utc", "gmt"):
         return timezone.utc, rest
     from zoneinfo import ZoneInfo
 
-    name = found[1]
+    name = match[1]
     # The text is in lower case by now, but zones are called CET or America/New_York.
     capitalized = "/".join("_".join(map(str.capitalize, part.split("_"))) for part in name.split("/"))
-    for one in (name.upper(), capitalized):
+    for spelling in (name.upper(), capitalized):
         with suppress(Exception):  # there are several for names that do not exist
-            return ZoneInfo(one), rest
+            return ZoneInfo(spelling), rest
     if name.upper() in time.tzname:  # the local zone's abbreviation, such as CEST
         seconds_west = time.timezone if name.upper() == time.tzname[0] else time.altzone
         return timezone(-timedelta(seconds=seconds_west)), rest
     raise ValueError(f"unknown time zone {name!r}; write it like +02:00 or Europe/Berlin")
 
 
+def _is_word_of_a_time(word: str) -> bool:
+    """Whether a word that looks like a zone's abbreviation is a part of the date or the time instead."""
+    return word[:3] in (*_MONTHS, *_DAYS) or word in ("today", "yesterday", "am", "pm")
+
+
 def _read_date(words: str, today: date) -> date:
-    """The day. Raises ValueError."""
+    """Return the day that these words mean. Raises ValueError."""
     if words == "today":
         return today
     if words == "yesterday":
@@ -96,11 +104,11 @@ def _read_date(words: str, today: date) -> date:
         if not rest:
             return today - timedelta((today.weekday() - _DAYS.index(first[:3])) % 7)
         words = rest  # beside a date, the weekday says nothing more
-    if found := _SLASHED.fullmatch(words):
-        return _slashed_date(found)
+    if match := _SLASHED.fullmatch(words):
+        return _slashed_date(match)
     for pattern in _DATES:
-        found = pattern.fullmatch(words)
-        if found and (day := _matched_date(found.groupdict(), today)):
+        match = pattern.fullmatch(words)
+        if match and (day := _matched_date(match.groupdict(), today)):
             return day
     raise ValueError(f"{words!r} is not a day; write it like 2026-12-24")
 
@@ -110,16 +118,16 @@ def _is_weekday(word: str) -> bool:
     return word[:3] in _DAYS and word.endswith((*_DAYS, "day"))
 
 
-def _slashed_date(found: re.Match[str]) -> date:
+def _slashed_date(match: re.Match[str]) -> date:
     """The day in 24/12/2026 or 12/24/2026. Raises ValueError if it can be read in both orders."""
-    one, other, year = map(int, found.groups())
-    if one > 12:
-        return date(year, other, one)
-    if other <= 12 and one != other:
+    first, second, year = map(int, match.groups())
+    if first > 12:
+        return date(year, second, first)
+    if second <= 12 and first != second:
         raise ValueError(
-            f"{found[0]!r} may be two days; write {year}-{one:02}-{other:02} or {year}-{other:02}-{one:02}"
+            f"{match[0]!r} may be two days; write {year}-{first:02}-{second:02} or {year}-{second:02}-{first:02}"
         )
-    return date(year, one, other)
+    return date(year, first, second)
 
 
 def _matched_date(parts: dict[str, str], today: date) -> date | None:
@@ -133,13 +141,17 @@ def _matched_date(parts: dict[str, str], today: date) -> date | None:
     if parts["y"]:
         return date(int(parts["y"]), month, int(parts["d"]))
     day = date(today.year, month, int(parts["d"]))
-    return day if day <= today else date(today.year - 1, month, int(parts["d"]))
+    if day > today:  # a date without a year is the last one that has passed
+        return day.replace(year=today.year - 1)
+    return day
 
 
-def _at(day: date, clock: re.Match[str] | None, zone: tzinfo | None) -> tuple[float, float]:
-    """The beginning of this time, and its length in seconds. Raises ValueError."""
+def _span_on(day: date, clock: re.Match[str] | None, zone: tzinfo | None) -> tuple[float, float]:
+    """Return when a time of day, or else the whole day, begins, and its length in seconds. Raises ValueError."""
     if clock is None:
-        begin, end = (datetime(one.year, one.month, one.day, tzinfo=zone) for one in (day, day + timedelta(1)))
+        # A day on which daylight saving time begins or ends does not have 24 hours.
+        begin = datetime(day.year, day.month, day.day, tzinfo=zone)
+        end = begin + timedelta(1)
         return begin.timestamp(), end.timestamp() - begin.timestamp() - 0.001
     hour, minute, second = int(clock[1]), int(clock[2]), int(clock[3] or 0)
     fraction, half_of_day = clock[4], clock[5]
@@ -150,4 +162,5 @@ def _at(day: date, clock: re.Match[str] | None, zone: tzinfo | None) -> tuple[fl
     begin = datetime(day.year, day.month, day.day, hour, minute, second, tzinfo=zone)
     if fraction:
         return begin.timestamp() + float(f"0.{fraction}"), 0.0
-    return begin.timestamp(), 0.999 if clock[3] else 59.999
+    length = 0.999 if clock[3] else 59.999  # a second or a minute
+    return begin.timestamp(), length

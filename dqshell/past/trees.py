@@ -1,4 +1,8 @@
-"""Know which table each page of a database belongs to, from one transaction to the next."""
+"""Know which table each page of a database belongs to, from one transaction to the next.
+
+A page does not name its table or its parent; only inner pages name their children. So we keep the parent of every page,
+and bring that up to date from the inner pages that each transaction writes.
+"""
 
 from __future__ import annotations
 
@@ -8,17 +12,17 @@ from collections.abc import Collection, Iterable, Mapping
 from .btree import Read, cells, children, is_inner, next_page
 
 _MOST_KEPT = 300  # inner pages whose children are remembered
-_NONE: frozenset[int] = frozenset()
+_NO_PAGES: frozenset[int] = frozenset()
 
 
 class Trees:
     """The b-trees of a database: for each page, the page above it. The page above a root is the root itself.
 
-    `places`: the page above some pages, for inner pages that cannot be read.
+    `places` has the parents of pages whose inner page cannot be read.
     """
 
     def __init__(self, places: Mapping[int, int] | None = None) -> None:
-        self._above = array("I")
+        self._above = array("I")  # the parent of each page, by number; 0 if it is in no tree
         self._below: dict[int, set[int]] = {}  # the pages below some inner pages, as they were written last
         for number, above in (places or {}).items():
             self._set(number, above)
@@ -38,8 +42,7 @@ class Trees:
             below = children(page, number)
             for child in below:
                 self._set(child, number)
-            known = next(((child, page) for child in below if (page := read(child)) is not None), None)
-            if known and is_inner(known[1], known[0]):
+            if _are_inner(below, read):
                 waiting += below
 
     def pages(self) -> list[int]:
@@ -47,6 +50,7 @@ class Trees:
         return [number for number, above in enumerate(self._above) if above]
 
     def above(self, number: int) -> int:
+        """Return the parent of a page; 0 if the page belongs to no tree."""
         return self._above[number] if number < len(self._above) else 0
 
     def _set(self, number: int, above: int) -> None:
@@ -66,22 +70,22 @@ class Trees:
     def change(
         self, written: Mapping[int, bytes], old_roots: Collection[int], new_roots: Collection[int], before: Read
     ) -> dict[int, int]:
-        """Update the trees for a transaction that has written these pages. Returns the pages that it has removed from
-        their trees, each with its former root.
+        """Update the trees for a transaction that has written these pages.
 
-        `before` reads the earlier content of a page.
+        `before` reads the earlier content of a page. Returns the pages that the transaction has removed from their
+        trees, each with its former root.
         """
         inner = {number: set(children(page, number)) for number, page in written.items() if is_inner(page, number)}
         were_inner = self._earlier_children(written, before)
         if not inner and not were_inner and old_roots == new_roots:
             return {}  # leaves and overflow pages do not change the shape of a tree
         self._remember_children(written, inner)
-        reached = self._reach(written, inner, new_roots, set(new_roots) - set(old_roots))
+        reached = self._reached_pages(written, inner, new_roots, set(new_roots) - set(old_roots))
 
         # The pages that have a new place, with the page above each.
         placed = {root: root for root in new_roots if root in reached}
         for number in reached & inner.keys():
-            placed.update(dict.fromkeys(inner[number] - were_inner.get(number, _NONE), number))
+            placed.update(dict.fromkeys(inner[number] - were_inner.get(number, _NO_PAGES), number))
 
         # The pages that have lost their place. Those that only moved to another parent are among the placed ones.
         detached = [root for root in old_roots if root not in new_roots]
@@ -101,12 +105,14 @@ class Trees:
 
     def _earlier_children(self, written: Iterable[int], before: Read) -> dict[int, set[int]]:
         """The children that each of these pages had, if it was an inner page of a tree."""
-        found = {}
+        children_of = {}
         for number in written:
-            page = before(number) if self.above(number) else None
+            if not self.above(number):
+                continue
+            page = before(number)
             if page is not None and is_inner(page, number):
-                found[number] = self._below.get(number) or set(children(page, number))
-        return found
+                children_of[number] = self._below.get(number) or set(children(page, number))
+        return children_of
 
     def _remember_children(self, written: Iterable[int], inner: Mapping[int, set[int]]) -> None:
         """Keep the children of the written inner pages, so that the next transaction need not decode them again."""
@@ -118,35 +124,35 @@ class Trees:
 
     def _with_descendants(self, tops: Iterable[int], staying: Collection[int], before: Read) -> dict[int, int]:
         """These pages and all that were below them, each with its root. Leaves out the subtrees that are `staying`."""
-        found: dict[int, int] = {}
+        root_by_page: dict[int, int] = {}
         waiting = list(tops)
         while waiting:
             number = waiting.pop()
-            if number in staying or number in found:
+            if number in staying or number in root_by_page:
                 continue
-            found[number] = self.root_of(number)
+            root_by_page[number] = self.root_of(number)
             page = before(number)
             if page is not None and is_inner(page, number):
                 waiting += children(page, number)
-        return found
+        return root_by_page
 
-    def _reach(
+    def _reached_pages(
         self,
         written: Mapping[int, bytes],
         inner: Mapping[int, set[int]],
         roots: Collection[int],
-        new: set[int],
+        new_roots: set[int],
     ) -> set[int]:
         """The written pages that belong to a tree now, and the pages above them.
 
         SQLite also writes pages that it has just freed, and they still look like pages of a tree. So we begin at the
-        roots, and go only where something was written. `new`: roots that were none before.
+        roots, and go only where something was written. `new_roots` were no roots before.
         """
         # Go up from each written page in the old trees, and note the way.
         below: dict[int, set[int]] = {}
-        reached = new | {root for root in roots if not self.above(root)}
+        reached = new_roots | {root for root in roots if not self.above(root)}
         for number in written:
-            while (above := self.above(number)) and number not in below.get(above, _NONE):
+            while (above := self.above(number)) and number not in below.get(above, _NO_PAGES):
                 if above == number:
                     reached.add(number)
                     break
@@ -159,16 +165,27 @@ class Trees:
         touched = written.keys() | below.keys()
         while waiting:
             number = waiting.pop()
-            if number in written:
-                found = touched & inner[number] if number in inner else _NONE
+            if number in inner:
+                next_pages = touched & inner[number]
+            elif number in written:  # a leaf
+                continue
             else:
-                found = below.get(number, _NONE)
-            waiting += found - reached
-            reached |= found
+                next_pages = below.get(number, set())
+            waiting += next_pages - reached
+            reached |= next_pages
         return reached
 
 
-class Holders:
+def _are_inner(siblings: Iterable[int], read: Read) -> bool:
+    """Whether the children of one page are inner pages. They all have the same depth, so the first known one tells."""
+    for number in siblings:
+        page = read(number)
+        if page is not None:
+            return is_inner(page, number)
+    return False
+
+
+class OverflowOwners:
     """Finds the leaf whose row continues on an overflow page.
 
     An update that keeps the length of a long value writes only the overflow pages that differ, and not the leaf with
@@ -177,34 +194,37 @@ class Holders:
 
     def __init__(self, trees: Trees) -> None:
         self._trees = trees
-        self._before: dict[int, int] | None = None  # for each overflow page, the one before it
+        self._previous: dict[int, int] | None = None  # for each overflow page, the one before it
         self._leaves: dict[int, int] = {}  # for the first page of a chain, the leaf where it was found
 
     def wrote(self, written: Mapping[int, bytes]) -> None:
-        """Pages were written that belong to no tree."""
-        if self._before is not None:
-            self._before.update({next_page(page): number for number, page in written.items()})
+        """Note the links on written pages that belong to no tree."""
+        if self._previous is not None:
+            self._previous.update({next_page(page): number for number, page in written.items()})
 
     def find(self, number: int, read: Read, last: int) -> int | None:
-        """The leaf of the row that continues on this page. `last`: the last page of the database."""
-        if self._before is None:
-            free = (one for one in range(2, last + 1) if not self._trees.above(one))
-            self._before = {next_page(read(one)): one for one in free}
+        """Return the leaf of the row that continues on this page, in a database whose last page is `last`."""
+        if self._previous is None:
+            loose = (page for page in range(2, last + 1) if not self._trees.above(page))
+            self._previous = {next_page(read(page)): page for page in loose}
         # Go back to the first page of the chain. A noted link may be outdated, so each one is checked.
-        while before := self._before.get(number):
-            if next_page(read(before)) != number or self._trees.above(before):
+        while previous := self._previous.get(number):
+            if next_page(read(previous)) != number or self._trees.above(previous):
                 break
-            number = before
+            number = previous
         leaf = self._leaves.get(number)
-        if leaf is None or not self._has(leaf, number, read):
-            leaf = next((one for one in self._trees.pages() if self._has(one, number, read)), None)
+        if leaf is None or not self._continues_on(leaf, number, read):
+            matching = (page for page in self._trees.pages() if self._continues_on(page, number, read))
+            leaf = next(matching, None)
             if leaf is not None:
                 self._leaves[number] = leaf
         return leaf
 
-    def _has(self, leaf: int, number: int, read: Read) -> bool:
+    def _continues_on(self, leaf: int, number: int, read: Read) -> bool:
         """Whether a row on this leaf continues on the page `number`."""
-        page = read(leaf) if self._trees.above(leaf) else None
+        if not self._trees.above(leaf):
+            return False
+        page = read(leaf)
         if page is None or number.to_bytes(4, "big") not in page:  # much cheaper than decoding its cells
             return False
         return any(cell.overflow == number for cell in cells(page, leaf))

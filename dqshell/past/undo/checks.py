@@ -9,7 +9,7 @@ from ...driver import Value
 from ...render.literals import expression, identifier
 from ...render.values import sanitize
 from ...sqltext.quoting import fold
-from .current_schema import Present, Reference, Table
+from .current_schema import CurrentTable, Present, Reference
 from .parents import Parents, name_of
 from .plan import UndoPlan
 from .rows import UndoneRow
@@ -19,37 +19,38 @@ Check = tuple[str, str]
 """A reason, and the SQL condition under which it holds."""
 
 _ALWAYS = "1"
-_REFERRING = re.compile(r"(id|key|ref|_by|owner|parent)$")  # the name of a column
+_REFERRING = re.compile(r"(id|key|ref|_by|owner|parent)$")  # names of columns that probably refer to a row
 
 
 class Checks:
-    """The checks of all rows in a plan. `needs` collects pairs of rows: the first stays if the second does."""
+    """Writes the checks for the rows in a plan, and collects in `needs` which rows depend on each other."""
 
     def __init__(self, plan: UndoPlan, present: Present, parents: Parents, *, partial: bool) -> None:
         self._plan = plan
         self._present = present
         self._parents = parents
         self._partial = partial
-        self._tables = {one.table.name: one for one in [*plan.changed, *plan.dropped]}
+        self._tables = {table_plan.table.name: table_plan for table_plan in [*plan.changed, *plan.dropped]}
         self._indexes: dict[tuple[str, tuple[str, ...], bool], dict[tuple[object, ...], list[UndoneRow]]] = {}
-        self.needs: list[tuple[UndoneRow, UndoneRow]] = []
+        self.needs: list[tuple[UndoneRow, UndoneRow]] = []  # the first row of a pair stays if the second does
 
-    def of(self, table: Table, row: UndoneRow) -> Iterator[Check]:
+    def of(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
         """Yield the checks of a row. The first that holds is its reason."""
         if row.conflict:
             yield row.conflict, _ALWAYS
-        if table.name not in self._plan.created:
-            yield from self._is_as_left(table, row)
-            yield from self._unique_values(table, row)
+        if table.name not in self._plan.created:  # such a table does not exist yet when the checks run
+            yield from self._check_as_left(table, row)
+            yield from self._check_unique_values(table, row)
         for reference in self._present.references:
             if reference.child == table.name:
-                yield from self._parent(reference, row)
+                yield from self._check_parent(reference, row)
             if reference.parent == table.name:
-                yield from self._children(table, reference, row)
+                yield from self._check_children(table, reference, row)
         if self._partial and row.before:
             self._guess_parents(table, row)
 
-    def _is_as_left(self, table: Table, row: UndoneRow) -> Iterator[Check]:
+    def _check_as_left(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
+        """Check that a row is still as the transactions left it; or if they have deleted it, that its key is free."""
         taken = exists(table.name, has_key(table, row))
         if row.after:
             changed = f"NOT {exists(table.name, is_as_left(table, row))}"
@@ -62,19 +63,22 @@ class Checks:
             same = f"{table.rowid} >= {row.rowid} AND {has_values(table, row.before or {})}"
             yield "a row with its values exists", f"{taken} AND {exists(table.name, same)}"
 
-    def _unless_back(self, table: Table, row: UndoneRow, condition: str) -> str:
+    def _unless_back(self, table: CurrentTable, row: UndoneRow, condition: str) -> str:
+        """Narrow a condition so that, in a partial undo, it does not hold for a row that has its old values already."""
         if self._partial:
             return f"{condition} AND NOT {is_back(table, row)}"
         return condition
 
-    def _unique_values(self, table: Table, row: UndoneRow) -> Iterator[Check]:
+    def _check_unique_values(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
+        """Check that no other row has taken a unique value that this row is to get back."""
         for unique in table.uniques:
             values = values_of(row.before, unique)
-            is_key = tuple(unique) == table.keys and set(unique.values()) == {"BINARY"}
+            is_key = tuple(unique) == table.keys and set(unique.values()) == {"BINARY"}  # that is checked already
             if values is None or is_key or values == values_of(row.after, unique):
                 continue
-            if holders := self._rows(table.name, tuple(unique), values, after=True):
-                self.needs += [(row, one) for one in holders if one is not row]
+            # If a row that is taken back has the value now, it gives it up in time (see order.py).
+            if holders := self._rows_with(table.name, tuple(unique), values, after=True):
+                self._depend(row, holders)
                 continue
             same = [
                 f"{identifier(name)} = {expression(value)} COLLATE {identifier(collation)}"
@@ -83,31 +87,31 @@ class Checks:
             other = exists(table.name, f"{' AND '.join(same)} AND NOT ({has_key(table, row)})")
             yield f"another row has its {', '.join(unique)}", other
 
-    def _parent(self, reference: Reference, row: UndoneRow) -> Iterator[Check]:
-        """Check that a row refers to the same one as it did."""
+    def _check_parent(self, reference: Reference, row: UndoneRow) -> Iterator[Check]:
+        """Check that a row's old foreign key still refers to the same row as it did."""
         key = values_of(row.before, reference.columns)
         if key is None:
             return
         table = self._present.table(reference.parent)
         assert table
-        undone = self._rows(reference.parent, reference.to, key, after=False)
+        undone_parents = self._rows_with(reference.parent, reference.to, key, after=False)
         if key == values_of(row.after, reference.columns) and not row.is_replaced:
             # Its old values may belong to another parent with the same key.
-            self.needs += [(row, one) for one in undone if one is not row and _may_be_another(table, one)]
+            self._depend(row, [other for other in undone_parents if _may_be_another(table, other)])
             return
         name = f"{identifier(reference.parent)} {sanitize(', '.join(map(expression, key)))}"
         lost = f"it refers to {name}, which is gone or may be another row by now"
-        if undone:
-            self.needs += [(row, one) for one in undone if one is not row]
-            if undone[0].entry > row.entry:
-                parent = self._parents.meant(reference, key, row.entry, undone[0].entry)
+        if undone_parents:  # the parent is taken back, too
+            self._depend(row, undone_parents)
+            if undone_parents[0].entry > row.entry:  # in between, another row may have got the key
+                parent = self._parents.meant(reference, key, row.entry, undone_parents[0].entry)
                 if parent.was_lost or not parent.is_known:
                     yield lost, _ALWAYS
             return
         parent = self._parents.meant(reference, key, row.entry)
         if not parent.is_known:
             yield f"it refers to {name}, and the log does not tell whether that is the same row", _ALWAYS
-        elif table.name in self._plan.created or self._rows(table.name, reference.to, key, after=True):
+        elif table.name in self._plan.created or self._rows_with(table.name, reference.to, key, after=True):
             yield lost, _ALWAYS
         else:
             is_same = matches(reference.to, key)
@@ -115,15 +119,15 @@ class Checks:
                 is_same += f" AND {has_its_name}"
             yield lost, f"NOT {exists(table.name, is_same)}"
 
-    def _children(self, table: Table, reference: Reference, row: UndoneRow) -> Iterator[Check]:
+    def _check_children(self, table: CurrentTable, reference: Reference, row: UndoneRow) -> Iterator[Check]:
         """Check that no later row refers to a row that goes."""
         key = values_of(row.after, reference.to)
         if key is None or reference.child in self._plan.created:
             return
-        children = self._rows(reference.child, reference.columns, key, after=True)
-        remains = self._rows(reference.parent, reference.to, key, after=False)
+        children = self._rows_with(reference.child, reference.columns, key, after=True)
+        remains = self._rows_with(reference.parent, reference.to, key, after=False)
         if not remains or _may_be_another(table, row):
-            self.needs += [(row, one) for one in children if one is not row]
+            self._depend(row, children)
         if not row.is_replaced and (remains or row.before):
             return  # they keep their parent, or the result shows what has become of them
         parent = identifier(reference.parent)
@@ -131,24 +135,32 @@ class Checks:
             f"p.{identifier(to)} = c.{identifier(column)}"
             for to, column in zip(reference.to, reference.columns, strict=True)
         )
-        found = f"(SELECT * FROM {parent} WHERE {matches(reference.to, key)}) p"
-        count = f"(SELECT count(*) FROM {found} JOIN {identifier(reference.child)} c ON {same})"
+        parent_row = f"(SELECT * FROM {parent} WHERE {matches(reference.to, key)}) p"
+        count = f"(SELECT count(*) FROM {parent_row} JOIN {identifier(reference.child)} c ON {same})"
+        # The children that are taken back are known. Any further one came later, and would lose its parent.
         yield f"a later row of {reference.child} refers to it", f"{count} > {len(children)}"
 
-    def _guess_parents(self, table: Table, row: UndoneRow) -> None:
+    def _guess_parents(self, table: CurrentTable, row: UndoneRow) -> None:
         """Let a row stay with a deleted one that it seems to refer to, although no foreign key says so."""
-        declared = {name for one in self._present.references if one.child == table.name for name in one.columns}
+        references = [reference for reference in self._present.references if reference.child == table.name]
+        declared = {column for reference in references for column in reference.columns}
         for column in row.changed:
             value = (row.before or {})[column]
             if value is None or column in declared or (table.is_keyed_by_rowid and column in table.keys):
                 continue
             for name, other in self._tables.items():
                 if _REFERRING.search(fold(column)) or fold(name).removesuffix("s") in fold(column):
-                    found = self._rows(name, other.table.keys, [value], after=False)
-                    self.needs += [(row, one) for one in found if one is not row and one.after is None]
+                    candidates = self._rows_with(name, other.table.keys, [value], after=False)
+                    self._depend(row, [parent for parent in candidates if parent.after is None])
 
-    def _rows(self, table: str, columns: tuple[str, ...], values: Sequence[Value], *, after: bool) -> list[UndoneRow]:
-        """The rows that are taken back, and have these values `after` the transactions, or else before them."""
+    def _depend(self, row: UndoneRow, others: Sequence[UndoneRow]) -> None:
+        """Note that a row can be taken back only if these others are, too."""
+        self.needs += [(row, other) for other in others if other is not row]
+
+    def _rows_with(
+        self, table: str, columns: tuple[str, ...], values: Sequence[Value], *, after: bool
+    ) -> list[UndoneRow]:
+        """Return the rows that are taken back and have these values: `after` the transactions, or else before them."""
         if table not in self._tables:
             return []
         index = self._indexes.get((table, columns, after))
@@ -156,11 +168,11 @@ class Checks:
             index = self._indexes[table, columns, after] = {}
             for row in self._tables[table].rows:
                 fields = row.after if after else row.before
-                if found := values_of(fields, columns):
-                    index.setdefault(loosely(found), []).append(row)
+                if row_values := values_of(fields, columns):
+                    index.setdefault(loosely(row_values), []).append(row)
         return index.get(loosely(values), [])
 
 
-def _may_be_another(table: Table, row: UndoneRow) -> bool:
+def _may_be_another(table: CurrentTable, row: UndoneRow) -> bool:
     """Whether the row that has this key now may be another than the one before."""
     return row.is_replaced or name_of(table, row.before or {}) != name_of(table, row.after or {})

@@ -19,34 +19,39 @@ from ..log import Log, open_rest
 from ..opened import open_moment
 
 _WRITES = sqlite3.SQLITE_INSERT, sqlite3.SQLITE_UPDATE, sqlite3.SQLITE_DELETE
+# The first of these that a declared type contains decides its affinity (https://sqlite.org/datatype3.html).
+_AFFINITIES = {
+    "int": int,
+    "char": str,
+    "clob": str,
+    "text": str,
+    "blob": None,
+    "real": float,
+    "floa": float,
+    "doub": float,
+}
 
 
 @dataclass(frozen=True)
-class Column:
-    """`default` is SQL. `affinity`: the type to which it converts values, if they allow it."""
+class WritableColumn:
+    """A column that is not generated, with what an undo must know to compare its values."""
 
     name: str
-    default: str
-    affinity: type | None
+    default: str  # as SQL; "NULL" if it has none
+    affinity: type | None  # the type to which it converts values, if they allow it
 
 
 @dataclass(frozen=True)
-class Table:
-    """An ordinary table.
-
-    columns  those that can be written, by name
-    keys     the columns of the primary key
-    rowid    a name of the rowid, if the table has one that no column represents, or ""
-    uniques  the columns of each unique index that covers all rows, with their collations
-    """
+class CurrentTable:
+    """An ordinary table as it is at the end of the log, with what identifies its rows and what must be unique."""
 
     name: str
     sql: str
-    columns: dict[str, Column]
-    keys: tuple[str, ...]
+    columns: dict[str, WritableColumn]  # by name
+    keys: tuple[str, ...]  # the columns of the primary key
     is_keyed_by_rowid: bool
-    rowid: str
-    uniques: tuple[dict[str, str], ...]
+    rowid: str  # a name for the rowid, if the table has one that no column represents; otherwise ""
+    uniques: tuple[dict[str, str], ...]  # for each unique index that covers all rows, the collation of each column
 
     @cached_property
     def counts_ids(self) -> bool:
@@ -73,6 +78,7 @@ class Reference:
 def open_present(log: Log, database: str) -> Iterator[Present]:
     """Open a private copy of the database. Raises Error."""
     with open_rest(log) as end, open_moment(end, database, end.last, "present") as node:
+        # A text need not be valid UTF-8, and sqlite3 would fail on it.
         node.connection.text_factory = lambda data: data.decode("utf-8", "surrogateescape")
         try:
             yield Present(node.connection)
@@ -82,22 +88,22 @@ def open_present(log: Log, database: str) -> Iterator[Present]:
 
 
 class Present:
-    """The private copy in `connection`. Raises sqlite3.Error."""
+    """The database at the end of the log, in a private copy that may be changed. Methods raise sqlite3.Error."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
         self.schema = SchemaReader(lambda sql, params: self.rows(sql, *params))
-        self._tables: dict[str, Table | None] = {}
+        self._tables: dict[str, CurrentTable | None] = {}
 
     def rows(self, sql: str, *values: Value) -> list[Any]:
         return self._connection.execute(sql, values).fetchall()
 
     def definition(self, kind: object, name: object) -> str | None:
         """The SQL of a table, index, view or trigger, if it exists."""
-        found = self.schema.find(str(name), str(kind))
+        entry = self.schema.find(str(name), str(kind))
         # The rows of the log are known by the exact name, so a table that differs in case is another one.
-        if found is not None and found.name == name:
-            return found.sql
+        if entry is not None and entry.name == name:
+            return entry.sql
         return None
 
     def change(self, sql: str) -> None:
@@ -106,63 +112,72 @@ class Present:
         self.rows(sql)
         self.rows("PRAGMA foreign_keys=ON")
         self._tables.clear()
-        self.__dict__.pop("references", None)
+        self.__dict__.pop("references", None)  # the value of the cached property
 
     @cached_property
     def virtual(self) -> set[str]:
-        return {one.name for one in self.schema.objects("table") if one.is_virtual}
+        """The names of the virtual tables."""
+        return {table.name for table in self.schema.objects("table") if table.is_virtual}
 
     def names(self) -> list[str]:
         """The names of all ordinary tables."""
-        return [one.name for one in self.schema.objects("table") if one.is_stored_table and not one.is_internal]
+        return [table.name for table in self.schema.objects("table") if table.is_stored_table and not table.is_internal]
 
-    def table(self, name: str) -> Table | None:
+    def table(self, name: str) -> CurrentTable | None:
+        """Return the ordinary table with this name; None if it is virtual or does not exist."""
         if name not in self._tables:
             sql = self.definition("table", name)
             if sql is None or name in self.virtual:
                 self._tables[name] = None
             else:
-                self._tables[name] = self._read(name, sql)
+                self._tables[name] = self._read_table(name, sql)
         return self._tables[name]
 
-    def _read(self, name: str, sql: str) -> Table:
+    def _read_table(self, name: str, sql: str) -> CurrentTable:
         table = self.schema.table(name)
         assert table is not None
         columns = {
-            one.name: Column(one.name, one.default or "NULL", _affinity(one.type)) for one in table.writable_columns
+            column.name: WritableColumn(column.name, column.default or "NULL", _affinity(column.type))
+            for column in table.writable_columns
         }
         uniques = []
         for index in reversed(self.schema.indexes(name)):
             has_expression = any(column is None for column, _ in index.columns)
             if index.is_unique and not index.is_partial and not has_expression:
                 uniques.append({str(column): collation for column, collation in index.columns})
-        return Table(name, sql, columns, table.primary_key, table.is_keyed_by_rowid, table.hidden_rowid, tuple(uniques))
+        return CurrentTable(
+            name, sql, columns, table.primary_key, table.is_keyed_by_rowid, table.hidden_rowid, tuple(uniques)
+        )
 
     @cached_property
     def references(self) -> list[Reference]:
         """All foreign keys whose table exists."""
-        found = []
+        references = []
         names = {fold(name): name for name in self.names()}
         for key in self.schema.foreign_keys():
             parent = self.table(names.get(fold(key.parent), ""))
             if parent is not None and key.fits_parent:
+                # A REFERENCES clause may spell names in another letter case than their definition does.
                 spelled = {fold(column): column for column in parent.columns}
                 to = tuple(spelled.get(fold(column), column) for column in key.parent_columns)
-                found.append(Reference(key.table, key.columns, parent.name, to))
-        return found
+                references.append(Reference(key.table, key.columns, parent.name, to))
+        return references
 
     def find(self, table: str, columns: Sequence[str], values: Sequence[Value]) -> Fields | None:
-        """The row with these values."""
-        where = " AND ".join(f"{quoted(one)} = ?" for one in columns)
+        """Return a row that has these values in these columns, or None."""
+        where = " AND ".join(f"{quoted(column)} = ?" for column in columns)
         try:
             cursor = self._connection.execute(f"SELECT * FROM {quoted(table)} WHERE {where} LIMIT 1", values)
         except UnicodeEncodeError:  # the text is not UTF-8
             return None
         row = cursor.fetchone()
-        return row and dict(zip([one[0] for one in cursor.description], row, strict=True))
+        if row is None:
+            return None
+        names = [description[0] for description in cursor.description]
+        return dict(zip(names, row, strict=True))
 
     def reached(self, statement: str) -> tuple[set[str], set[str]]:
-        """The tables that a statement may write to: by its triggers, and by itself or its foreign keys."""
+        """Return the tables that a statement may write to: those by triggers, and those by itself or foreign keys."""
         by_triggers: set[str] = set()
         others: set[str] = set()
 
@@ -172,27 +187,25 @@ class Present:
                 written.add(table)
             return sqlite3.SQLITE_OK
 
+        # While SQLite compiles a statement, it asks the authorizer about each write, also those of triggers and foreign
+        # keys. EXPLAIN compiles it without running it.
         self._connection.set_authorizer(note)
         try:
             self.rows(f"EXPLAIN {statement}")
         except sqlite3.OperationalError:  # a trigger needs a function that only the node has
             by_triggers.update(self.names())
         finally:
+            # Before Python 3.11, None does not remove an authorizer.
             self._connection.set_authorizer(lambda *_: sqlite3.SQLITE_OK)
         return by_triggers, others
 
 
 def _affinity(declared: str) -> type | None:
-    """By SQLite's rules (https://sqlite.org/datatype3.html). NUMERIC converts as INTEGER does."""
-    words = {
-        "int": int,
-        "char": str,
-        "clob": str,
-        "text": str,
-        "blob": None,
-        "real": float,
-        "floa": float,
-        "doub": float,
-    }
-    otherwise = None if fold(declared) in ("", "any") else int
-    return next((kind for word, kind in words.items() if word in fold(declared)), otherwise)
+    """Return the type to which a column with this declared type converts values; None if it converts nothing."""
+    declared = fold(declared)
+    if declared in ("", "any"):
+        return None
+    for word, affinity in _AFFINITIES.items():
+        if word in declared:
+            return affinity
+    return int  # NUMERIC, which converts as INTEGER does

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from .current_schema import Reference, Table
+from .current_schema import CurrentTable, Reference
 from .rows import UndoneRow
 from .terms import loosely, values_of
 
@@ -18,22 +18,23 @@ def order_tables(
     2. If a table loses or changes rows, those that refer to it come first, so that nothing cascades.
     3. Otherwise it comes before them, because their triggers may look for it.
     """
-    used = [one for one in references if one.child in rows and one.parent in rows]
+    relevant = [reference for reference in references if reference.child in rows and reference.parent in rows]
     losing = {name for name in rows if any(row.after for row in rows[name])}
     pairs = [(name, other) for name in rows for other in sorted(by_triggers[name]) if other in rows]
-    pairs += [(one.child, one.parent) for one in used if one.parent in losing]
-    pairs += [(one.parent, one.child) for one in used]
-    earlier: dict[str, set[str]] = {name: set() for name in rows}  # also indirectly
+    pairs += [(reference.child, reference.parent) for reference in relevant if reference.parent in losing]
+    pairs += [(reference.parent, reference.child) for reference in relevant]
+    earlier: dict[str, set[str]] = {name: set() for name in rows}  # the tables before each, also indirectly
     for first, second in pairs:
-        if first != second and second not in earlier[first]:
+        if first != second and second not in earlier[first]:  # otherwise, an earlier pair says the opposite
             for name in rows:
                 if name == second or second in earlier[name]:
                     earlier[name] |= {first, *earlier[first]}
+    # A table has more predecessors than any of its predecessors has, so their number gives the order.
     return sorted(rows, key=lambda name: len(earlier[name]))
 
 
 def order_rows(
-    table: Table, rows: Sequence[UndoneRow], references: Sequence[Reference]
+    table: CurrentTable, rows: Sequence[UndoneRow], references: Sequence[Reference]
 ) -> tuple[list[UndoneRow], list[UndoneRow]]:
     """The rows of a table in order, and those of them whose unique values must be put aside first.
 
@@ -42,29 +43,35 @@ def order_rows(
     rows = sorted(rows, key=_phase)
     graph: dict[UndoneRow, list[UndoneRow]] = {row: [] for row in rows}  # for each row, those that come before it
     for unique in table.uniques:
-        for row, holder in _pairs(rows, unique, rows, unique, of_before=True):
+        for row, holder in _with_holders(rows, unique, rows, unique, of_before=True):
             graph[row].append(holder)
-    new = [row for row in rows if row.before is None]
-    for one in references:
-        if one.child == one.parent == table.name:
-            for child, parent in _pairs(rows, one.columns, new, one.to, of_before=False):
+    new_rows = [row for row in rows if row.before is None]
+    for reference in references:
+        if reference.child == reference.parent == table.name:
+            for child, parent in _with_holders(rows, reference.columns, new_rows, reference.to, of_before=False):
                 graph[parent].append(child)
     order, in_circles = _sort_topologically(graph)
     return order, [row for row in in_circles if row.before]
 
 
 def _phase(row: UndoneRow) -> int:
-    """Deletions come first and insertions last, so that unique values are free when they are needed."""
+    """Rank a row by the statement that takes it back: DELETE, then UPDATE, then INSERT.
+
+    In this order, unique values are free when they are needed.
+    """
     if row.before is None:
         return 0
-    return 2 if row.after is None else 1
+    if row.after is not None:
+        return 1
+    return 2
 
 
 def _sort_topologically(graph: Mapping[UndoneRow, list[UndoneRow]]) -> tuple[list[UndoneRow], list[UndoneRow]]:
-    """Each row after those that it depends on; and the rows at which a circle had to be broken.
+    """Sort rows so that each follows those that it depends on. Also returns the rows at which a circle was broken.
 
     The search is depth first, with a stack of its own, because a chain may be longer than Python's recursion allows.
     """
+    # These dicts serve as sets that keep their order.
     order: dict[UndoneRow, None] = {}
     aside: dict[UndoneRow, None] = {}
     for start in graph:
@@ -83,7 +90,7 @@ def _sort_topologically(graph: Mapping[UndoneRow, list[UndoneRow]]) -> tuple[lis
     return list(order), list(aside)
 
 
-def _pairs(
+def _with_holders(
     rows: Iterable[UndoneRow],
     columns: Iterable[str],
     others: Iterable[UndoneRow],
@@ -91,9 +98,19 @@ def _pairs(
     *,
     of_before: bool,
 ) -> Iterator[tuple[UndoneRow, UndoneRow]]:
-    """Yield each row with the other one that has its values now."""
-    holders = {loosely(values): one for one in others if (values := values_of(one.after, their_columns))}
+    """Yield each row with the one of the `others` that now has, in `their_columns`, the values of its `columns`.
+
+    These are the row's old values if `of_before` is true, and otherwise its present ones.
+    """
+    holders = {}
+    for other in others:
+        if values := values_of(other.after, their_columns):
+            holders[loosely(values)] = other
     for row in rows:
-        values = values_of(row.before if of_before else row.after, columns)
-        if values and (holder := holders.get(loosely(values), row)) is not row:
+        fields = row.before if of_before else row.after
+        values = values_of(fields, columns)
+        if not values:
+            continue
+        holder = holders.get(loosely(values))
+        if holder is not None and holder is not row:
             yield row, holder

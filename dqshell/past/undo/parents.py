@@ -16,32 +16,31 @@ from ..changes import SCHEMA, UNKNOWN, UNREADABLE, Change, Fields
 from ..clock import time_of
 from ..history import history
 from ..log import Log, open_rest
-from .current_schema import Present, Reference, Table
+from .current_schema import CurrentTable, Present, Reference
 from .rows import Undone
 from .terms import loosely, values_of
 
 
 @dataclass(frozen=True)
 class Parent:
-    """The row that a key meant. It is the same if it has these `values`.
+    """The row that a foreign key once referred to, and what has become of it."""
 
-    `was_lost`: it was deleted or renamed. `is_known`: the log tells what has happened to it.
-    """
-
-    values: Fields
-    was_lost: bool = False
-    is_known: bool = True
+    values: Fields  # a row with its key is the same one if it has these
+    was_lost: bool = False  # whether it was deleted or renamed
+    is_known: bool = True  # whether the log tells what has happened to it
 
 
 @dataclass
-class _Later:
-    """The changes of a table since the first entry that is taken back, with their entries, by the referenced values.
+class _LaterChanges:
+    """The changes of a referenced table since the first entry that is taken back."""
 
-    `unknown`: the last entry with changes that the log does not tell.
-    """
+    changes: dict[tuple[object, ...], list[tuple[int, Change]]]  # by the referenced values; each with its entry
+    last_unknown: int = 0  # the last entry with changes that the log does not tell
 
-    changes: dict[tuple[object, ...], list[tuple[int, Change]]]
-    unknown: int = 0
+    def between(self, key: Sequence[Value], since: int, until: int | None) -> list[Change]:
+        """Return the changes of rows with this key, from the entry `since` to before `until`, or to the end."""
+        changes = self.changes.get(loosely(key), ())
+        return [change for index, change in changes if since <= index and (not until or index < until)]
 
 
 class Parents:
@@ -51,22 +50,23 @@ class Parents:
         self._log = log
         self._undone = undone
         self._present = present
-        self._later: dict[tuple[str, tuple[str, ...]], _Later] = {}
+        self._later: dict[tuple[str, tuple[str, ...]], _LaterChanges] = {}
 
     def meant(self, reference: Reference, key: Sequence[Value], since: int, until: int | None = None) -> Parent:
         """The row that had this key before the entry `since`, followed up to the entry `until` or to the end."""
         table = self._present.table(reference.parent)
         assert table
-        if table.counts_ids and reference.to == table.keys:
+        if table.counts_ids and reference.to == table.keys:  # with AUTOINCREMENT, no other row gets this id
             return Parent({})
-        later = self._read(reference)
-        changes = [one for at, one in later.changes.get(loosely(key), ()) if since <= at and (not until or at < until)]
+        later = self._later_changes(reference)
+        changes = later.between(key, since, until)
+        is_known = later.last_unknown < since
         if not changes:
             now = None if until else self._present.find(table.name, reference.to, key)
-            return Parent(name_of(table, now or {}), is_known=later.unknown < since)
+            return Parent(name_of(table, now or {}), is_known=is_known)
 
         def with_key(fields: Fields | None) -> Fields | None:
-            if fields and loosely([fields.get(one) for one in reference.to]) == loosely(key):
+            if fields and loosely([fields.get(column) for column in reference.to]) == loosely(key):
                 return fields
             return None
 
@@ -82,35 +82,38 @@ class Parents:
                 is_lost = True
             else:
                 row = after
-        values = row if is_lost else name_of(table, row)
-        return Parent(values, was_lost=is_lost, is_known=later.unknown < since)
+        if is_lost:  # only a row with all the old values is the same one again
+            return Parent(row, was_lost=True, is_known=is_known)
+        return Parent(name_of(table, row), is_known=is_known)
 
-    def _read(self, reference: Reference) -> _Later:
-        found = self._later.get((reference.parent, reference.to))
-        if found is not None:
-            return found
-        found = self._later[reference.parent, reference.to] = _Later({})
+    def _later_changes(self, reference: Reference) -> _LaterChanges:
+        """Return the changes of the table that a foreign key refers to. The log is read once for each."""
+        later = self._later.get((reference.parent, reference.to))
+        if later is not None:
+            return later
+        later = self._later[reference.parent, reference.to] = _LaterChanges({})
         first = self._undone.entries[0]
         with open_rest(self._log, first) as log:
             for step in history(log, first, log.last, self._undone.database, table=reference.parent):
                 for change in step.changes:
                     if change.change in (UNKNOWN, UNREADABLE):
-                        found.unknown = step.event.index
+                        later.last_unknown = step.event.index
                     elif step.database and change.change != SCHEMA:
-                        keys = {values_of(one, reference.to) for one in (change.before, change.after)}
-                        for key in {loosely(one) for one in keys if one}:
-                            found.changes.setdefault(key, []).append((step.event.index, change))
-        return found
+                        keys = {values_of(row, reference.to) for row in (change.before, change.after)}
+                        for key in {loosely(values) for values in keys if values}:
+                            later.changes.setdefault(key, []).append((step.event.index, change))
+        return later
 
 
 def _has_all(row: Fields | None, values: Fields) -> bool:
     return row is not None and all(row.get(name) == value for name, value in values.items())
 
 
-def name_of(table: Table, row: Fields) -> Fields:
-    """The values that tell a row from another that got its id."""
+def name_of(table: CurrentTable, row: Fields) -> Fields:
+    """Return the values that tell a row from another that got its id: its unique columns and its first text."""
     if not table.is_keyed_by_rowid:
         return {}
+    # A time changes while the row stays the same, so it is no part of its name.
     texts = [name for name, value in row.items() if isinstance(value, str) and not time_of(value)]
     names = {*texts[:1], *(name for unique in table.uniques for name in unique)}
     return {name: value for name, value in row.items() if name in names}

@@ -4,51 +4,43 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterator
 from dataclasses import dataclass, field
+from itertools import chain
 
 from ...render.literals import expression, identifier
 from ...sqltext.quoting import fold
 from ...sqltext.schema import SchemaObject
-from .current_schema import Present, Table
+from .current_schema import CurrentTable, Present
 from .order import order_rows, order_tables
 from .rows import Undone, UndoneRow
 
-_SHADOWS = "config content data docsize idx node parent rowid segdir segments stat".split()  # of FTS and R*Tree
-_COMPARED = "content", "docsize"  # the others differ even if the same is indexed
+# FTS and R*Tree keep their data in ordinary "shadow" tables, whose names are that of the virtual table and a suffix.
+_SHADOW_SUFFIXES = "config content data docsize idx node parent rowid segdir segments stat".split()
+_COMPARED_SUFFIXES = "content", "docsize"  # the others differ even if the same is indexed
 
 
 @dataclass
 class TablePlan:
-    """The `rows` of a table, in order. `aside`: those whose unique values another row needs first."""
+    """The rows of one table that are taken back."""
 
-    table: Table
-    rows: list[UndoneRow]
-    aside: list[UndoneRow] = field(default_factory=list)
+    table: CurrentTable
+    rows: list[UndoneRow]  # in the order of their statements
+    aside: list[UndoneRow] = field(default_factory=list)  # those whose unique values another row needs first
 
 
 @dataclass
 class UndoPlan:
-    """What to do.
-
-    definitions  the tables and triggers at the end of the log
-    conflicts    names of what cannot be taken back, with the reason
-    first, last  statements that change the schema before and after the rows
-    changed      the tables whose rows are taken back, in order
-    dropped      new tables, which must have just these rows
-    created      tables that come back
-    shadows      rows behind virtual tables, which only triggers may take back
-    watched      tables that triggers or foreign keys may write to
-    """
+    """Everything that an undo script changes and checks. script.py turns it into statements."""
 
     undone: Undone
-    definitions: list[SchemaObject]
-    conflicts: list[tuple[str, str]] = field(default_factory=list)
-    first: list[str] = field(default_factory=list)
-    last: list[str] = field(default_factory=list)
-    changed: list[TablePlan] = field(default_factory=list)
-    dropped: list[TablePlan] = field(default_factory=list)
-    created: set[str] = field(default_factory=set)
-    shadows: list[TablePlan] = field(default_factory=list)
-    watched: list[Table] = field(default_factory=list)
+    definitions: list[SchemaObject]  # the tables and triggers at the end of the log
+    conflicts: list[tuple[str, str]] = field(default_factory=list)  # what cannot be taken back, and why
+    first: list[str] = field(default_factory=list)  # statements that change the schema before the rows
+    last: list[str] = field(default_factory=list)  # and after them
+    changed: list[TablePlan] = field(default_factory=list)  # tables whose rows are taken back, in order
+    dropped: list[TablePlan] = field(default_factory=list)  # new tables, which must have just these rows
+    created: set[str] = field(default_factory=set)  # tables that come back
+    shadows: list[TablePlan] = field(default_factory=list)  # behind virtual tables; only triggers may change them
+    watched: list[CurrentTable] = field(default_factory=list)  # tables that triggers or foreign keys may write to
 
 
 def make_plan(undone: Undone, present: Present, *, partial: bool) -> UndoPlan:
@@ -58,7 +50,7 @@ def make_plan(undone: Undone, present: Present, *, partial: bool) -> UndoPlan:
     for row in undone.rows:
         rows.setdefault(row.table, []).append(row)
     _plan_schema(plan, present, rows, partial)
-    tables, virtual = _sort_out(plan, present, rows)
+    tables, virtual = _classify_tables(plan, present, rows)
     by_triggers = {}
     reached: set[str] = set()
     for name, table in tables.items():
@@ -70,21 +62,21 @@ def make_plan(undone: Undone, present: Present, *, partial: bool) -> UndoPlan:
         plan.conflicts.append((name, "it is a virtual table, and no trigger takes its changes back"))
     for name in sorted((reached & present.virtual) - virtual):
         plan.conflicts.append((name, "it is a virtual table that a trigger would change"))
-    watched = [present.table(name) for name in sorted(reached) if not _owner(name, present)]
-    plan.watched = [one for one in watched if one]
+    watched = [present.table(name) for name in sorted(reached) if not _virtual_owner(name, present)]
+    plan.watched = [table for table in watched if table]
     return plan
 
 
-def _side_effects(table: Table, rows: list[UndoneRow], present: Present) -> tuple[set[str], set[str]]:
+def _side_effects(table: CurrentTable, rows: list[UndoneRow], present: Present) -> tuple[set[str], set[str]]:
     """The tables that may be written to when these rows are taken back: by triggers, and by foreign keys."""
     by_triggers: set[str] = set()
     by_foreign_keys: set[str] = set()
-    for statement in _statements(table, rows):
+    for statement in _sample_statements(table, rows):
         triggered, others = present.reached(statement)
         by_triggers |= triggered
         by_foreign_keys |= others
     # SQLite also names the table of the statement itself, which counts only if it refers to itself.
-    if not any(one.child == one.parent == table.name for one in present.references):
+    if not any(reference.child == reference.parent == table.name for reference in present.references):
         by_foreign_keys.discard(table.name)
     return by_triggers, by_foreign_keys
 
@@ -92,27 +84,27 @@ def _side_effects(table: Table, rows: list[UndoneRow], present: Present) -> tupl
 def _plan_schema(plan: UndoPlan, present: Present, rows: dict[str, list[UndoneRow]], partial: bool) -> None:
     """Plan to drop what is new, and to create what was dropped. Removes the rows of tables that go, or cannot come."""
     definitions = plan.undone.definitions
-    new_names = {one.key for one in definitions if one.before is None}
+    new_names = {definition.key for definition in definitions if definition.before is None}
     # Tables come last: a new one counts as used until its new indexes and triggers are dropped.
-    for one in sorted(definitions, key=lambda one: _kind(one) == "table"):
-        name = str(one.key)
-        if _owner(name, present):  # it comes and goes with its virtual table
+    for definition in sorted(definitions, key=lambda definition: _kind(definition) == "table"):
+        name = str(definition.key)
+        if _virtual_owner(name, present):  # it comes and goes with its virtual table
             continue
-        if why := _why_irreversible(one, present, partial):
+        if why := _why_irreversible(definition, present, partial):
             plan.conflicts.append((name, why))
-        elif why := _why_outdated(one, present, new_names):
+        elif why := _why_outdated(definition, present, new_names):
             plan.conflicts.append((name, why))
-            if _kind(one) == "table":
+            if _kind(definition) == "table":
                 rows.pop(name, None)
         else:
-            if one.after:
-                _plan_drop(plan, present, one, rows)
-            if one.before:
-                _plan_creation(plan, present, one, str(one.before["sql"]))
+            if definition.after:
+                _plan_drop(plan, present, definition, rows)
+            if definition.before:
+                _plan_creation(plan, present, definition, str(definition.before["sql"]))
 
 
 def _kind(definition: UndoneRow) -> str:
-    """Whether this is a "table", an "index", a "view" or a "trigger"."""
+    """Return the kind of a definition: "table", "index", "view" or "trigger"."""
     return str((definition.after or definition.before or {})["type"])
 
 
@@ -120,12 +112,12 @@ def _why_irreversible(definition: UndoneRow, present: Present, partial: bool) ->
     """Why an undo does not drop what the transactions have created or altered; "" if it may."""
     if not definition.after:
         return ""
-    what = "it is new" if definition.before is None else "its definition was changed"
+    reason = "it is new" if definition.before is None else "its definition was changed"
     if partial:
-        return what
+        return reason
     is_altered_table = _kind(definition) == "table" and definition.before
     if is_altered_table or str(definition.key) in present.virtual:
-        return f"{what}, which an undo cannot take back"
+        return f"{reason}, which an undo cannot take back"
     return ""
 
 
@@ -158,56 +150,70 @@ def _plan_creation(plan: UndoPlan, present: Present, definition: UndoneRow, sql:
     plan.created.add(name)
     plan.first.append(sql)
     present.change(sql)
+    # The table comes back with its counter, so that AUTOINCREMENT does not give out an old id again.
     if count := plan.undone.counters.get(name):
         plan.first.append(f"INSERT INTO sqlite_sequence VALUES ({expression(name)}, {count})")
 
 
 def _is_used(name: str, present: Present, new_names: Container[object]) -> bool:
     """Whether a later index, trigger or foreign key belongs to this table."""
-    if any(one.sql for one in present.schema.objects("index", "trigger", table=name)):
+    # The index behind a constraint has no SQL, and is a part of the table itself.
+    if any(entry.sql for entry in present.schema.objects("index", "trigger", table=name)):
         return True
-    return any(one.parent == name and one.child not in new_names for one in present.references)
+    return any(reference.parent == name and reference.child not in new_names for reference in present.references)
 
 
-def _sort_out(plan: UndoPlan, present: Present, rows: dict[str, list[UndoneRow]]) -> tuple[dict[str, Table], set[str]]:
-    """The tables whose rows statements can take back, and the virtual tables that were changed."""
+def _classify_tables(
+    plan: UndoPlan, present: Present, rows: dict[str, list[UndoneRow]]
+) -> tuple[dict[str, CurrentTable], set[str]]:
+    """Return the tables whose rows statements can take back, and the names of the virtual tables that were changed.
+
+    Any other table becomes a conflict in the plan.
+    """
     tables = {}
     virtual = set()
-    for name, some in rows.items():
+    for name, table_rows in rows.items():
         table = present.table(name)
-        if owner := _owner(name, present):  # to change only some of these rows would damage it
+        if owner := _virtual_owner(name, present):  # to change only some of these rows would damage it
             virtual.add(owner)
-            if table and name.endswith(_COMPARED):
-                plan.shadows.append(TablePlan(table, some))
+            if table and name.endswith(_COMPARED_SUFFIXES):
+                plan.shadows.append(TablePlan(table, table_rows))
         elif table is None:
             plan.conflicts.append((name, "the table was dropped or renamed since"))
-        elif gone := _lacking(table, some, present):
+        elif gone := _missing_column(table, table_rows, present):
             plan.conflicts.append((name, f"the table has no column {gone} any more"))
         else:
             tables[name] = table
     return tables, virtual
 
 
-def _lacking(table: Table, rows: list[UndoneRow], present: Present) -> str:
-    """A column that these rows have, and the table has not, or ""."""
-    there = {column.name for column in present.schema.columns(table.name)}
-    return next((name for row in rows for name in (*(row.before or ()), *(row.after or ())) if name not in there), "")
+def _missing_column(table: CurrentTable, rows: list[UndoneRow], present: Present) -> str:
+    """Name a column that these rows have, and the table no longer has; "" if there is none."""
+    existing = {column.name for column in present.schema.columns(table.name)}
+    for row in rows:
+        for name in chain(row.before or (), row.after or ()):
+            if name not in existing:
+                return name
+    return ""
 
 
-def _owner(name: str, present: Present) -> str:
-    """The virtual table whose data is in this one, or ""."""
+def _virtual_owner(name: str, present: Present) -> str:
+    """Name the virtual table of which this is a shadow table; "" if it is none."""
     owner, _, part = name.rpartition("_")
-    if owner in present.virtual and fold(part) in _SHADOWS:
+    if owner in present.virtual and fold(part) in _SHADOW_SUFFIXES:
         return owner
     return ""
 
 
-def _statements(table: Table, rows: list[UndoneRow]) -> Iterator[str]:
-    """Yield a statement of each kind that these rows need."""
+def _sample_statements(table: CurrentTable, rows: list[UndoneRow]) -> Iterator[str]:
+    """Yield a statement of each kind that these rows need. They are only compiled, to see which tables they reach."""
     name = identifier(table.name)
     if any(row.before is None for row in rows):
         yield f"DELETE FROM {name} WHERE random()"
     if any(row.after is None for row in rows):
         yield f"INSERT INTO {name} DEFAULT VALUES"
-    if columns := sorted({one for row in rows if row.after for one in row.changed if one in table.columns}):
-        yield f"UPDATE {name} SET {', '.join(f'{identifier(one)} = random()' for one in columns)}"
+    # The columns matter, because a trigger may be for an UPDATE OF only some.
+    updated = {column for row in rows if row.after for column in row.changed if column in table.columns}
+    if updated:
+        assignments = ", ".join(f"{identifier(column)} = random()" for column in sorted(updated))
+        yield f"UPDATE {name} SET {assignments}"

@@ -21,20 +21,16 @@ Span = tuple[int, int]
 
 @dataclass(eq=False)
 class UndoneRow:
-    """A row, or the definition of a table, index, view or trigger. It is to become `before` again.
-
-    `entry`: the first one that changed it. `conflict`: why it cannot be taken back, if the log already shows that.
-    `is_replaced`: it was deleted, and another row got its key.
-    """
+    """A row that is to get its old values back. It may also be the definition of a table, index, view or trigger."""
 
     table: str
     key: Key
     rowid: int | None
-    before: Fields | None
-    after: Fields | None
-    entry: int
-    conflict: str = ""
-    is_replaced: bool = False
+    before: Fields | None  # before the first of the transactions; None if they have inserted it
+    after: Fields | None  # after the last of them; None if they have deleted it
+    entry: int  # the first one that changed it
+    conflict: str = ""  # why it cannot be taken back, if the log already shows that
+    is_replaced: bool = False  # whether it was deleted, and another row got its key
 
     @property
     def changed(self) -> list[str]:
@@ -42,23 +38,20 @@ class UndoneRow:
         before = self.before or {}
         if not self.after:
             return list(before)
-        return [one for one in changed_columns(before, self.after) if one in before]
+        return [column for column in changed_columns(before, self.after) if column in before]
 
 
 @dataclass
 class Undone:
-    """The transactions in `entries`, and their effect. `left_out`: how many in a range were only noise.
-
-    `tables`: the names of all in the database.
-    `counters`: the greatest id that each dropped table with AUTOINCREMENT ever had.
-    """
+    """The transactions that are to be taken back, and their net effect on rows and definitions."""
 
     database: str
     entries: list[int] = field(default_factory=list)
-    left_out: int = 0
-    tables: frozenset[str] = frozenset()
+    left_out: int = 0  # how many entries in a range had only heartbeats
+    tables: frozenset[str] = frozenset()  # the names of all tables in the database
     rows: list[UndoneRow] = field(default_factory=list)
     definitions: list[UndoneRow] = field(default_factory=list)
+    # The greatest id that each dropped table with AUTOINCREMENT ever had.
     counters: dict[str, int] = field(default_factory=dict)
 
 
@@ -69,67 +62,70 @@ def read_undone(
 
     Raises InterfaceError if the log does not tell what they have changed.
     """
-    undone = Undone(_database(log, spans, database))
-    named = {first for first, last in spans if first == last}
-    found: dict[Hashable, UndoneRow] = {}
-    for first, last in _merged(spans):
+    undone = Undone(_only_database(log, spans, database))
+    named = {first for first, last in spans if first == last}  # these are taken even if they are noise
+    by_identity: dict[Hashable, UndoneRow] = {}
+    for first, last in _merge_spans(spans):
         for step in history(log, first, last, undone.database):
             _check_known(log, step)
-            if not step.database:
+            if not step.database:  # an election, or a change of the members
                 continue
             if is_noise and step.event.index not in named and is_noise(step):
                 undone.left_out += 1
             else:
-                _add_entry(undone, found, step)
+                _add_entry(undone, by_identity, step)
     if not undone.entries:
         raise InterfaceError("these entries have only heartbeats", advice="To take one back, name it by itself.")
     _keep_net_effect(undone)
-    for one in undone.definitions:
-        if one.before and one.after is None and one.before["type"] == "table":
-            undone.counters.update(_counter(log, undone.database, one))
+    for definition in undone.definitions:
+        was_table = definition.before and definition.before["type"] == "table"
+        if was_table and definition.after is None:
+            undone.counters.update(_counter_of(log, undone.database, definition))
     return undone
 
 
-def _add_entry(undone: Undone, found: dict[Hashable, UndoneRow], step: HistoryEntry) -> None:
+def _add_entry(undone: Undone, by_identity: dict[Hashable, UndoneRow], step: HistoryEntry) -> None:
     index = step.event.index
     undone.entries.append(index)
     undone.tables |= step.tables
     for change in step.changes:
         if change.change == SCHEMA:
-            _add(found, change, index, undone.definitions)
+            _add_change(by_identity, change, index, undone.definitions)
         elif change.table != SESSIONS:  # its rows say what was applied
-            _add(found, change, index, undone.rows)
+            _add_change(by_identity, change, index, undone.rows)
 
 
 def _keep_net_effect(undone: Undone) -> None:
     """Forget what the transactions have changed, and then changed back."""
-    undone.rows = [one for one in undone.rows if one.conflict or _differ(one.before, one.after)]
-    undone.definitions = [one for one in undone.definitions if _sql(one.before) != _sql(one.after)]
+    undone.rows = [row for row in undone.rows if row.conflict or _differ(row.before, row.after)]
+    undone.definitions = [row for row in undone.definitions if _sql_of(row.before) != _sql_of(row.after)]
 
 
-def _database(log: Log, spans: Sequence[Span], wanted: str | None) -> str:
-    """The one database that these entries have changed. Raises InterfaceError."""
-    found: set[str] = set()
+def _only_database(log: Log, spans: Sequence[Span], wanted: str | None) -> str:
+    """Return the one database that these entries have changed. Raises InterfaceError."""
+    databases: set[str] = set()
     for first, last in spans:
         log.check(first)
         log.check(last)
-        changed = {one.frames.database for one in log.events if one.frames and first <= one.index <= last}
-        which = f"entry {first}" if first == last else f"entries {first} to {last}"
+        changed = {event.frames.database for event in log.events if event.frames and first <= event.index <= last}
+        subject = f"entry {first}" if first == last else f"entries {first} to {last}"
         if not changed:
-            raise InterfaceError(f"{which} changed no database")
+            raise InterfaceError(f"{subject} changed no database")
         if wanted is not None and wanted not in changed:
-            raise InterfaceError(f"{which} changed the database {min(changed)!r}, not {wanted!r}")
-        found |= changed
-    if wanted is None and len(found) > 1:
+            raise InterfaceError(f"{subject} changed the database {min(changed)!r}, not {wanted!r}")
+        databases |= changed
+    if wanted is not None:
+        return wanted
+    if len(databases) > 1:
         raise InterfaceError(
-            f"these entries changed several databases: {', '.join(sorted(found))}",
+            f"these entries changed several databases: {', '.join(sorted(databases))}",
             advice="A transaction has only one. Put its name after `history`.",
         )
-    return found.pop() if wanted is None else wanted
+    return databases.pop()
 
 
-def _merged(spans: Sequence[Span]) -> list[Span]:
-    """The same entries in their order, each once."""
+def _merge_spans(spans: Sequence[Span]) -> list[Span]:
+    """Sort spans, and join those that overlap or touch, so that each entry is read once."""
     merged: list[Span] = []
     for first, last in sorted(spans):
         if merged and first <= merged[-1][1] + 1:
@@ -142,22 +138,22 @@ def _merged(spans: Sequence[Span]) -> list[Span]:
 def _check_known(log: Log, step: HistoryEntry) -> None:
     """Raise InterfaceError unless all that the transaction has changed is known, and can be written again."""
     index = step.event.index
-    what = f"entry {index} cannot be taken back"
+    context = f"entry {index} cannot be taken back"
     for change in step.changes:
         if change.change == UNREADABLE:
-            raise InterfaceError(f"{what}: {change.why}")
+            raise InterfaceError(f"{context}: {change.why}")
         if change.change == UNKNOWN:
-            log.check_snapshots(what)
+            log.check_snapshots(context)
             advice = f"Entries from {log.certain_from} on can."
-            raise InterfaceError(f"{what}: the node has removed what its rows were before", advice=advice)
-        if lost := _lost(change):
+            raise InterfaceError(f"{context}: the node has removed what its rows were before", advice=advice)
+        if lost := _what_is_lost(change):
             opening = shell_command("dqshell", "sql", "--at", str(index - 1))
             advice = f"The old values are there: open the database with {opening}."
-            raise InterfaceError(f"{what}: it has dropped or renamed {lost}", advice=advice)
+            raise InterfaceError(f"{context}: it has dropped or renamed {lost}", advice=advice)
 
 
-def _lost(change: Change) -> str:
-    """The virtual table or the column that is gone with this change, or ""."""
+def _what_is_lost(change: Change) -> str:
+    """Name the virtual table or the column that is gone with this change; "" if none is."""
     before, after = change.before, change.after
     if not before:
         return ""
@@ -172,18 +168,20 @@ def _lost(change: Change) -> str:
     return ""
 
 
-def _add(found: dict[Hashable, UndoneRow], change: Change, index: int, rows: list[UndoneRow]) -> None:
+def _add_change(by_identity: dict[Hashable, UndoneRow], change: Change, index: int, rows: list[UndoneRow]) -> None:
+    """Merge a change of the entry `index` into the row that it concerns. A row that is new is appended to `rows`."""
     key = change.key
     identity: Hashable = change.table, key
     if change.change == SCHEMA:
         identity = None, (change.before or change.after or {})["type"], key
     elif key is None or (isinstance(key, tuple) and None in key):  # other rows may have it, too
         identity = change.table, None, change.rowid
-    row = found.get(identity)
+    row = by_identity.get(identity)
     if row is None:
-        found[identity] = UndoneRow(change.table, key, change.rowid, change.before, change.after, index)
-        rows.append(found[identity])
+        by_identity[identity] = UndoneRow(change.table, key, change.rowid, change.before, change.after, index)
+        rows.append(by_identity[identity])
         return
+    # The row is not as our last change left it, so an entry between the chosen ones has changed it.
     if change.change != SCHEMA and _differ(row.after, change.before, only_common=True):
         row.conflict = f"an entry before {index} changed it, too, and is not taken back"
     if row.before is not None and change.before is None:
@@ -191,23 +189,25 @@ def _add(found: dict[Hashable, UndoneRow], change: Change, index: int, rows: lis
     row.after = change.after
 
 
-def _differ(one: Fields | None, other: Fields | None, *, only_common: bool = False) -> bool:
-    if one is None or other is None:
-        return one is not other
-    changed = changed_columns(one, other)
+def _differ(first: Fields | None, second: Fields | None, *, only_common: bool = False) -> bool:
+    """Whether two versions of a row differ. With `only_common`, a column that one of them lacks does not count."""
+    if first is None or second is None:
+        return first is not second
+    changed = changed_columns(first, second)
     if only_common:
-        return any(name in one and name in other for name in changed)
+        return any(name in first and name in second for name in changed)
     return bool(changed)
 
 
-def _sql(definition: Fields | None) -> object:
+def _sql_of(definition: Fields | None) -> object:
     return definition and definition["sql"]
 
 
-def _counter(log: Log, database: str, dropped: UndoneRow) -> Iterator[tuple[str, int]]:
+def _counter_of(log: Log, database: str, dropped: UndoneRow) -> Iterator[tuple[str, int]]:
     """Yield the name and the counter of a dropped table, if it had one."""
     with closing(Moment(log, dropped.entry - 1, database)) as moment, closing(rows_at(moment, database)) as rows:
         if counters := rows.schema.all.get(("table", "sqlite_sequence")):
+            # SQLite reserves the name sqlite_sequence, so the decoder gets a table of the same shape.
             decoder = rows.table("counters", "CREATE TABLE counters(name, seq)")
             for name, count in read_table(rows.pages.read, counters.root, decoder)[0]:
                 if name == dropped.key and isinstance(count, int):

@@ -18,7 +18,7 @@ from ...render.literals import expression, identifier
 from ...render.values import sanitize
 from ...sqltext.quoting import fold
 from .checks import Checks
-from .current_schema import Present, Table
+from .current_schema import CurrentTable, Present
 from .parents import Parents
 from .plan import TablePlan, UndoPlan
 from .rows import UndoneRow
@@ -27,30 +27,32 @@ from .terms import exists, has_key, has_values, is_back, joined, key_of, label, 
 _SCHEMA = "'the schema'"
 _FAILED = "nothing was taken back: see the list above; --partial takes back what it can"
 _STALE = "nothing was taken back: the tables or triggers are not those in the data directory"
-_TOGETHER = 1 << 14  # characters of checks in one statement
+_STATEMENT_SIZE = 1 << 14  # characters of checks that one statement gets
+# For each event, the versions of a row that a trigger notes: -1 for one that went, +1 for one that came.
 _EVENTS = {"INSERT": [("new", 1)], "DELETE": [("old", -1)], "UPDATE": [("old", -1), ("new", 1)]}
 
 
 class UndoScript:
-    """Writes the lines for a plan."""
+    """Writes the SQL script for a plan, line by line."""
 
     def __init__(self, plan: UndoPlan, present: Present, parents: Parents, *, partial: bool) -> None:
         self._plan = plan
         self._present = present
         self._checks = Checks(plan, present, parents, partial=partial)
         self._partial = partial
-        self._watched = {one.name for one in plan.watched}
-        self._tables = {one.table.name: one.table for one in [*plan.changed, *plan.dropped]}
+        self._watched = {table.name for table in plan.watched}
+        self._tables = {table_plan.table.name: table_plan.table for table_plan in [*plan.changed, *plan.dropped]}
 
     def lines(self) -> Iterator[str]:
         plan = self._plan
         entries = plan.undone.entries
-        which = f"entry {entries[0]}"
+        subject = f"entry {entries[0]}"
         if len(entries) > 1:
-            which = f"{len(entries)} entries from {entries[0]} to {entries[-1]}"
-        how = "as far as its rows allow" if self._partial else "whole or not at all"
-        yield f"-- takes {which} of {sanitize(plan.undone.database)} back, {how}"
+            subject = f"{len(entries)} entries from {entries[0]} to {entries[-1]}"
+        extent = "as far as its rows allow" if self._partial else "whole or not at all"
+        yield f"-- takes {subject} of {sanitize(plan.undone.database)} back, {extent}"
         yield "BEGIN IMMEDIATE;"
+        # While the rows come back one by one, a child may be there before its parent.
         yield "PRAGMA defer_foreign_keys=ON;"
         yield "CREATE TEMP TABLE undo_stays(what PRIMARY KEY, why);"
         yield "CREATE TEMP TABLE undo_differs(what PRIMARY KEY, why);"
@@ -58,12 +60,12 @@ class UndoScript:
         yield from self._check_schema()
         yield from _record("undo_stays", self._check_rows())
         yield from self._hold_dependents()
-        yield from map(_ended, plan.first)
-        yield from self._watch()
+        yield from map(_with_semicolon, plan.first)
+        yield from self._watch_tables()
         yield "-- 2. Change them."
-        for one in plan.changed:
-            yield from self._changes(one)
-        yield from map(_ended, plan.last)
+        for table_plan in plan.changed:
+            yield from self._change_rows(table_plan)
+        yield from map(_with_semicolon, plan.last)
         yield "-- 3. Check that they are as before, and that no others have changed."
         yield from _record("undo_differs", self._check_result())
         yield from self._check_others()
@@ -71,45 +73,51 @@ class UndoScript:
         yield from self._verdict()
         yield "COMMIT;"
 
-    def _stays(self, what: str, why: str, condition: str = "1") -> str:
+    def _stays(self, subject: str, why: str, condition: str = "1") -> str:
+        """Return the finding that `subject` cannot be taken back if the condition holds."""
         if self._partial:
-            return _finding(what, f" stays as it is: {why}", condition)
-        return _finding(what, f": {why}", condition)
+            return _finding(subject, f" stays as it is: {why}", condition)
+        return _finding(subject, f": {why}", condition)
 
     def _check_schema(self) -> Iterator[str]:
-        """The plan holds only for the tables, triggers and foreign keys that it was made for."""
+        """Check that the tables, triggers and foreign keys are those for which the plan was made."""
         plan = self._plan
-        names = {fold(one) for one in [*self._tables, *self._watched]}
-        losing = {one.table.name for one in plan.changed if any(row.after for row in one.rows)} | self._watched
-        referring = {one.child for one in self._present.references if one.parent in losing}
+        names = {fold(name) for name in [*self._tables, *self._watched]}
+        # If a table loses or changes rows, a new foreign key to it could cascade, so these count as well.
+        losing = set(self._watched)
+        for table_plan in plan.changed:
+            if any(row.after for row in table_plan.rows):
+                losing.add(table_plan.table.name)
+        referring = {reference.child for reference in self._present.references if reference.parent in losing}
         if not names:
             return
         known = [
-            expression(one.sql)
-            for one in plan.definitions
-            if fold(one.table) in names or (one.kind == "table" and one.name in referring)
+            expression(entry.sql)
+            for entry in plan.definitions
+            if fold(entry.table) in names or (entry.kind == "table" and entry.name in referring)
         ]
         where = f"tbl_name COLLATE NOCASE IN ({', '.join(map(expression, sorted(names)))})"
         if losing:
             parents = f'"table" COLLATE NOCASE IN ({", ".join(map(expression, sorted(losing)))})'
             where += f" OR type = 'table' AND EXISTS (SELECT 1 FROM pragma_foreign_key_list(name) WHERE {parents})"
-        found = f"sqlite_master WHERE type IN ('table', 'trigger') AND ({where})"
+        objects = f"sqlite_master WHERE type IN ('table', 'trigger') AND ({where})"
         # No two objects have the same SQL, so these two counts show that the sets are equal.
         are_same = f"count(*) = {len(known)} AND total(sql IN ({', '.join(known)})) = {len(known)}"
-        differs = f"NOT (SELECT {are_same} FROM {found})"
+        differs = f"NOT (SELECT {are_same} FROM {objects})"
         yield f"INSERT INTO undo_stays SELECT {_SCHEMA}, ' differs from that in the data directory' WHERE {differs};"
 
     def _check_rows(self) -> Iterator[str]:
+        """Yield the findings that keep rows from being taken back. They are tested before anything is changed."""
         plan = self._plan
         for name, why in plan.conflicts:
             yield self._stays(expression(name), why)
-        for one in [*plan.dropped, *plan.changed]:
-            for row in one.rows:
-                for why, condition in self._checks.of(one.table, row):
-                    yield self._stays(label(one.table, row), why, condition)
-        for one in plan.dropped:
-            has_more = f"(SELECT count(*) FROM {identifier(one.table.name)}) > {len(one.rows)}"
-            yield self._stays(expression(one.table.name), "the new table has later rows", has_more)
+        for table_plan in [*plan.dropped, *plan.changed]:
+            for row in table_plan.rows:
+                for why, condition in self._checks.of(table_plan.table, row):
+                    yield self._stays(label(table_plan.table, row), why, condition)
+        for table_plan in plan.dropped:
+            has_more = f"(SELECT count(*) FROM {identifier(table_plan.table.name)}) > {len(table_plan.rows)}"
+            yield self._stays(expression(table_plan.table.name), "the new table has later rows", has_more)
 
     def _hold_dependents(self) -> Iterator[str]:
         """Let each row stay that needs one that stays."""
@@ -123,99 +131,107 @@ class UndoScript:
                 "SELECT what, ' stays as it is: it depends on ' || other FROM held WHERE other NOT NULL;"
             )
 
-    def _watch(self) -> Iterator[str]:
+    def _watch_tables(self) -> Iterator[str]:
+        """Create the triggers that note in undo_written each row that comes or goes in a watched table."""
         if not self._watched:
             return
         yield "CREATE TEMP TABLE undo_written(what, version, count);"
         for number, table in enumerate(self._plan.watched):
             for event, sides in _EVENTS.items():
-                rows = [f"({label_in_trigger(table, side)}, {_version(table, side)}, {count})" for side, count in sides]
+                rows = [
+                    f"({label_in_trigger(table, side)}, {_row_as_text(table, side)}, {count})" for side, count in sides
+                ]
                 trigger = f"undo_{event.lower()}_{number} AFTER {event} ON main.{identifier(table.name)}"
                 yield f"CREATE TEMP TRIGGER {trigger} BEGIN INSERT INTO undo_written VALUES {', '.join(rows)}; END;"
             if table.uniques:  # REPLACE deletes rows without running triggers
                 count = f"-count(*) FROM {identifier(table.name)}"
                 yield f"INSERT INTO undo_written SELECT {expression(table.name)}, NULL, {count};"
 
-    def _changes(self, plan: TablePlan) -> Iterator[str]:
+    def _change_rows(self, plan: TablePlan) -> Iterator[str]:
         table = plan.table
         policy = self._conflict_policy(table)
         if not self._partial:
             yield from self._put_aside(plan, policy)
-        is_parent = any(one.parent == table.name for one in self._present.references)
+        is_parent = any(reference.parent == table.name for reference in self._present.references)
         # The checks have compared the values of each row. Triggers may have changed them since, so only its key counts.
         for row in plan.rows:
             if row.before is None:
-                yield f"DELETE FROM {identifier(table.name)} WHERE {has_key(table, row)} AND {self._may(table, row)};"
+                where = f"{has_key(table, row)} AND {self._may_change(table, row)}"
+                yield f"DELETE FROM {identifier(table.name)} WHERE {where};"
             elif row.after is None:
                 yield self._insert(table, row, policy, is_parent)
             else:
                 yield from self._update(table, row, policy)
 
-    def _conflict_policy(self, table: Table) -> str:
-        """What follows INSERT and UPDATE.
+    def _conflict_policy(self, table: CurrentTable) -> str:
+        """Return the OR clause that follows INSERT and UPDATE.
 
         IGNORE leaves the naming of a refused row to the check of the result. But any policy overrides those in
         triggers, which matters if the result may differ. Then there is one only to override the table's own.
         """
         if not self._partial:
             return " OR IGNORE"
-        return " OR ABORT" if table.has_conflict_clause else ""
+        if table.has_conflict_clause:
+            return " OR ABORT"
+        return ""
 
     def _put_aside(self, plan: TablePlan, policy: str) -> Iterator[str]:
         """Give random values to the unique columns of rows that exchange their values with others."""
         table = plan.table
-        unique = {column for one in table.uniques for column in one if column in table.columns}
+        unique = {column for index in table.uniques for column in index if column in table.columns}
         for row in plan.aside:
-            aside = [f"{identifier(one)} = abs(random())" for one in row.changed if one in unique]
+            aside = [f"{identifier(column)} = abs(random())" for column in row.changed if column in unique]
             if aside:
-                where = f"{has_key(table, row)} AND {self._may(table, row)}"
+                where = f"{has_key(table, row)} AND {self._may_change(table, row)}"
                 yield f"UPDATE{policy} {identifier(table.name)} SET {', '.join(aside)} WHERE {where};"
 
-    def _insert(self, table: Table, row: UndoneRow, policy: str, is_parent: bool) -> str:
-        may = self._may(table, row)
+    def _insert(self, table: CurrentTable, row: UndoneRow, policy: str, is_parent: bool) -> str:
+        """Return the statement that brings a deleted row back. `is_parent`: foreign keys refer to the table."""
+        condition = self._may_change(table, row)
         may_get_another_rowid = self._partial and table.rowid in key_of(table, row)
         if self._partial and is_parent:  # if a trigger has taken its key, fail rather than use that row
-            may += f" AND NOT {is_back(table, row)}"
+            condition += f" AND NOT {is_back(table, row)}"
         elif not may_get_another_rowid or table.name in self._watched:
-            may += f" AND NOT {exists(table.name, has_key(table, row))}"
+            condition += f" AND NOT {exists(table.name, has_key(table, row))}"
         values = _old_values(table, row)
         if table.rowid:  # if it is taken, NULL chooses another one
             is_taken = exists(table.name, f"{table.rowid} = {row.rowid}")
             values = {table.rowid: f"(SELECT {row.rowid} WHERE NOT {is_taken})", **values}
         into = f"{identifier(table.name)}({', '.join(map(identifier, values))})"
-        return f"INSERT{policy} INTO {into} SELECT {', '.join(values.values())} WHERE {may};"
+        return f"INSERT{policy} INTO {into} SELECT {', '.join(values.values())} WHERE {condition};"
 
-    def _update(self, table: Table, row: UndoneRow, policy: str) -> Iterator[str]:
-        """Yield the statement, unless only generated columns differ."""
+    def _update(self, table: CurrentTable, row: UndoneRow, policy: str) -> Iterator[str]:
+        """Yield the statement that gives a row its old values, unless only generated columns differ."""
         values = _old_values(table, row)
         if not values:
             return
-        may = self._may(table, row)
+        condition = self._may_change(table, row)
         if table.name in self._watched or self._partial:  # a trigger or an earlier undo may have done it
-            may += f" AND NOT {is_back(table, row)}"
-        changed = ", ".join(f"{identifier(one)} = {value}" for one, value in values.items())
-        yield f"UPDATE{policy} {identifier(table.name)} SET {changed} WHERE {has_key(table, row)} AND {may};"
+            condition += f" AND NOT {is_back(table, row)}"
+        changed = ", ".join(f"{identifier(column)} = {value}" for column, value in values.items())
+        yield f"UPDATE{policy} {identifier(table.name)} SET {changed} WHERE {has_key(table, row)} AND {condition};"
 
-    def _may(self, table: Table, row: UndoneRow) -> str:
+    def _may_change(self, table: CurrentTable, row: UndoneRow) -> str:
         """The condition that the checks allow a row to be changed."""
         if self._partial:
             return f"NOT EXISTS (SELECT 1 FROM undo_stays WHERE what = {label(table, row)})"
         return "NOT EXISTS (SELECT 1 FROM undo_stays)"
 
     def _check_result(self) -> Iterator[str]:
+        """Yield the findings that tell, after the changes, what is not as it was before the transactions."""
         plan = self._plan
-        for one in plan.changed:
-            table = one.table
+        for table_plan in plan.changed:
+            table = table_plan.table
             why = "a trigger, a constraint or a column's type keeps it from being as it was"
-            for row in one.rows:
+            for row in table_plan.rows:
                 back = is_back(table, row)
                 if self._partial and row.after is None and table.rowid in key_of(table, row):
                     back = exists(table.name, has_values(table, row.before or {}))
                 yield _differs(label(table, row), why, f"NOT ({back})")
-        for one in plan.shadows:
-            for row in one.rows:
+        for table_plan in plan.shadows:
+            for row in table_plan.rows:
                 why = "the triggers of the virtual table do not take it back"
-                yield _differs(label(one.table, row), why, f"NOT ({is_back(one.table, row)})")
+                yield _differs(label(table_plan.table, row), why, f"NOT ({is_back(table_plan.table, row)})")
         for sql in plan.last:
             missing = f"NOT EXISTS (SELECT 1 FROM sqlite_master WHERE sql = {expression(sql)})"
             yield _differs(expression(" ".join(sql.split())), "it failed", missing)
@@ -228,7 +244,8 @@ class UndoScript:
         if not self._watched:
             return
         plan = self._plan
-        ours = [label(one.table, row) for one in plan.changed if one.table.name in self._watched for row in one.rows]
+        watched = [table_plan for table_plan in plan.changed if table_plan.table.name in self._watched]
+        ours = [label(table_plan.table, row) for table_plan in watched for row in table_plan.rows]
         yield (
             "INSERT OR IGNORE INTO undo_differs SELECT what, ': a trigger or a foreign key changes it, too' "
             f"FROM undo_written WHERE version NOT NULL AND what NOT IN ({', '.join(ours)}) "
@@ -236,6 +253,8 @@ class UndoScript:
         )
 
     def _verdict(self) -> Iterator[str]:
+        """List all findings, roll back if they forbid the undo, and drop the temporary objects."""
+        # If a whole undo was held back by its checks, every row differs, and to list them all would hide the reason.
         only_then = "" if self._partial else " WHERE NOT EXISTS (SELECT 1 FROM undo_stays)"
         yield f"INSERT OR IGNORE INTO undo_stays SELECT * FROM undo_differs{only_then};"
         yield "SELECT what || why FROM undo_stays ORDER BY rowid;"
@@ -253,16 +272,16 @@ class UndoScript:
             yield "DROP TABLE temp.undo_written;"
 
 
-def _old_values(table: Table, row: UndoneRow) -> dict[str, str]:
+def _old_values(table: CurrentTable, row: UndoneRow) -> dict[str, str]:
     """The SQL for the value that each column gets back."""
     before = row.before or {}
     return {column: expression(before[column]) for column in row.changed if column in table.columns}
 
 
-def _lost_rows(table: Table) -> str:
+def _lost_rows(table: CurrentTable) -> str:
     """The condition that a watched table has another number of rows than our triggers have counted.
 
-    `_watch` has noted the number at the beginning, negated, in a row without a version.
+    `_watch_tables` has noted the number at the beginning, negated, in a row without a version.
     """
     prefix = expression(f"{identifier(table.name)} ")
     is_its_row = f"version NOT NULL AND substr(what, 1, length({prefix})) = {prefix}"
@@ -271,37 +290,38 @@ def _lost_rows(table: Table) -> str:
     return f"(SELECT count(*) FROM {identifier(table.name)}) != ({expected})"
 
 
-def _finding(what: str, text: str, condition: str) -> str:
-    return f"({what}, {expression(text)}, {condition})"
+def _finding(subject: str, text: str, condition: str) -> str:
+    """Return a row for `_record`. `subject` and `condition` are SQL, and `text` follows the subject in the list."""
+    return f"({subject}, {expression(text)}, {condition})"
 
 
-def _differs(what: str, why: str, condition: str) -> str:
-    return _finding(what, f": {why}", condition)
+def _differs(subject: str, why: str, condition: str) -> str:
+    return _finding(subject, f": {why}", condition)
 
 
 def _record(table: str, findings: Iterable[str]) -> Iterator[str]:
     """Yield the lines that put the findings whose condition holds into a table, many with each statement."""
     groups: list[list[str]] = []
-    size = _TOGETHER
+    size = _STATEMENT_SIZE
     for finding in findings:
-        if size >= _TOGETHER:
+        if size >= _STATEMENT_SIZE:
             groups.append([])
             size = 0
         groups[-1].append(finding)
         size += len(finding)
-    for *some, last in groups:
+    for *leading, last in groups:
         yield f"INSERT OR IGNORE INTO {table} SELECT column1, column2 FROM (VALUES"
-        yield from [f"  {one}," for one in some]
+        yield from [f"  {finding}," for finding in leading]
         yield f"  {last}) WHERE column3;"
 
 
-def _version(table: Table, side: str) -> str:
+def _row_as_text(table: CurrentTable, side: str) -> str:
     """All values of a row in a trigger, as one text."""
-    return joined(" || ',' || ", [f"quote({side}.{identifier(one)})" for one in table.columns])
+    return joined(" || ',' || ", [f"quote({side}.{identifier(column)})" for column in table.columns])
 
 
-def _ended(sql: str) -> str:
-    """A statement with a semicolon that no comment hides."""
+def _with_semicolon(sql: str) -> str:
+    """End a statement with a semicolon that no comment hides."""
     if "--" in sql.rpartition("\n")[2]:
         return f"{sql}\n;"
     return f"{sql};"
