@@ -3,13 +3,12 @@
 An archive is a folder with the files of a data directory, compressed: metadata, snapshots, and segments of the log. So
 the code that reads a node's directory reads an archive, too (see datadir/packed.py).
 
-    copying   copies the new entries and snapshots of a node
-    store     writes, merges and removes the files of an archive
-    keeping   whether runs are frequent enough, and what --keep removes
-    survey    tells what an archive has and lacks
-    checking  proves that every moment can be rebuilt
-
-`accepted_gaps` has the gaps that no longer count as a failure.
+    copying        copies the new entries and snapshots of a node
+    store          writes, merges and removes the files of an archive
+    retention      whether runs are frequent enough, and what --keep removes
+    survey         tells what an archive has and lacks
+    checking       proves that every moment can be rebuilt
+    accepted_gaps  remembers the gaps that no longer count as a failure
 
 These situations are recognised, because a backup must neither lose nor mix anything:
 

@@ -16,20 +16,19 @@ _FILE = "accepted-gaps"  # a line like 812-990 for each
 
 
 def lacking(gap: Gap) -> str:
-    """A gap in words."""
+    """Say in words which entries an archive lacks."""
     return f"it lacks {entries(*gap)}"
 
 
 def accepted_among(path: str, gaps: Iterable[Gap]) -> list[Gap]:
-    """Those of the gaps that were accepted, even if they have become smaller since. Raises OSError."""
+    """Return those of the gaps that were accepted, even if they have become smaller since. Raises OSError."""
     try:
         with open(os.path.join(path, _FILE), "rb") as file:
             lines = re.findall(rb"(?m)^([0-9]{1,20})-([0-9]{1,20})$", file.read())
     except FileNotFoundError:
         return []
-    return [
-        (first, last) for first, last in gaps if any(int(low) <= first and last <= int(high) for low, high in lines)
-    ]
+    accepted = [(int(low), int(high)) for low, high in lines]
+    return [(first, last) for first, last in gaps if any(low <= first and last <= high for low, high in accepted)]
 
 
 def accept(path: str, gaps: Iterable[Gap]) -> None:

@@ -20,10 +20,10 @@ from .survey import part_of
 
 @dataclass
 class Problems:
-    """What is wrong with an archive. `has_damaged_file`: one of its own files cannot be unpacked."""
+    """What a check has found wrong with an archive."""
 
     texts: list[str] = field(default_factory=list)
-    has_damaged_file: bool = False
+    has_damaged_file: bool = False  # whether one of its own files cannot be unpacked
 
 
 def check_archive(
@@ -34,21 +34,21 @@ def check_archive(
     Yields the first and the last entry of each part that is sound, and their times in seconds since 1970. Adds damage,
     and gaps that were not accepted, to `problems`. Raises OSError.
     """
-    before = 0
+    previous_last = 0
     for run in files.runs():
         first, last = run[0].first, run[-1].last
-        if before and not accepted_among(files.path, [(before + 1, first - 1)]):
-            problems.texts.append(f"{entries(before + 1, first - 1)} are missing")
-        before = last
-        bases = [one.index for one in files.bases(run)]
+        if previous_last and not accepted_among(files.path, [(previous_last + 1, first - 1)]):
+            problems.texts.append(f"{entries(previous_last + 1, first - 1)} are missing")
+        previous_last = last
+        bases = [snapshot.index for snapshot in files.bases(run)]
         if first == 1:  # then the empty state before it serves as a snapshot
-            bases = [0, *(one for one in bases if one)]
+            bases = [0, *(index for index in bases if index)]
         if not bases:
             problems.texts.append(f"{entries(first, last)} have no snapshot")
             continue
-        known = len(problems.texts)
+        problems_before = len(problems.texts)
         _check_run(files, run, bases, problems, progress)
-        if len(problems.texts) > known:
+        if len(problems.texts) > problems_before:
             continue
         part = part_of(files, run)
         yield min(max(bases[0], first), last), last, part.since, part.until
@@ -68,31 +68,40 @@ def _check_run(
     for base, end in pairwise([*bases, run[-1].last]):
         progress(f"checking entries {base + 1} to {end}")
         with closing(Copies()) as copies:
-            found = read_and_check(files.during(base, end), copies, progress)
-        for one in found.damage:
-            if one.kind != "behind":
-                problems.texts.append(f"{_name(files, one.file)}: {one.what}")
-            if one.kind == "unreadable":
+            directory = read_and_check(files.during(base, end), copies, progress)
+        for finding in directory.damage:
+            if finding.kind != "behind":
+                problems.texts.append(f"{_name_in_archive(files, finding.file)}: {finding.what}")
+            if finding.kind == "unreadable":
                 problems.has_damaged_file = True
 
 
 def _check_files(files: PackedFolder, run: Sequence[ClosedSegment], base: int) -> Iterator[str]:
     """Yield what is wrong with what no moment needs: the segments before the snapshot `base`, and the marks."""
-    for segment in filter(lambda one: one.file, run):
+    for segment in run:
+        if not segment.file:  # it stands for a snapshot without entries
+            continue
         try:
             ends = [mark.entry for mark in files.marks(segment.file)]
             if segment.last <= base:
-                files.open(segment.file).close()
+                files.open(segment.file).close()  # this unpacks it
         except OSError as error:
             if error.errno:  # an error of the system; those for damage have no number
                 raise
             if segment.last <= base:  # the others are reported with their moments
                 yield f"{segment.file}{SUFFIX}: {str(error).rpartition(f'{SUFFIX}: ')[2]}"
             continue
-        if ends != sorted(ends) or ends[-1:] != [segment.last] or ends[0] < segment.first:
+        if not _marks_fit(ends, segment):
             yield f"{segment.file}{SUFFIX}: it is damaged: its first lines name other entries"
 
 
-def _name(files: PackedFolder, name: str) -> str:
-    """The name that a file has in the archive."""
-    return name + SUFFIX if os.path.exists(os.path.join(files.path, name + SUFFIX)) else name
+def _marks_fit(ends: list[int], segment: ClosedSegment) -> bool:
+    """Whether the entries that a segment's marks name are in order, lie within it, and end with its last one."""
+    return ends == sorted(ends) and ends[-1:] == [segment.last] and ends[0] >= segment.first
+
+
+def _name_in_archive(files: PackedFolder, name: str) -> str:
+    """Return the name that a node's file has in the archive, where most files have a suffix."""
+    if os.path.exists(os.path.join(files.path, name + SUFFIX)):
+        return name + SUFFIX
+    return name

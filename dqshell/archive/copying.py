@@ -30,7 +30,7 @@ from .store import Store
 
 _Entries = dict[int, Fingerprint]  # by index
 
-_FIRST_FILES = "metadata1", "metadata2", "info.yaml", LOCK
+_EARLIEST_FILES = "metadata1", "metadata2", "info.yaml", LOCK  # a node writes them when it first starts
 
 
 class _Diverged(Exception):
@@ -39,18 +39,19 @@ class _Diverged(Exception):
 
 @dataclass
 class ArchiveRun:
-    """What a run has done: the number of `new` entries, and what the user should know: `lacks` of the archive, and
-    `notes`. `gap`: the first entry of a gap that `lacks` explains."""
+    """What one run of the archiver has done, and what the user should be told about it."""
 
-    new: int = 0
-    gap: int = 0
-    lacks: list[str] = field(default_factory=list)
-    notes: list[str] = field(default_factory=list)
+    new: int = 0  # the number of entries that it has copied
+    gap: int = 0  # the first entry of a new gap, which `lacks` explains
+    lacks: list[str] = field(default_factory=list)  # warnings about entries that could not be copied
+    notes: list[str] = field(default_factory=list)  # what else the user should know
 
 
 def copy_new(directory: DataPlace, store: Store, copied: ArchiveRun, oldest: float = 0.0) -> None:
-    """Copy what is new, and what the archive has lost. Describe it in `copied`. `oldest`: the time from which on the
-    archive keeps everything. Raises Error; the archive is whole nevertheless."""
+    """Copy what is new, and what the archive has lost, and describe it in `copied`.
+
+    `oldest` is the time from which on the archive keeps everything. Raises Error; the archive is whole nevertheless.
+    """
     try:
         with explained("copy", directory.shown, sudo=True), closing(HeldFolder(directory.path)) as files:
             try:
@@ -66,8 +67,8 @@ class _Copier:
     """One attempt to copy what is new. Raises _Diverged.
 
     Nothing may be added to the archive until it is known that the node's log continues it. For that, the archive's last
-    mark, `before`, has a term and a checksum of its last entries, from `before.since` on. The node's log is read from
-    there: `term` and `sum` become the same values for the node, and `checked` says that they were compared.
+    `mark` has a term and a checksum of its last entries, from `mark.since` on. The node's log is read from there:
+    `term` and `sum` become the same values for the node, and `is_checked` says that they were compared.
     """
 
     def __init__(
@@ -81,31 +82,32 @@ class _Copier:
         self.copied = copied
         names = files.names()
         self.snapshots = complete_snapshots(names)
-        self.chain = chain(files, self.snapshots[-1].index if self.snapshots else 0)
-        self.before = store.last
-        self.checked = False
+        covered = self.snapshots[-1].index if self.snapshots else 0
+        self.chain = chain(files, covered)
+        self.mark = store.last  # the end of the archive before this run
+        self.is_checked = False
         self.sum = self.term = 0
         self.damage: list[Finding] = []
         self.waiting: list[Entry] = []  # new entries of the segment that is being read
         self.source: ByteSource | None = None
 
     def run(self) -> None:
-        since = self.before.since if self.before else 0
+        since = self.mark.since if self.mark else 0
         self.reader = LogReader(self.files, self.chain_from(since), self.damage.append, self.take)
         self.reader.read()
         self.flush()
         last = max(self.reader.next - 1, self.chain.covered)
         if not last:
             raise Error(f"{self.shown} has no entries: the node is new, or was wiped")
-        if self.before and last < self.before.entry:
+        if self.mark and last < self.mark.entry:
             self.check_behind(last)
         elif self.store.last is None or last > self.store.last.entry:
             if not self.damage:  # there is only a snapshot
                 self.begin(self.chain.covered + 1)
                 self.write_snapshot(self.snapshots[-1])
-        elif not self.checked:  # nothing was new
+        elif not self.is_checked:  # nothing was new
             self.check()
-        if self.before and last >= self.before.entry and not self.damage:
+        if self.mark and last >= self.mark.entry and not self.damage:
             self.fill_gaps()
         if self.store.last:
             self.copy_snapshot()
@@ -115,20 +117,21 @@ class _Copier:
     def chain_from(self, first: int) -> Chain:
         """The node's log without the segments that end before this entry."""
         # Open segments have no numbers in their names, so the last closed one is always needed to place them.
-        used = [one for one in self.chain.used if one.last >= first] or self.chain.used[-1:]
+        used = [segment for segment in self.chain.used if segment.last >= first] or self.chain.used[-1:]
         covered = 0 if used else self.chain.covered
         return replace(self.chain, covered=covered, used=used, older=())
 
-    def damaged(self, file: str, what: str) -> Error:
-        return Error(f"{self.shown} is damaged: {file}: {what}", advice="Use the directory of another node.")
+    def damaged(self, file: str, problem: str) -> Error:
+        return Error(f"{self.shown} is damaged: {file}: {problem}", advice="Use the directory of another node.")
 
     def take(self, source: ByteSource, entry: Entry) -> None:
-        if self.before and entry.index <= self.before.entry:
-            if entry.index >= self.before.since:
+        """Receive the next entry of the node's log."""
+        if self.mark and entry.index <= self.mark.entry:  # the archive has it, so it is only compared
+            if entry.index >= self.mark.since:
                 self.term = entry.term
                 self.sum = source.quick_sum(entry.at, entry.at + entry.size, self.sum)
             return
-        if not self.checked:
+        if not self.is_checked:
             self.begin(entry.index)
         if source is not self.source:
             self.flush()
@@ -140,97 +143,111 @@ class _Copier:
         if not self.waiting:
             return
         first = self.waiting[0].index
-        name = next(one.file for one in self.reader.segments if one.first <= first <= one.last)
+        name = next(segment.file for segment in self.reader.segments if segment.first <= first <= segment.last)
         with self.files.source(name) as source:
             time = self.files.modified(name)
             self.store.write_entries(source, self.waiting, time, self.first_mark(self.waiting, time))
-        if time > now() + SLACK or (self.before and time < self.before.time - SLACK):
+        has_run_backwards = self.mark and time < self.mark.time - SLACK
+        if time > now() + SLACK or has_run_backwards:
             self.copied.notes[:] = [f"a clock is or was wrong: the times around entry {first} are estimates"]
         self.copied.new += len(self.waiting)
         self.waiting = []
 
     def first_mark(self, new: list[Entry], time: float) -> list[Mark]:
-        """The time of entry 1. A segment has only that of its last entry, but other files are from the start."""
+        """Return a mark with the time of entry 1, if that is among these entries.
+
+        A segment has only the time of its last entry, but other files are from the node's start.
+        """
         if new[0].index > 1 or len(new) == 1:
             return []
-        times = [self.files.modified(name) for name in self.files.names() if name in _FIRST_FILES]
+        times = [self.files.modified(name) for name in self.files.names() if name in _EARLIEST_FILES]
         return [Mark(1, min([time, *times]), new[0].term, 1, 0)]
 
     def fill_gaps(self) -> None:
         """Copy the entries that the archive lacks before its last one, as far as the node has them."""
         runs = self.store.files.runs()
-        gaps = [(one[-1].last + 1, other[0].first - 1) for one, other in pairwise(runs)]
+        gaps = [(earlier[-1].last + 1, later[0].first - 1) for earlier, later in pairwise(runs)]
         # Before the archive's beginning, take only what --keep would not remove again, unless it lacks a snapshot.
-        young = [one.first for one in self.chain.used if self.files.modified(one.file) > self.oldest + SLACK]
-        begin = min(young, default=LAST) if self.store.files.bases(runs[0]) else self.chain.first
+        young = [segment.first for segment in self.chain.used if self.is_young(segment.file)]
+        begin = self.chain.first
+        if self.store.files.bases(runs[0]):
+            begin = min(young, default=LAST)
         for first, last in [(begin, runs[0][0].first - 1), *gaps]:
             if max(first, self.chain.first) <= last:
                 self.fill(max(first, self.chain.first), last)
 
+    def is_young(self, name: str) -> bool:
+        """Whether a file of the node is so recent that --keep would not remove its copy."""
+        return self.files.modified(name) > self.oldest + SLACK
+
     def fill(self, first: int, last: int) -> None:
-        found: dict[int, Entry] = {}
+        """Copy those of the entries from `first` to `last` that the node has."""
+        missing: dict[int, Entry] = {}
 
         def take(_: ByteSource, entry: Entry) -> None:
             if first <= entry.index <= last and not self.damage:
-                found[entry.index] = entry
+                missing[entry.index] = entry
 
         reader = LogReader(self.files, self.chain_from(first), self.damage.append, take)
         reader.read()
-        following = self.store.files.times([one for one in self.store.files.segments() if one.first > last][:1])
+        # The times in the archive must stay in order, so none may be later than that of the segment after the gap.
+        later = [segment for segment in self.store.files.segments() if segment.first > last]
+        following = self.store.files.times(later[:1])
         for segment in reader.segments:
-            if some := [found[index] for index in range(segment.first, segment.last + 1) if index in found]:
+            if in_segment := [missing[index] for index in range(segment.first, segment.last + 1) if index in missing]:
                 time = min([self.files.modified(segment.file), *following.values()])
                 with self.files.source(segment.file) as source:
-                    self.store.write_entries(source, some, time, self.first_mark(some, time))
-        if found:
-            self.copied.new += len(found)
-            self.copied.notes.append(f"copied what the archive lacked: {entries(min(found), max(found))}")
+                    self.store.write_entries(source, in_segment, time, self.first_mark(in_segment, time))
+        if missing:
+            self.copied.new += len(missing)
+            self.copied.notes.append(f"copied what the archive lacked: {entries(min(missing), max(missing))}")
 
     def begin(self, index: int) -> None:
         """Prepare the archive for this entry, which is the next one that the node has."""
-        if self.before is None or index == self.before.entry + 1:
+        if self.mark is None or index == self.mark.entry + 1:
             self.check()
         else:
-            self.checked = True
+            self.is_checked = True
             self.check_cluster()
-            first, last = self.before.entry + 1, index - 1
-            if any(one.index == last for one in self.snapshots):
-                what = "never reached this node, which received a snapshot instead: archive another node, too"
+            first, last = self.mark.entry + 1, index - 1
+            if any(snapshot.index == last for snapshot in self.snapshots):
+                reason = "never reached this node, which received a snapshot instead: archive another node, too"
             elif first == last:
-                what = "was removed before it was copied: run it more often"
+                reason = "was removed before it was copied: run it more often"
             else:
-                what = "were removed before they were copied: run it more often"
+                reason = "were removed before they were copied: run it more often"
             self.copied.gap = first
-            self.copied.lacks.append(f"{entries(first, last)} {what}")
+            self.copied.lacks.append(f"{entries(first, last)} {reason}")
         if terms := elections(self.files):
             self.store.write_term(max(terms), terms[max(terms)])
 
     def check(self) -> None:
         """Check that the node's log continues the archive."""
-        self.checked = True
-        before = self.before
-        if before and self.chain.first <= before.since <= before.entry:
-            if (self.term, self.sum) != (before.term, before.sum) and not self.is_compared:
+        self.is_checked = True
+        mark = self.mark
+        if mark and self.chain.first <= mark.since <= mark.entry:
+            if (self.term, self.sum) != (mark.term, mark.sum) and not self.is_compared:
                 raise _Diverged
-        elif before:  # the node has removed what could be compared
+        elif mark:  # the node has removed what could be compared
             self.check_cluster()
 
     def check_behind(self, last: int) -> None:
         """Check a node with fewer entries than the archive."""
-        if _agreement(*_entries(self.files, self.store)) < last:
+        if _last_agreed(*_fingerprints(self.files, self.store)) < last:
             raise _Diverged
         self.copied.notes.append(f"{self.shown} ends with entry {last}, before the archive")
 
     def check_cluster(self) -> None:
         """Check that a node belongs to the same cluster, if no entry tells."""
-        assert self.before
-        ours, theirs = _members(self.store.files), _members(self.files)
-        is_older = (self.reader.term or self.snapshots[-1].term) < self.before.term
+        assert self.mark
+        ours, theirs = _members_of(self.store.files), _members_of(self.files)
+        is_older = (self.reader.term or self.snapshots[-1].term) < self.mark.term
         # The first node of every cluster has the same id, so prefer the members that have joined later.
-        joined = [{one for one in members if one[0] not in FIRST_IDS} for members in (ours, theirs)]
+        joined = [{(id, address) for id, address in members if id not in FIRST_IDS} for members in (ours, theirs)]
         if all(joined):
             ours, theirs = joined
-        if is_older or (ours and theirs and not ours & theirs):
+        has_other_members = ours and theirs and ours.isdisjoint(theirs)
+        if is_older or has_other_members:
             raise _other_cluster(self.shown, self.store)
 
     def copy_snapshot(self) -> None:
@@ -239,27 +256,28 @@ class _Copier:
         So reading any moment takes little time, and snapshots take at most half of the space.
         """
         run = self.store.files.runs()[-1]
-        usable = [one for one in self.snapshots if run[0].first - 1 <= one.index <= run[-1].last]
-        there = [one.index for one in self.store.files.snapshots() if one.index >= run[0].first - 1]
-        is_lost = usable and there and usable[0].index < min(there) and run[0].first > 1
-        if is_lost and self.files.modified(usable[0].file) > self.oldest + SLACK:
+        usable = [snapshot for snapshot in self.snapshots if run[0].first - 1 <= snapshot.index <= run[-1].last]
+        archived = [snapshot.index for snapshot in self.store.files.snapshots() if snapshot.index >= run[0].first - 1]
+        needs_base = run[0].first > 1  # without a snapshot, only a log from entry 1 on can be rebuilt
+        # If the node has an older snapshot than the archive, that makes earlier moments possible.
+        is_lost = needs_base and usable and archived and usable[0].index < min(archived)
+        if is_lost and self.is_young(usable[0].file):
             self.write_snapshot(usable[0])
-        if not usable or usable[-1].index <= max(there, default=0):
+        if not usable or usable[-1].index <= max(archived, default=0):
             return
-        if not there and run[0].first > 1:
+        if needs_base and not archived:
             self.write_snapshot(usable[0])
             return
         with self.files.source(usable[-1].file) as source:
             size = source.size
-        later = [one for one in run if one.last > max(there, default=0)]
-        if sum(self.store.size_of(one.file) for one in later) >= size:
+        later = [segment for segment in run if segment.last > max(archived, default=0)]
+        if sum(self.store.size_of(segment.file) for segment in later) >= size:
             self.write_snapshot(usable[-1])
 
     def write_snapshot(self, snapshot: SnapshotName) -> None:
         """Copy a snapshot if it is sound, because --keep removes everything before it."""
-        mark = Mark(
-            snapshot.index, min(self.files.modified(snapshot.file), now()), snapshot.term, snapshot.index + 1, 0
-        )
+        time = min(self.files.modified(snapshot.file), now())
+        mark = Mark(snapshot.index, time, snapshot.term, since=snapshot.index + 1, sum=0)  # a checksum of no entries
         for name in (snapshot.file, snapshot.file + META):
             with self.files.source(name) as source:
                 try:
@@ -275,10 +293,12 @@ class _Copier:
 
 
 def _take_back(shown: str, files: Folder, store: Store, copied: ArchiveRun) -> bool:
-    """Remove entries that were never committed, if the node has later ones instead. Returns whether its log
-    continues the archive now. Raises Error."""
-    theirs, ours = _entries(files, store)
-    agreed = _agreement(theirs, ours)
+    """Remove entries that were never committed, if the node has later ones instead.
+
+    Returns whether the node's log continues the archive now. Raises Error.
+    """
+    theirs, ours = _fingerprints(files, store)
+    agreed = _last_agreed(theirs, ours)
     with open_log(DataPlace(store.path, store.path)) as log:
         last, committed = log.last, log.committed
     if agreed == last:  # only the mark was wrong, which has no checksum in format 1
@@ -295,19 +315,19 @@ def _take_back(shown: str, files: Folder, store: Store, copied: ArchiveRun) -> b
     return True
 
 
-def _entries(files: Folder, store: Store) -> tuple[_Entries, _Entries]:
-    """The entries of a node, and those with the same numbers in the archive."""
+def _fingerprints(files: Folder, store: Store) -> tuple[_Entries, _Entries]:
+    """Return the fingerprints of a node's entries, and those of the archive from the same entry on."""
     theirs = read_directory(files).entries
     return theirs, read_directory(store.files.during(min(theirs, default=0), LAST)).entries
 
 
 def _term_after(log: _Entries, index: int) -> int:
     """The term of the first entry after this one, or 0."""
-    return next((log[at][0] for at in log if at > index), 0)
+    return next((log[later].term for later in log if later > index), 0)
 
 
-def _agreement(theirs: _Entries, ours: _Entries) -> int:
-    """The last entry up to which both are the same, or 0."""
+def _last_agreed(theirs: _Entries, ours: _Entries) -> int:
+    """Return the last entry up to which both logs are the same, or 0."""
     agreed = 0
     for index in theirs:
         if index in ours:
@@ -317,9 +337,9 @@ def _agreement(theirs: _Entries, ours: _Entries) -> int:
     return agreed
 
 
-def _members(files: Folder) -> set[tuple[int, str]]:
+def _members_of(files: Folder) -> set[tuple[int, str]]:
     """The ids and addresses of the last known members."""
-    return {(one.id, one.address) for one in read_directory(files).members}
+    return {(member.id, member.address) for member in read_directory(files).members}
 
 
 def _other_cluster(shown: str, store: Store) -> Error:

@@ -13,18 +13,22 @@ _MEASURABLE = 1024  # entries from which on their rate means something
 
 
 def why_too_seldom(node: Folder, every: int | None, last: int, before: int | None) -> str:
-    """A warning if the node, with twice its load, would remove entries before the next run; otherwise "".
+    """Return a warning if the node, with twice its load, would remove entries before the next run; otherwise "".
 
-    `every`: the seconds between runs, if known. `last`, `before`: the last entry of this run, and of the one before.
+    `every` is the number of seconds between runs, if that is known. `last` is the last entry of this run, and `before`
+    that of the previous one.
     """
     reach = reach_of(node)
     if reach is None:
         return ""
-    count, seconds = last - reach.first + 1, reach.until - reach.begun
+    count = last - reach.first + 1
+    seconds = reach.until - reach.begun
     if reach.first == 1:  # it has removed nothing yet, so we know only the most that it will keep
         if count < _MEASURABLE:
             return ""
-        seconds, count = seconds * max(_MOST_KEPT / count, 1.0), max(count, _MOST_KEPT)
+        if count < _MOST_KEPT:  # at the same rate, so many entries last longer
+            seconds *= _MOST_KEPT / count
+            count = _MOST_KEPT
     if every is not None and 2 * every > seconds:
         return f"--every {every} is too seldom: the node keeps its entries for about {duration(seconds)}"
     if before is not None and 2 * (last - before) > count:
@@ -33,13 +37,16 @@ def why_too_seldom(node: Folder, every: int | None, last: int, before: int | Non
 
 
 def remove_old(store: Store, oldest: float, keep: float) -> list[str]:
-    """Remove what is before the time `oldest`, which is `keep` seconds ago. Returns what went and what is left, in
-    words, if anything went. Raises OSError."""
+    """Remove what is before the time `oldest`, which is `keep` seconds ago.
+
+    If anything went, returns notices of what went and what is left. Raises OSError.
+    """
     before = survey(store.files).parts[0]
     if not store.remove_before(oldest):
         return []
     parts = survey(store.files).parts
-    first, since = parts[0].base or parts[0].first, parts[0].since
+    first = parts[0].base or parts[0].first
+    since = parts[0].since
     gone = entries(min(before.base or before.first, first - 1), first - 1)
     return [
         f"removed what is older than {duration(keep)}: {gone}, from {shown_time(before.since)} on",

@@ -23,16 +23,15 @@ from ..system.atomic_file import Draft, explained, lock
 
 _MERGED = 64  # small segments that become one
 _LARGE = 1 << 20  # bytes, uncompressed; a segment of this size stays as it is
-_OF_A_DISK = "lost+found"
-_TERM = RaftMetadata(1, 0, 0)
+_LOST_AND_FOUND = "lost+found"  # a new file system has it, and still counts as empty
+_TERM = RaftMetadata(1, 0, 0)  # the archive's only metadata file, in which only the term changes
 _LEFT_FOR_READERS = 3600.0  # seconds until a merged segment is removed, because somebody may be reading it
 
 MOVE_IT = "Move that file out of the archive. The next run copies it again, if the node still has its entries."
 
 
 class Store:
-    """The folder of an archive. Only one process at a time has it open. `last`: up to where the archive goes; None if
-    it is empty. Raises Error."""
+    """The folder of an archive, opened for writing. Only one process at a time can have it open. Raises Error."""
 
     def __init__(self, path: str) -> None:
         self.path = path
@@ -44,7 +43,7 @@ class Store:
         try:
             with explained("read", path):
                 self._claim()
-                self.last = self._last()
+                self.last = self._last_mark()  # up to where the archive goes; None if it is empty
         except BaseException:
             os.close(self._lock)
             raise
@@ -56,6 +55,7 @@ class Store:
         os.close(self._lock)
 
     def _claim(self) -> None:
+        """Lock the folder, make sure that it is an archive or empty, and remove unfinished files. Raises Error."""
         try:
             lock(self._lock)
         except BlockingIOError:
@@ -63,29 +63,31 @@ class Store:
         except OSError:
             pass  # a network share without locks
         names = set(os.listdir(self.path))
-        left = {name for name in names if name.endswith(f"{SUFFIX}.partial") or name == f"{_TERM.file}.partial"}
-        if not is_packed(self.path) and (others := names - left - {_TERM.file, _OF_A_DISK}):
+        leftovers = {name for name in names if name.endswith(f"{SUFFIX}.partial") or name == f"{_TERM.file}.partial"}
+        if not is_packed(self.path) and (others := names - leftovers - {_TERM.file, _LOST_AND_FOUND}):
             raise Error(
                 f"{self.path} contains other files, such as {min(others)!r}",
                 advice="Name a new folder for the archive.",
             )
+        # A snapshot consists of two files, and one of them alone is of no use.
         for name in names:
             stem = name.removesuffix(SUFFIX).removesuffix(META)
             if snapshot_names([stem]) and not {stem + SUFFIX, stem + META + SUFFIX} <= names:
-                left.add(name)
-        for name in left:  # by a killed process
+                leftovers.add(name)
+        for name in leftovers:  # a killed process has left them
             os.unlink(os.path.join(self.path, name))
 
-    def _last(self) -> Mark | None:
-        ends = [(one.last, one.file) for one in self.files.segments()[-1:]]
-        ends += [(one.index, one.file) for one in self.files.snapshots()[-1:]]
+    def _last_mark(self) -> Mark | None:
+        """Return the mark of the archive's last entry, which a segment or a snapshot has; None if it is empty."""
+        ends = [(segment.last, segment.file) for segment in self.files.segments()[-1:]]
+        ends += [(snapshot.index, snapshot.file) for snapshot in self.files.snapshots()[-1:]]
         try:  # the name tells the entry, also if a file of format 1 has a wrong one
             marks = [replace(mark, entry=last) for last, name in ends for mark in self.files.marks(name)[-1:]]
         except OSError as error:
-            if error.errno:
+            if error.errno:  # an error of the system; those for damage have no number
                 raise
             raise Error(f"cannot read {self.path}: {error}", advice=MOVE_IT) from None
-        return max(marks, key=lambda one: one.entry, default=None)
+        return max(marks, key=lambda mark: mark.entry, default=None)
 
     def write(self, name: str, size: int, pieces: Iterable[bytes], marks: Sequence[Mark], outline: bytes = b"") -> None:
         """Compress `pieces`, which have `size` bytes, to a file. Raises Error."""
@@ -100,10 +102,15 @@ class Store:
     def write_entries(
         self, source: ByteSource, entries: Sequence[Entry], time: float, marks: Sequence[Mark] = ()
     ) -> None:
-        """Add entries of a segment: after the last one, or into a gap. `marks`: earlier ones for the same file. Raises
-        Error."""
-        before = self.last if self.last and self.last.entry + 1 == entries[0].index else None
-        since, total = (before.since, before.sum) if before else (entries[0].index, 0)
+        """Write entries from one of the node's segments as a new file: after the last one, or into a gap.
+
+        `marks` are earlier ones for the same file. Raises Error.
+        """
+        # The mark gets a checksum of all entries since the last one that has changed a database. If none of these has,
+        # it continues the checksum of the mark before them.
+        since, total = entries[0].index, 0
+        if self.last and self.last.entry + 1 == entries[0].index:
+            since, total = self.last.since, self.last.sum
         for entry in reversed(entries):
             if entry.type == COMMAND and (frames := read_command(source, entry)) and frames.numbers:
                 since, total = entry.index, 0
@@ -116,13 +123,13 @@ class Store:
                     total = crc32(piece, total)
         last = entries[-1]
         mark = Mark(last.index, min(time, now()), last.term, since, total)
-        head = encode_head([(one.term, one.type, one.size) for one in entries], crc)
+        head = encode_head([(entry.term, entry.type, entry.size) for entry in entries], crc)
         size, outline = len(head), Outline()
         for entry in entries:
             outline.add(source, entry, size)
             size += entry.size
         name = f"{entries[0].index:016}-{last.index:016}"
-        data = (piece for one in entries for piece in source.pieces(one.at, one.at + one.size))
+        data = (piece for entry in entries for piece in source.pieces(entry.at, entry.at + entry.size))
         self.write(name, size, chain([head], data), [*marks, mark], outline.encode())
         if self.last is None or self.last.entry <= mark.entry:
             self.last = mark
@@ -150,35 +157,35 @@ class Store:
         segments = self.files.segments()
         for segment in reversed(segments):
             length = self.files.size(segment.file)
-            if length >= _LARGE or (small and segment.last + 1 != small[-1].first):
+            is_before_gap = small and segment.last + 1 != small[-1].first
+            if length >= _LARGE or is_before_gap:
                 break
             small.append(segment)
             size += length
         small.reverse()
         if len(small) >= _MERGED or (len(small) > 1 and size >= _LARGE):
-            marks = [mark for one in small for mark in self.files.marks(one.file)]
-            size -= FIRST_BATCH * (len(small) - 1)
-            self.write(
-                f"{small[0].first:016}-{small[-1].last:016}", size, self._joined(small), marks, self._outline(small)
-            )
-        for one in set(self._all_segments()).difference(segments):
-            if now() - os.stat(self._path_of(one.file)).st_mtime > _LEFT_FOR_READERS:
-                os.unlink(self._path_of(one.file))
+            marks = [mark for segment in small for mark in self.files.marks(segment.file)]
+            size -= FIRST_BATCH * (len(small) - 1)  # only the first keeps the bytes before its first batch
+            name = f"{small[0].first:016}-{small[-1].last:016}"
+            self.write(name, size, self._join_segments(small), marks, self._join_outlines(small))
+        for merged in set(self._all_segments()).difference(segments):
+            if now() - os.stat(self._path_of(merged.file)).st_mtime > _LEFT_FOR_READERS:
+                os.unlink(self._path_of(merged.file))
 
     def _all_segments(self) -> list[ClosedSegment]:
-        """Also those that were merged into others."""
+        """Return all segments in the folder, including those that were merged into others."""
         return closed_segments([name.removesuffix(SUFFIX) for name in os.listdir(self.path)])
 
-    def _joined(self, segments: Iterable[ClosedSegment]) -> Iterator[bytes]:
-        """The batches of all these segments as one."""
-        at = 0
+    def _join_segments(self, segments: Iterable[ClosedSegment]) -> Iterator[bytes]:
+        """Yield the content of one segment that has the batches of all these."""
+        offset = 0
         for segment in segments:
             with self.files.source(segment.file) as source:
-                yield from source.pieces(at, source.size)
-            at = FIRST_BATCH
+                yield from source.pieces(offset, source.size)
+            offset = FIRST_BATCH
 
-    def _outline(self, segments: Iterable[ClosedSegment]) -> bytes:
-        """The outline of these segments when they are joined."""
+    def _join_outlines(self, segments: Iterable[ClosedSegment]) -> bytes:
+        """Return the outline of the segment that `_join_segments` makes of these."""
         outline, shift = Outline(), 0
         for segment in segments:
             with self.files.source(segment.file) as source:
@@ -191,8 +198,11 @@ class Store:
     def remove_before(self, time: float) -> bool:
         """Remove what is not needed to know the databases from this time on. Returns whether there was any."""
         base = self._base_for(time)
-        names = [one.file for one in self._all_segments() if one.last < base]  # the snapshot's own entry is kept
-        names += [name for one in self.files.snapshots() if one.index < base for name in (one.file, one.file + META)]
+        # The segment with the snapshot's own entry is kept.
+        names = [segment.file for segment in self._all_segments() if segment.last < base]
+        for snapshot in self.files.snapshots():
+            if snapshot.index < base:
+                names += [snapshot.file, snapshot.file + META]
         for name in names:
             os.unlink(self._path_of(name))
         return bool(names)
@@ -202,18 +212,18 @@ class Store:
 
         One wrong time must not remove what is young. So the segments before the snapshot must be as old.
         """
-        young = LAST
+        first_young = LAST
         for segment in self.files.segments():
-            marks = [one for one in self.files.marks(segment.file) if time + SLACK < one.time <= now() + SLACK]
+            marks = [mark for mark in self.files.marks(segment.file) if time + SLACK < mark.time <= now() + SLACK]
             if marks:
-                young = marks[0].entry
+                first_young = marks[0].entry
                 break
-        older = [one for one in self.files.snapshots() if one.index < young]
-        return max([one.index for one in older if self.files.modified(one.file) <= time], default=0)
+        older = [snapshot for snapshot in self.files.snapshots() if snapshot.index < first_young]
+        return max([snapshot.index for snapshot in older if self.files.modified(snapshot.file) <= time], default=0)
 
     def remove_after(self, last: int) -> None:
         """Remove all entries after this one, which were never committed. Raises Error."""
-        later = [one for one in self._all_segments() if one.last > last]
+        later = [segment for segment in self._all_segments() if segment.last > last]
         for segment in self.files.segments():
             if segment.first <= last < segment.last:
                 self._shorten(segment, last)
@@ -222,10 +232,10 @@ class Store:
                 self._remove_snapshot(snapshot)
         for segment in reversed(later):  # the last one first, so that the log never has a gap
             os.unlink(self._path_of(segment.file))
-        self.last = self._last()
+        self.last = self._last_mark()
 
     def _shorten(self, segment: ClosedSegment, last: int) -> None:
-        """Write the first entries of a segment as another one."""
+        """Write the entries of a segment up to `last` as a new segment."""
         marks = self.files.marks(segment.file)
         time = next(mark.time for mark in marks if mark.entry >= last)
         with self.files.source(segment.file) as source:

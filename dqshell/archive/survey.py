@@ -18,39 +18,32 @@ _AT_EACH_END = 8  # segments whose times are read; enough to outvote a wrong one
 
 @dataclass(frozen=True)
 class EntryRange:
-    """The entries from `first` to `last`, without a gap. Times are in seconds since 1970.
-
-    base   the first entry after which the databases can be rebuilt; None if there is no snapshot to begin with
-    begun  the first known time of an entry
-    since  the time of `base`
-    until  the time of the last entry
-    """
+    """A part of an archive: the entries from `first` to `last`, without a gap. Times are in seconds since 1970."""
 
     first: int
     last: int
-    base: int | None
-    begun: float
-    since: float
-    until: float
+    base: int | None  # the first entry after which the databases can be rebuilt; None if there is no snapshot
+    begun: float  # the first known time of an entry
+    since: float  # the time of `base`
+    until: float  # the time of the last entry
 
 
 @dataclass(frozen=True)
 class Survey:
-    """An archive: its `parts`, the oldest first, its `size` in bytes, and when a run last wrote or `checked` it.
+    """A description of a whole archive."""
 
-    `accepted`: those of its gaps that the user has accepted.
-    """
-
-    parts: Sequence[EntryRange]
-    size: int
-    checked: float
-    accepted: Sequence[tuple[int, int]] = ()
+    parts: Sequence[EntryRange]  # the oldest first, with a gap between each two
+    size: int  # in bytes
+    checked: float  # when a run last wrote to it, or found it up to date
+    accepted: Sequence[tuple[int, int]] = ()  # the gaps that the user has accepted
 
     @property
     def gaps(self) -> list[tuple[int, int]]:
         """The first and the last entry of each gap. What comes before a part without a snapshot is one."""
-        found = [(one.last + 1, other.first - 1) for one, other in pairwise(self.parts)]
-        return found if self.parts[0].base is not None else [(1, self.parts[0].first - 1), *found]
+        gaps = [(earlier.last + 1, later.first - 1) for earlier, later in pairwise(self.parts)]
+        if self.parts[0].base is None:
+            gaps.insert(0, (1, self.parts[0].first - 1))
+        return gaps
 
     @property
     def span(self) -> float:
@@ -59,16 +52,17 @@ class Survey:
 
 
 def survey(files: PackedFolder) -> Survey:
-    """Raises OSError."""
+    """Describe an archive without unpacking it. Raises OSError."""
     size = 0
     with os.scandir(files.path) as entries:
         for entry in entries:
-            with suppress(FileNotFoundError):  # a run has just removed it
-                size += entry.stat().st_size if entry.name.endswith(SUFFIX) else 0
-    found = Survey([part_of(files, run) for run in files.runs()], size, os.stat(files.path).st_mtime)
-    if found.parts[-1].base is None:  # the present cannot be rebuilt, which nobody has accepted
-        return found
-    return replace(found, accepted=accepted_among(files.path, found.gaps))
+            if entry.name.endswith(SUFFIX):
+                with suppress(FileNotFoundError):  # a run has just removed it
+                    size += entry.stat().st_size
+    result = Survey([part_of(files, run) for run in files.runs()], size, os.stat(files.path).st_mtime)
+    if result.parts[-1].base is None:  # the present cannot be rebuilt, which nobody has accepted
+        return result
+    return replace(result, accepted=accepted_among(files.path, result.gaps))
 
 
 def part_of(files: PackedFolder, run: Sequence[ClosedSegment]) -> EntryRange:
@@ -76,10 +70,11 @@ def part_of(files: PackedFolder, run: Sequence[ClosedSegment]) -> EntryRange:
     first, last = run[0].first, run[-1].last
     bases = files.bases(run)
     ends = sorted({*run[:_AT_EACH_END], *run[-_AT_EACH_END:]})
-    times = list(files.times(one for one in ends if one.file).values())
-    times = times or [min(files.modified(one.file), now()) for one in bases] or [0.0]
+    times = list(files.times(segment for segment in ends if segment.file).values())
+    if not times:  # the node had only a snapshot
+        times = [min(files.modified(snapshot.file), now()) for snapshot in bases] or [0.0]
     begun, until = times[0], times[-1]
-    if first == 1:
+    if first == 1:  # a log from the very beginning needs no snapshot
         return EntryRange(first, last, 1, begun, begun, until)
     if not bases:
         return EntryRange(first, last, None, begun, until, until)
