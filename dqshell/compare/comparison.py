@@ -32,19 +32,16 @@ from .lag import wait_for_mark
 from .results import BEHIND, DIFFERS, SAME, UNKNOWN, Compared, describe_difference
 
 _PAUSE = 0.1  # seconds between two copies
-_COPIES = 3  # of the node for each of the leader, whose time is worth more
+_COPIES_PER_LOOK = 3  # of the node for each of the leader, whose time is worth more
 _SCHEMA_VERSION = slice(40, 44)  # in the first page
 
 
 class _NodeCopy(Pages):
-    """A node's copy of a database, in a temporary file.
-
-    `hashes`: of each page, from page 1 on. It has none before the first `take`, and if there is no such database.
-    """
+    """A node's copy of a database, in a temporary file, with a hash of each page."""
 
     def __init__(self) -> None:
         super().__init__()
-        self.hashes = array("q")
+        self.hashes = array("q")  # from page 1 on; empty before the first `take`, and if there is no such database
 
     def take(
         self,
@@ -68,20 +65,24 @@ class _NodeCopy(Pages):
                 raise Error(f"the copy of the database cannot be read: {error.what}") from None
 
     def _read(self, main: ByteSource, wal: ByteSource) -> None:
-        """Add the pages in the WAL to the file."""
+        """Hash the pages of the main file, and then write those of the WAL over them."""
         self.page_size = size = page_size(main.read(0, 512))
         for piece in main.pieces(0, main.size):
-            self.hashes.extend([hash(piece[at : at + size]) for at in range(0, len(piece), size)])
+            self.hashes.extend([hash(piece[start : start + size]) for start in range(0, len(piece), size)])
         for number, page in read_wal(wal.pieces(0, wal.size), wal.size):
             self.hashes.extend([0] * (number - len(self.hashes)))
             self.hashes[number - 1] = hash(page)
             self.put(page, (number - 1) * size)
+        # The database may have shrunk in the WAL. Only the header of its newest first page has the real size.
         del self.hashes[page_count(os.pread(self.file.fileno(), size, 0)) :]
         self._learn(1, len(self.hashes))
 
 
 class Comparison:
-    """Compares a database on running nodes. `connect`: connects to the leader. `readonly`: never write a mark."""
+    """Compares a database on running nodes with the leader's.
+
+    `connect` makes a connection to the leader. With `readonly`, no mark (a test write) is ever written.
+    """
 
     def __init__(
         self,
@@ -108,7 +109,8 @@ class Comparison:
     def others(self) -> list[str]:
         """The addresses of all other nodes that have data."""
         members = self._leader.cluster()
-        return [one.address for one in members if one.role != SPARE and one.address != self._first_leader]
+        with_data = [member.address for member in members if member.role != SPARE]
+        return [address for address in with_data if address != self._first_leader]
 
     def compare(self, address: str) -> Compared:
         """Compare one of the others with the leader. If it leads by now, compare the first leader with it.
@@ -157,20 +159,24 @@ class Comparison:
             time_left = end - monotonic()
             verdict = evidence.verdict(is_time_over=time_left <= 0)
             if verdict is Verdict.NEEDS_MARK:
-                mark, why_no_mark = self._write_mark(address, node, may_overwrite=1 not in evidence.odd)
+                mark, why_no_mark = self._write_mark(address, node, may_overwrite=(1 not in evidence.odd))
                 evidence.add_mark(mark)
                 verdict = evidence.verdict(is_time_over=time_left <= 0)
             if verdict is not Verdict.LOOK_AGAIN:
-                _record(result, verdict, evidence, node, leader, why_no_mark)
+                _record_verdict(result, verdict, evidence, node, leader, why_no_mark)
                 break
-            pause = _PAUSE if evidence.is_up_to_date else _longer(pause, time_left)
+            if evidence.is_up_to_date:
+                pause = _PAUSE
+            else:
+                pause = _longer_pause(pause, time_left)
         return was_ready
 
     def _look(self, address: str, node: _NodeCopy, leader: _NodeCopy, evidence: Evidence, pause: float) -> None:
         """Copy the node several times, and with the last of these the leader. Stop as soon as it is the same."""
-        for number in range(1, _COPIES + 1):
+        for number in range(1, _COPIES_PER_LOOK + 1):
             sleep(pause)
-            has_leader = self._copy_node(address, node, leader if number == _COPIES else None)
+            also_leader = leader if number == _COPIES_PER_LOOK else None
+            has_leader = self._copy_node(address, node, also_leader)
             evidence.add_copy(node.hashes, has_leader)
             if evidence.is_same:
                 return
@@ -179,7 +185,7 @@ class Comparison:
     def _write_mark(self, address: str, node: _NodeCopy, may_overwrite: bool) -> tuple[Mark, str]:
         """Write a mark, and wait for the node. Returns what became of it, and the reason if it was impossible.
 
-        `may_overwrite`: the first page is not among the evidence. Raises _NotCopied.
+        `may_overwrite` says that the first page, which a mark may change, is not among the evidence. Raises _NotCopied.
         """
 
         def schema_version() -> int:
@@ -200,8 +206,10 @@ class Comparison:
         return Mark.APPLIED, ""
 
     def _copy_node(self, address: str, node: _NodeCopy, leader: _NodeCopy | None) -> bool:
-        """Copy the database from a node, and from the leader at almost the same moment. Returns whether the node knows
-        a leader. Raises _NotCopied."""
+        """Copy the database from a node, and if `leader` is given, from the leader at almost the same moment.
+
+        Returns whether the node knows a leader. Raises _NotCopied.
+        """
         with _errors_of_node():
             connection = self._target.network.connect(address)
         with connection:
@@ -236,13 +244,13 @@ class _Behind(_NotCopied):
     state = BEHIND
 
 
-def _longer(pause: float, time_left: float) -> float:
+def _longer_pause(pause: float, time_left: float) -> float:
     """The next pause for a node that lags: each copy keeps it busy. The next look must still end near the deadline."""
-    longest = max(time_left / _COPIES, _PAUSE)
+    longest = max(time_left / _COPIES_PER_LOOK, _PAUSE)
     return min(2 * pause, longest)
 
 
-def _record(
+def _record_verdict(
     result: Compared, verdict: Verdict, evidence: Evidence, node: _NodeCopy, leader: _NodeCopy, why_no_mark: str
 ) -> None:
     """Put a final verdict into the result."""

@@ -18,8 +18,10 @@ from .results import UNKNOWN, Compared, describe_difference
 def compare_directories(
     places: Sequence[DataPlace], database: str | None, progress: ReportProgress
 ) -> Iterator[Compared]:
-    """Compare the databases of stopped nodes as of the last entry that both have. Yields the result for each directory
-    except the newest, with which they are compared. Raises Error."""
+    """Compare the databases of stopped nodes as of the last entry that both have.
+
+    Yields the result for each directory except the newest, with which they are compared. Raises Error.
+    """
     with ExitStack() as stack:
         logs = [stack.enter_context(open_log(place)) for place in places]
         newest = max(logs, key=lambda log: (log.term, log.last))
@@ -28,7 +30,9 @@ def compare_directories(
         if database is not None and database not in names:
             advice = f"Its databases: {', '.join(names) or 'none'}."
             raise ProgrammingError(f"{newest.place.shown} has no database {database!r}", advice=advice)
-        for name in names if database is None else [database]:
+        if database is not None:
+            names = [database]
+        for name in names:
             for log in logs:
                 if log is not newest:
                     progress(f"comparing {name} in {log.place.shown}")
@@ -38,22 +42,25 @@ def compare_directories(
 def _compare_logs(log: Log, newest: Log, database: str) -> Compared:
     result = Compared(database, log.place.shown, newest.place.shown)
     index = _last_common(log, newest)
-    with closing(Moment(log, index, database)) as here, closing(Moment(newest, index, database)) as there:
-        if not (index and here.is_complete and there.is_complete):
+    with closing(Moment(log, index, database)) as own_moment, closing(Moment(newest, index, database)) as other_moment:
+        if not (index and own_moment.is_complete and other_moment.is_complete):
             result.state, result.problem = UNKNOWN, "the two have no entry in common at which both are complete"
             return result
-        own, other = here.of(database), there.of(database)
-        odd = [number for number in range(1, max(own.last, other.last) + 1) if own.read(number) != other.read(number)]
-        free = set(free_pages(other.read)) if odd else ()
-        if used := [number for number in odd if number not in free]:
-            describe_difference(result, used, own, rows_at(there, database))
+        own, other = own_moment.of(database), other_moment.of(database)
+        numbers = range(1, max(own.last, other.last) + 1)
+        differing = [number for number in numbers if own.read(number) != other.read(number)]
+        if not differing:
+            return result
+        free = set(free_pages(other.read))  # nothing reads these, so their content does not matter
+        if used := [number for number in differing if number not in free]:
+            describe_difference(result, used, own, rows_at(other_moment, database))
     return result
 
 
-def _last_common(one: Log, other: Log) -> int:
+def _last_common(log: Log, other: Log) -> int:
     """The last entry that both logs have. Up to one with the same index and term, two logs are equal."""
-    if one.term == other.term:
-        return min(one.last, other.last)
+    if log.term == other.term:  # both end with entries of the same leader, so the shorter is a part of the longer
+        return min(log.last, other.last)
     terms = {event.index: event.term for event in other.events}
-    same = [event.index for event in one.events if terms.get(event.index) == event.term]
+    same = [event.index for event in log.events if terms.get(event.index) == event.term]
     return max(same, default=0)

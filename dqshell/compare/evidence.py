@@ -130,7 +130,9 @@ class Evidence:
         is_stuck = must_end and not self._signs.is_catching_up
         if self.lasting and (self._confirmations >= LOOKS or is_stuck):
             return self._verdict_on_suspect(is_time_over)
-        return Verdict.LAGS if must_end else Verdict.LOOK_AGAIN
+        if must_end:
+            return Verdict.LAGS
+        return Verdict.LOOK_AGAIN
 
     def _verdict_on_suspect(self, is_time_over: bool) -> Verdict:
         if self._mark is Mark.NOT_WRITTEN:
@@ -139,7 +141,9 @@ class Evidence:
             return Verdict.LAGS
         if self._mark is Mark.APPLIED or self._signs.looks_with_new_page >= LOOKS:
             return Verdict.DIFFERS
-        return Verdict.DIFFERS_OR_LAGS if is_time_over else Verdict.LOOK_AGAIN
+        if is_time_over:
+            return Verdict.DIFFERS_OR_LAGS
+        return Verdict.LOOK_AGAIN
 
     def _clear_free_pages(self) -> None:
         if self.odd:  # otherwise, the free list need not be read
@@ -149,4 +153,6 @@ class Evidence:
 
 def _hash_of(copy: Hashes, number: int) -> int | None:
     """The hash of a page; None if the copy ends before it."""
-    return copy[number - 1] if number <= len(copy) else None
+    if number > len(copy):
+        return None
+    return copy[number - 1]

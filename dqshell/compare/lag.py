@@ -38,7 +38,7 @@ class LagSigns:
         self.is_catching_up = False
 
     def see(self, node: Hashes, leader: Hashes) -> None:
-        """Add a look."""
+        """Update the signs from a new copy of the node, and one of the leader from almost the same moment."""
         self.has_recent_page = self.is_catching_up = has_new_page = False
         pages = zip_longest(node, self._last_of_node, leader, self._first_of_leader)
         for number, (on_node, on_node_before, on_leader, on_leader_at_first) in enumerate(pages):
@@ -69,14 +69,14 @@ def wait_for_mark(
     """
     target = cluster.reached_through(cluster.addresses)
     target.wait = cluster.network.timeout
-    why = f"to tell whether {address} differs or only lags,"
+    purpose = f"to tell whether {address} differs or only lags,"
     if needs_own_database(address, target):
-        listener.notice(f"{why} an empty database is created and deleted")
+        listener.notice(f"{purpose} an empty database is created and deleted")
         wait_until_caught_up(address, database, target, listener, readonly=False)
         return
     if schema_version is None:
         raise Refused("a mark would overwrite the first page, which differs")
-    listener.notice(f"{why} the schema version of {database!r} is counted up; no row and no table changes")
+    listener.notice(f"{purpose} the schema version of {database!r} is counted up; no row and no table changes")
     with target.session(database, listener, create=False) as session:
         session.limits.statement = cluster.wait + target.wait
         session.run("BEGIN IMMEDIATE")
@@ -84,8 +84,8 @@ def wait_for_mark(
         mark = int(str(before)) + 1
         session.run(f"PRAGMA schema_version = {mark}")
         session.run("COMMIT")
-    clock = Poller(target, listener)
+    poller = Poller(target, listener)
     while schema_version() < mark:
-        if not clock.keep_waiting(f"{address} catches up"):
+        if not poller.keep_waiting(f"{address} catches up"):
             raise TimedOut(f"{address} has not caught up")
     listener.waiting("")

@@ -14,38 +14,32 @@ from ..past.schema import ROOT
 
 SAME, DIFFERS, BEHIND, UNKNOWN = "same", "differs", "behind", "unknown"
 
-_MOST = 1000  # pages whose rows are compared
+_MOST_DECODED = 1000  # pages whose rows are compared
 
 
 @dataclass
 class Compared:
-    """The result for one node or directory, compared with `other`.
-
-    pages    the number of pages that differ
-    places   the tables and indexes that these belong to
-    changes  the rows that differ: `before` as the other one has them, `after` as this one does
-    problem  why the state is not SAME, if no page tells
-    """
+    """The result of comparing a database on one node, or in one directory, with that on `other`."""
 
     database: str
     node: str
     other: str
     state: str = SAME
-    pages: int = 0
-    places: Sequence[str] = ()
-    changes: Sequence[Change] = ()
-    problem: str = ""
+    pages: int = 0  # the number of pages that differ
+    places: Sequence[str] = ()  # the tables and indexes that these belong to
+    changes: Sequence[Change] = ()  # the rows that differ: `before` as `other` has them, `after` as `node` does
+    problem: str = ""  # why the state is not SAME, if no page tells
 
 
 def describe_difference(result: Compared, numbers: Sequence[int], own: Pages, other: RowChanges) -> None:
     """Add to the result that these pages differ, which tables and indexes they belong to, and which rows differ."""
     result.state = DIFFERS
     result.pages = len(numbers)
-    pages = {number: own.read(number) for number in numbers[:_MOST]}
+    pages = {number: own.read(number) for number in numbers[:_MOST_DECODED]}
     with closing(other):
         roots = dict.fromkeys(other.trees.root_of(number) for number in pages)
-        found = [other.schema.by_root.get(root) for root in roots if root not in (0, ROOT)]
-        places = [f"{one.kind} {one.name}" for one in found if one is not None]
+        owners = [other.schema.by_root.get(root) for root in roots if root not in (0, ROOT)]
+        places = [f"{owner.kind} {owner.name}" for owner in owners if owner is not None]
         if ROOT in roots:
             places.append("the schema")
         if 0 in roots:  # overflow pages belong to no tree
