@@ -81,10 +81,12 @@ def archive(
       dqshell archive --status /backup/app -f prometheus
       dqshell archive --accept-gaps /backup/app
     """
-    console, to = call.console, words[-1]
+    console = call.console
+    to = words[-1]
     modes = {"--verify": verify, "--status": status, "--accept-gaps": accept_gaps}
     if given := [option for option, is_given in modes.items() if is_given]:
-        if len(words) != 1 or every or keep or len(given) > 1 or (verify and form):
+        asks_to_copy = len(words) != 1 or every or keep
+        if asks_to_copy or len(given) > 1 or (verify and form):
             raise InterfaceError(f"{given[0]} takes one folder, and does not copy")
         if not is_packed(to):
             raise Error(f"{to} is not an archive")
@@ -93,7 +95,7 @@ def archive(
         if accept_gaps:
             _accept_gaps(console, to)
         return _describe(console, to, form, None)
-    age = None if keep is None else _seconds(keep)
+    age = None if keep is None else _read_duration(keep)
     directory = words[0] if len(words) == 2 else call.data_directories()[0]
     if every is not None:
         _archive_regularly(console, directory, to, age, every, form)
@@ -108,7 +110,7 @@ def _archive_regularly(
     while True:
         begun = monotonic()
         try:
-            state = _state(directory)
+            state = _directory_state(directory)
             if state is None or state != seen:
                 _describe(console, to, form, _archive(console, directory, to, age, every))
                 seen = state
@@ -131,7 +133,8 @@ def _archive(console: Console, directory: str, to: str, keep: float | None, ever
         if os.path.realpath(to).startswith(os.path.join(os.path.realpath(place.path), "")):
             raise ConfigurationError(f"{to} is inside {directory}, and would be lost with it")
         store = stack.enter_context(Store(to))
-        copied, before = ArchiveRun(), store.last
+        copied = ArchiveRun()
+        previous_last = store.last.entry if store.last else None
         oldest = 0.0 if keep is None else time() - keep
         try:
             copy_new(place, store, copied, oldest)
@@ -141,7 +144,7 @@ def _archive(console: Console, directory: str, to: str, keep: float | None, ever
             for lack in copied.lacks:
                 console.tell("warning", lack, shown=True)
         assert store.last
-        if why := why_too_seldom(place.files, every, store.last.entry, before.entry if before else None):
+        if why := why_too_seldom(place.files, every, store.last.entry, previous_last):
             console.tell("warning", why, shown=not copied.lacks)
         with explained("write", to):
             store.tidy()
@@ -153,24 +156,24 @@ def _archive(console: Console, directory: str, to: str, keep: float | None, ever
 
 
 def _accept_gaps(console: Console, to: str) -> None:
-    """Raises Error."""
+    """Accept the present gaps of an archive, and say which they are. Raises Error."""
     with explained("read", to):
-        found = survey(PackedFolder(to))
-    if not found.gaps:
+        overview = survey(PackedFolder(to))
+    if not overview.gaps:
         console.notice(f"{to} has no gap")
         return
-    if found.parts[-1].base is None:
+    if overview.parts[-1].base is None:
         raise Error(
             f"the gap was not accepted: {to} has no snapshot after it, so the present cannot be rebuilt",
             advice="Run dqshell archive again: it copies the node's next snapshot. Then accept the gap.",
         )
-    accept(to, found.gaps)
-    for gap in found.gaps:
+    accept(to, overview.gaps)
+    for gap in overview.gaps:
         console.notice(f"accepted: the archive has a gap: {lacking(gap)}")
 
 
-def _advise_on_gaps(console: Console, to: str, found: Survey) -> None:
-    if len(found.accepted) < len(found.gaps):
+def _advise_on_gaps(console: Console, to: str, overview: Survey) -> None:
+    if len(overview.accepted) < len(overview.gaps):
         command = shell_command("dqshell", "archive", "--accept-gaps", "--", to)
         console.tell("hint", f"If no other node has these entries, accept the gap with: {command}", shown=True)
 
@@ -178,66 +181,83 @@ def _advise_on_gaps(console: Console, to: str, found: Survey) -> None:
 def _describe(console: Console, to: str, form: str | None, copied: ArchiveRun | None) -> ExitCode:
     """Describe an archive, after a run or by itself. Returns FAILED for a gap that is not accepted. Raises Error."""
     with explained("read", to):
-        found = survey(PackedFolder(to))
-    unaccepted = [gap for gap in found.gaps if gap not in found.accepted]
+        overview = survey(PackedFolder(to))
+    unaccepted = [gap for gap in overview.gaps if gap not in overview.accepted]
     for gap in unaccepted:
         if copied is None or copied.gap != gap[0]:  # the run has explained a new gap already
             console.tell("warning", f"the archive has a gap: {lacking(gap)}", shown=True)
-    _advise_on_gaps(console, to, found)
+    _advise_on_gaps(console, to, overview)
     if form == "prometheus":
-        for line in _metrics(to, found):
+        for line in _metrics(to, overview):
             console.line(line)
     elif form == "json":
-        console.line(json.dumps({"archive": to, **{name: value for name, _, value in _figures(found)}}))
+        console.line(json.dumps({"archive": to, **{name: value for name, _, value in _figures(overview)}}))
     elif copied:
-        console.line(f"{_line(to, found)}; {copied.new} new")
+        console.line(f"{_summary_line(to, overview)}; {copied.new} new")
     else:
-        console.line(_line(to, found))
-    return ExitCode.FAILED if unaccepted or (copied and copied.lacks) else ExitCode.OK
+        console.line(_summary_line(to, overview))
+    if unaccepted or (copied and copied.lacks):
+        return ExitCode.FAILED
+    return ExitCode.OK
 
 
-def _line(to: str, found: Survey) -> str:
-    """The span after the last gap. Its entries may begin earlier than its moments."""
-    part = found.parts[-1]
-    span = f"from {shown_time(part.since)} to {shown_time(part.until)}" if part.base else "no moment can be rebuilt"
+def _summary_line(to: str, overview: Survey) -> str:
+    """Describe the part of an archive after its last gap in one line.
+
+    Its entries may begin earlier than the moments that can be rebuilt.
+    """
+    part = overview.parts[-1]
+    if part.base:
+        span = f"from {shown_time(part.since)} to {shown_time(part.until)}"
+    else:
+        span = "no moment can be rebuilt"
     if part.since - part.begun >= 1:
         span += f" (changes since {shown_time(part.begun)})"
-    gaps = f", after {counted(len(found.gaps), 'gap')}" if found.gaps else ""
-    return f"{to}: {span}, entry {part.last}{gaps}, {readable_size(found.size)}"
+    line = f"{to}: {span}, entry {part.last}"
+    if overview.gaps:
+        line += f", after {counted(len(overview.gaps), 'gap')}"
+    return f"{line}, {readable_size(overview.size)}"
 
 
-def _figures(found: Survey) -> list[tuple[str, str, float]]:
-    part, missing = found.parts[-1], sum(last - first + 1 for first, last in found.gaps)
+def _figures(overview: Survey) -> list[tuple[str, str, float]]:
+    """Return the name, the help text and the value of each figure, for JSON and for Prometheus."""
+    part = overview.parts[-1]
+    missing = sum(last - first + 1 for first, last in overview.gaps)
     return [
         ("age_seconds", "Age of the last entry.", round(max(time() - part.until, 0.0), 3)),
-        ("span_seconds", "Time up to the last entry in which every moment can be rebuilt.", round(found.span, 3)),
-        ("gaps", "Gaps between the entries.", len(found.gaps)),
+        ("span_seconds", "Time up to the last entry in which every moment can be rebuilt.", round(overview.span, 3)),
+        ("gaps", "Gaps between the entries.", len(overview.gaps)),
         ("missing_entries", "Entries in these gaps.", missing),
         ("last_entry", "Index of the last entry.", part.last),
         ("last_entry_timestamp_seconds", "When the last entry was written.", round(part.until, 3)),
-        ("last_run_timestamp_seconds", "When the node was last compared with the archive.", round(found.checked, 3)),
-        ("size_bytes", "Size of all files.", found.size),
-        ("accepted_gaps", "Gaps that were accepted.", len(found.accepted)),
+        ("last_run_timestamp_seconds", "When the node was last compared with the archive.", round(overview.checked, 3)),
+        ("size_bytes", "Size of all files.", overview.size),
+        ("accepted_gaps", "Gaps that were accepted.", len(overview.accepted)),
     ]
 
 
-def _metrics(to: str, found: Survey) -> Iterator[str]:
+def _metrics(to: str, overview: Survey) -> Iterator[str]:
+    """Yield the figures in the text format of Prometheus."""
+    # Prometheus escapes quotes and backslashes in a label as JSON does.
     label = json.dumps(sanitize(os.path.abspath(to)), ensure_ascii=False)
-    for name, help, value in _figures(found):
+    for name, help, value in _figures(overview):
         yield f"# HELP dqlite_archive_{name} {help}"
         yield f"# TYPE dqlite_archive_{name} gauge"
         yield f"dqlite_archive_{name}{{archive={label}}} {value}"
 
 
-def _state(directory: str) -> object:
-    """What is different as soon as the node has written anything; None if it is writing now."""
+def _directory_state(directory: str) -> object:
+    """Return a value that changes as soon as the node has written anything; None if it is writing now."""
     with find_data([directory]) as places:
         files = places[0].files
         try:
-            found = [(name, files.modified(name)) for name in files.names()]
+            times = [(name, files.modified(name)) for name in files.names()]
         except OSError:
             return None
-    return found if time() - max([when for _, when in found], default=0.0) > _SETTLED else None
+    last_write = max([when for _, when in times], default=0.0)
+    if time() - last_write <= _SETTLED:
+        return None
+    return times
 
 
 def _verify(console: Console, path: str) -> ExitCode:
@@ -256,11 +276,11 @@ def _verify(console: Console, path: str) -> ExitCode:
     return ExitCode.FAILED if problems.texts else ExitCode.OK
 
 
-def _seconds(text: str) -> float:
+def _read_duration(text: str) -> float:
     """The seconds in a duration like 30d. Raises InterfaceError."""
-    found = re.fullmatch(r"([0-9]{1,9}) ?([a-zA-Z]+)", text.strip())
-    if found:
-        count, unit = found.groups()
+    match = re.fullmatch(r"([0-9]{1,9}) ?([a-zA-Z]+)", text.strip())
+    if match:
+        count, unit = match.groups()
         if unit == "M":
             advice = f"Write {count}mo for months, or {count}m for minutes."
             raise InterfaceError(f"--keep {text} is ambiguous", advice=advice)

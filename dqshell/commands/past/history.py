@@ -99,7 +99,7 @@ def history(
         directory = call.data_directories()[0]
     console = call.console
     hides_secrets = console.on_terminal and not show_secrets
-    since, until = _minutes(console, since), _minutes(console, until)
+    since, until = _read_as_minutes(console, since), _read_as_minutes(console, until)
     selection = Selection(database, table, key, since, until, last, grep, tuple(only or ()), tuple(without or ()))
     if undo:
         if selection != Selection(database) or summary:
@@ -109,7 +109,8 @@ def history(
     if partial:
         raise InterfaceError("--partial needs --undo")
     # Heartbeats are left out only of the plain list. A summary, a format, a table or a row must be complete.
-    selection = replace(selection, hides_noise=not (heartbeats or summary or format or table or key))
+    must_be_complete = summary or format or table or key
+    selection = replace(selection, hides_noise=not (heartbeats or must_be_complete))
     return _list_changes(call, directory, selection, hides_secrets, summary=summary, as_table=format is not None)
 
 
@@ -119,7 +120,7 @@ def _list_changes(
     """Show the selected changes, and then what the list lacks. Raises Error."""
     console = call.console
     database, table = selection.database, selection.table
-    with find_data([directory]) as places, selection.open(places) as (log, found, left_out):
+    with find_data([directory]) as places, selection.open(places) as (log, selected, left_out):
         for notice in log.left_out():
             console.notice(notice)
         # Damage may be the reason why a database or a table is not found. It is reported at the end.
@@ -127,7 +128,7 @@ def _list_changes(
         if not is_damaged:
             _check_log(log, database, directory)
         caveats = _Caveats(log, hides_secrets, by_name(call.product))
-        steps = caveats.watch(found)
+        steps = caveats.watch(selected)
         if summary:
             show_summary(console, steps, with_database=database is None)
         elif as_table:
@@ -150,7 +151,7 @@ def _check_log(log: Log, database: str | None, directory: str) -> None:
         raise ProgrammingError(f"{directory} has no changes of a database {database!r}", advice=advice)
 
 
-def _minutes(console: Console, time: str | None) -> str | None:
+def _read_as_minutes(console: Console, time: str | None) -> str | None:
     """Read a time like 1M as minutes, and say so."""
     if time is None or not MINUTES_OR_MONTHS.fullmatch(time.strip()):
         return time
@@ -170,37 +171,47 @@ def _check_table(console: Console, log: Log, database: str | None, table: str) -
         console.tell("hint", "--only schema lists changed definitions.", shown=True)
     elif names and fold(table) not in map(fold, names):
         spelled = {fold(name): name for name in names}
-        similar = [repr(spelled[one]) for one in get_close_matches(fold(table).rpartition(".")[2], spelled)]
-        advice = f"Did you mean {' or '.join(similar)}?" if similar else "--summary lists the tables that were changed."
+        bare_name = fold(table).rpartition(".")[2]  # the list shows DATABASE.TABLE, which may have been copied
+        similar = [repr(spelled[name]) for name in get_close_matches(bare_name, spelled)]
+        advice = "--summary lists the tables that were changed."
+        if similar:
+            advice = f"Did you mean {' or '.join(similar)}?"
         console.tell("warning", f"there is no table {table!r}, and these entries have changed none", shown=True)
         console.tell("hint", advice, shown=True)
 
 
 def _tell_left_out(console: Console, left_out: HiddenEntries) -> None:
-    def some(found: Sequence[int]) -> str:
-        return f"{len(found)} of the entries {found[0]} to {found[-1]}" if len(found) > 1 else f"entry {found[0]}"
-
+    """Say which entries the list does not show, although they may matter."""
     if left_out.noise:
-        console.notice(f"left out: {left_out.product}'s heartbeats in {some(left_out.noise)}; --heartbeats shows them")
+        entries = _name_entries(left_out.noise)
+        console.notice(f"left out: {left_out.product}'s heartbeats in {entries}; --heartbeats shows them")
     if left_out.unknown:
-        console.notice(f"{some(left_out.unknown)} may match, too: the node has removed what came before")
+        console.notice(f"{_name_entries(left_out.unknown)} may match, too: the node has removed what came before")
     if near := left_out.near:
         options = f"--since {near[0]} --until {near[-1]}"
-        console.notice(f"times are estimates, so {some(near)} may belong to this span, too; see {options}")
+        console.notice(f"times are estimates, so {_name_entries(near)} may belong to this span, too; see {options}")
+
+
+def _name_entries(indexes: Sequence[int]) -> str:
+    if len(indexes) == 1:
+        return f"entry {indexes[0]}"
+    return f"{len(indexes)} of the entries {indexes[0]} to {indexes[-1]}"
 
 
 class _Caveats:
-    """Passes the steps on, perhaps without their secrets. Then it tells what they lack, or what is not certain."""
+    """Watches the steps on their way to the output, and afterwards tells what they lack or what is not certain.
+
+    It also masks secrets, if `hides_secrets` is true.
+    """
 
     def __init__(self, log: Log, hides_secrets: bool, product: Product | None) -> None:
-        """`product`: the one that the user has named. Before a snapshot, the tables may not tell."""
         self._log = log
-        self._product = product
+        self._product = product  # the one that the user has named; before a snapshot, the tables may not tell
         self._hides_secrets = hides_secrets
         self._is_empty = True
         self._has_unknown = self._has_masked = False
         self._unreadable: dict[int, str] = {}  # the reason for each entry
-        self._doubtful = 0  # the first one that may not be committed
+        self._first_doubtful = 0  # the first entry that may not be committed
         self.transactions = 0
 
     def watch(self, steps: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
@@ -208,30 +219,32 @@ class _Caveats:
         committed = self._log.committed
         for step in steps:
             self._is_empty = False
-            self._has_unknown |= any(one.change == UNKNOWN for one in step.changes)
-            if why := next((one.why for one in step.changes if one.change == UNREADABLE), ""):
+            self._has_unknown |= any(change.change == UNKNOWN for change in step.changes)
+            if why := next((change.why for change in step.changes if change.change == UNREADABLE), ""):
                 self._unreadable[step.event.index] = why
             if step.database:  # otherwise, it is an election or a change of the members
                 self.transactions += 1
-                if step.event.index > committed and not self._doubtful:
-                    self._doubtful = step.event.index
+                if step.event.index > committed and not self._first_doubtful:
+                    self._first_doubtful = step.event.index
             if self._hides_secrets and (product := product_of(step.tables) or self._product):
-                changes = [masked(one, product) for one in step.changes]
+                changes = [masked(change, product) for change in step.changes]
                 self._has_masked |= changes != list(step.changes)
                 yield replace(step, changes=changes)
             else:
                 yield step
 
     def tell(self, console: Console, selection: Selection, directory: str) -> ExitCode:
-        """Say what the list lacks. Returns FAILED if damage has made it shorter. Raises Error if damage has made rows
-        unknown."""
+        """Say what the list lacks.
+
+        Returns FAILED if damage has made it shorter. Raises Error if damage has made rows unknown.
+        """
         log = self._log
         if self._is_empty:
             console.notice(f"no changes in entries {log.first} to {log.last} match")
         if self._has_masked:
             console.notice("secrets are masked; --show-secrets shows them")
-        if self._doubtful:
-            console.notice(f"entries from {self._doubtful} on may not be committed yet: only the leader knows")
+        if self._first_doubtful:
+            console.notice(f"entries from {self._first_doubtful} on may not be committed yet: only the leader knows")
 
         lost = []
         if selection.reaches_back(log, self.transactions):
@@ -248,7 +261,9 @@ class _Caveats:
         if lost:
             console.say(f"warning: lost because of damage: {', and '.join(lost)}")
             console.say(f"hint: {shell_command('dqshell', 'inspect', directory)}")
-        return ExitCode.FAILED if lost or self._unreadable else ExitCode.OK
+        if lost or self._unreadable:
+            return ExitCode.FAILED
+        return ExitCode.OK
 
     def _tell_reach(self, console: Console) -> None:
         """Say from where on old values are certain. Raises Error if a damaged snapshot has made some unknown."""
@@ -294,13 +309,14 @@ def _show_table(console: Console, steps: Iterable[HistoryEntry]) -> None:
     renderer.columns(("entry", "term", "time", "database", "table", "change", "key", "before", "after"))
     for count, step in enumerate(steps):
         time = datetime.fromtimestamp(step.time).astimezone().isoformat(timespec="seconds")
-        about = step.event.index, step.event.term, time, step.database or None
+        entry_cells = step.event.index, step.event.term, time, step.database or None
         rows: list[Any] = []
-        for one in step.changes:
-            cells: tuple[Any, ...] = one.key, one.before, one.after
+        for change in step.changes:
+            cells: tuple[Any, ...] = change.key, change.before, change.after
             if not is_json:
+                # Other formats cannot nest values, so a row or a composite key becomes a JSON text.
                 cells = tuple([json_of(cell) if isinstance(cell, (dict, tuple)) else cell for cell in cells])
-            rows.append((*about, one.table or None, one.change, *cells))
+            rows.append((*entry_cells, change.table or None, change.change, *cells))
         renderer.rows(rows)
         console.shown()
         if not count:  # the next one may be far away

@@ -14,16 +14,16 @@ from ...past.lines import shown_value
 
 _MOST_ROWS = 10  # by entries, and as many by bytes
 
-_Table = tuple[str, str]  # with its database
+_TableName = tuple[str, str]  # the database and the table
 
 
 @dataclass(slots=True)
 class _Writes:
-    """`bytes`: those of the pages in these entries. The rows of a table share them."""
+    """How much was written to one table, or to one row."""
 
     entries: int = 0
-    changes: int = 0
-    bytes: float = 0.0
+    changes: int = 0  # of rows
+    bytes: float = 0.0  # of the pages in these entries; the changed rows of a table share them
 
     def add(self, changes: int, size: float) -> None:
         self.entries += 1
@@ -33,27 +33,28 @@ class _Writes:
 
 def show_summary(console: Console, steps: Iterable[HistoryEntry], *, with_database: bool) -> None:
     """Show a row for each table, and then those of the busiest rows, which have a key."""
-    tables: defaultdict[_Table, _Writes] = defaultdict(_Writes)
-    rows: defaultdict[tuple[_Table, Key], _Writes] = defaultdict(_Writes)
+    tables: defaultdict[_TableName, _Writes] = defaultdict(_Writes)
+    rows: defaultdict[tuple[_TableName, Key], _Writes] = defaultdict(_Writes)
     for step in steps:
         if frames := step.event.frames:
             size = len(frames.numbers) * frames.page_size
-            changes = [one for one in step.changes if one.change in (INSERT, UPDATE, DELETE)]
-            counts = Counter(one.table for one in changes)
-            for name in dict.fromkeys(one.table for one in step.changes if one.table):
+            changes = [change for change in step.changes if change.change in (INSERT, UPDATE, DELETE)]
+            counts = Counter(change.table for change in changes)
+            for name in dict.fromkeys(change.table for change in step.changes if change.table):
                 tables[step.database, name].add(counts[name], size)
-            for one in changes:
-                rows[(step.database, one.table), one.key].add(1, size / counts[one.table])
+            for change in changes:
+                rows[(step.database, change.table), change.key].add(1, size / counts[change.table])
 
-    def cells(table: _Table, key: str | None, writes: _Writes) -> list[Cell]:
-        where = table if with_database else table[1:]
-        return [*where, key, writes.entries, writes.changes, round(writes.bytes)]
+    def cells(table: _TableName, key: str | None, writes: _Writes) -> list[Cell]:
+        names = table if with_database else table[1:]
+        return [*names, key, writes.entries, writes.changes, round(writes.bytes)]
 
     busiest = nlargest(_MOST_ROWS, rows, key=lambda row: (rows[row].entries, rows[row].bytes))
     largest = nlargest(_MOST_ROWS, rows, key=lambda row: rows[row].bytes)
-    found = [cells(one, None, tables[one]) for one in sorted(tables, key=lambda one: -tables[one].entries)]
-    found += [cells(table, shown_value(key), rows[table, key]) for table, key in dict.fromkeys(busiest + largest)]
+    by_entries = sorted(tables, key=lambda table: -tables[table].entries)
+    result = [cells(table, None, tables[table]) for table in by_entries]
+    result += [cells(table, shown_value(key), rows[table, key]) for table, key in dict.fromkeys(busiest + largest)]
     columns = ["table", "key", "entries", "changes", "bytes"]
     if with_database:
         columns.insert(0, "database")
-    console.show(columns, found)
+    console.show(columns, result)

@@ -18,11 +18,12 @@ from ...past.undo import Span, read_undone, undo
 
 def read_span(text: str) -> Span:
     """The first and the last entry of "5120" or "5120..5123". Raises ValueError."""
-    found = re.fullmatch(r"\s*([0-9]{1,19})(?:\s*\.\.\s*([0-9]{1,19}))?\s*", text)
-    first, last = sorted([int(found[1]), int(found[2] or found[1])]) if found else (0, 0)
-    if not first:
-        raise ValueError("an entry such as 5120, or a range such as 5120..5123")
-    return first, last
+    match = re.fullmatch(r"\s*([0-9]{1,19})(?:\s*\.\.\s*([0-9]{1,19}))?\s*", text)
+    if match:
+        first, last = sorted([int(match[1]), int(match[2] or match[1])])
+        if first > 0:  # entries are counted from 1
+            return first, last
+    raise ValueError("an entry such as 5120, or a range such as 5120..5123")
 
 
 def print_undo(
@@ -35,7 +36,8 @@ def print_undo(
         changes = [Change(row.table, UPDATE, row.key, row.before, row.after) for row in undone.rows]
         check_undo(changes)
         product = product_of(undone.tables) if hides_secrets else None
-        if product and any(masked(one, product) is not one for one in changes):  # masks would get into the data
+        # The script cannot be masked like a list, because the masks would get into the data.
+        if product and any(masked(change, product) is not change for change in changes):
             raise Refused("the SQL contains secrets", advice="Send it to a pipe or a file, or use --show-secrets.")
         lines = undo(log, undone, partial=partial)
     for line in lines:
