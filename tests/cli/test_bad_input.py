@@ -162,7 +162,7 @@ def test_a_mistyped_command_without_input_is_no_success(cluster: Sandbox) -> Non
         done = within("-s", cluster.addresses[0], *words)
         assert (done.code, done.first) == (2, Facts(f"error: '{words[0]}' is neither", "command", "database"))
     assert "Did you mean nodes?" in done.stderr
-    for words in ("sql", "helth"), ("library",), ("helth", "-e", "SELECT 1"):
+    for words in ("sql", "helth"), ("inventory",), ("helth", "-e", "SELECT 1"):
         assert within("-s", cluster.addresses[0], *words).code == 0
 
 

@@ -52,9 +52,9 @@ class Site(Sandbox):
         """All addresses, for --servers."""
         return ",".join(self.addresses)
 
-    def _spawn(self, node: SandboxNode) -> tuple[int, int]:
-        with self.switch.machines[host(node)].entered():
-            return super()._spawn(node)
+    def start(self, number: int, address: str | None = None) -> None:
+        with self.switch.machines[host(self.nodes[number - 1])].entered():
+            super().start(number, address)
 
     # Faults between nodes.
 
@@ -195,6 +195,6 @@ def running_site(
             make_certificate(site)
         for node in nodes:
             os.mkdir(node.home)
-        site._start(nodes)
+            site.start(node.number)
         form({node.id: node.address for node in nodes}, site.network, [node.id for node in nodes[voters:]])
         yield site
