@@ -30,13 +30,13 @@ _SHARED_BY_VERSIONS = {
 
 @dataclass(frozen=True)
 class Stored:
-    """An object in the table. If it cannot be read, `object` is empty, and `problem` says why. `lacks`: see Decoded."""
+    """An object in the table, in the form in which the API server would serve it."""
 
     key: ObjectKey
     head: NewestRow
-    object: Object
-    lacks: str = ""
-    problem: Undecodable | None = None
+    object: Object  # empty if the value cannot be decoded
+    lacks: str = ""  # a sentence on the parts that our table of types does not know
+    problem: Undecodable | None = None  # why the value cannot be decoded
 
 
 class ObjectCatalog:
@@ -48,10 +48,11 @@ class ObjectCatalog:
     @cached_property
     def _custom(self) -> dict[str, Resource]:
         """The resources of all definitions, by path."""
-        found = (_defined(peek(value)) for _, value in self.kine.with_values(self.kine.heads(DEFINITIONS.prefix)))
-        return {one.path: one for one in found if one.plural}
+        definitions = self.kine.with_values(self.kine.heads(DEFINITIONS.prefix))
+        resources = (_resource_defined_by(peek(value)) for _, value in definitions)
+        return {resource.path: resource for resource in resources if resource.plural}
 
-    def _present(self) -> Iterator[Resource]:
+    def _resources_with_keys(self) -> Iterator[Resource]:
         """Yield the resources that have keys. It takes one query for each."""
         least = ROOT
         while name := self.kine.first_key(least, ROOT + END):
@@ -69,29 +70,37 @@ class ObjectCatalog:
         """The resource with this name, or those of a category such as "all". As for kubectl, built-in ones win."""
         if word.lower() == "events.events.k8s.io":  # both groups serve the same objects
             word = "events"
-        if found := [one for one in BUILT_IN.values() if one.is_called(word)]:
-            return found[:1]
+        if built_in := [resource for resource in BUILT_IN.values() if resource.is_called(word)]:
+            return built_in[:1]
         known = [*BUILT_IN.values(), *self._custom.values()]
-        if category := [one for one in known if word.lower() in one.categories]:
+        if category := [resource for resource in known if word.lower() in resource.categories]:
             return category
-        found = [one for one in known if one.is_called(word)]
-        if not found:  # its definition is deleted, or the resource is newer than our list
-            known += self._present()
+        matches = [resource for resource in known if resource.is_called(word)]
+        if not matches:  # its definition is deleted, or the resource is newer than our list
+            known += self._resources_with_keys()
             as_plural = re.sub(r"(\.|$)", r"s\1", word, count=1)  # keys tell only the plural
-            found = [one for one in known if one.is_called(word) or one.is_called(as_plural)]
-        if len(found) > 1:
-            raise InterfaceError(f"{word!r} is ambiguous", advice=f"Use {' or '.join(one.name for one in found)}.")
-        if not found:
-            near = get_close_matches(word.lower(), {one.plural for one in known}, 2)
-            advice = f"Did you mean {' or '.join(near)}?" if near else "`dqshell kube top` lists the largest ones."
+            matches = [resource for resource in known if resource.is_called(word) or resource.is_called(as_plural)]
+        if len(matches) > 1:
+            names = " or ".join(resource.name for resource in matches)
+            raise InterfaceError(f"{word!r} is ambiguous", advice=f"Use {names}.")
+        if not matches:
+            advice = "`dqshell kube top` lists the largest ones."
+            if similar := get_close_matches(word.lower(), {resource.plural for resource in known}, 2):
+                advice = f"Did you mean {' or '.join(similar)}?"
             raise ProgrammingError(f"there is no resource {word!r}", advice=advice)
-        return found
+        return matches
 
     def of_kind(self, version: str, kind: str) -> Resource | None:
-        """The resource of an apiVersion and a kind."""
+        """Return the resource of an apiVersion and a kind."""
         wanted = version.rpartition("/")[0], kind
-        found = next((one for one in BUILT_IN.values() if (one.group, one.kind) == wanted), None)
-        return found or next((one for one in self._custom.values() if (one.group, one.kind) == wanted), None)
+        for resource in BUILT_IN.values():
+            if (resource.group, resource.kind) == wanted:
+                return resource
+        # Only now look at the custom resources: that reads and decodes every definition.
+        for resource in self._custom.values():
+            if (resource.group, resource.kind) == wanted:
+                return resource
+        return None
 
     def objects(self, resource: Resource | None = None, namespace: str | None = None) -> Iterator[Stored]:
         """Yield the objects of a resource, or of all that the API lists; in one namespace, or everywhere."""
@@ -103,7 +112,9 @@ class ObjectCatalog:
 
         def is_wanted(head: NewestRow) -> bool:
             key = split(head.name)
-            return key is not None and namespace in (None, key.namespace) and bool(resource or key.path not in INTERNAL)
+            if key is None or namespace not in (None, key.namespace):
+                return False
+            return resource is not None or key.path not in INTERNAL
 
         for head, value in self.kine.with_values(filter(is_wanted, self.kine.heads(prefix))):
             yield self._stored(head, value)
@@ -113,7 +124,8 @@ class ObjectCatalog:
         if row is None or split(key) is None:
             return None
         size = len(row.value)
-        return self._stored(NewestRow(key, row.id, False, row.lease, size, 1, size), row.value)
+        head = NewestRow(key, row.id, deleted=False, lease=row.lease, size=size, rows=1, bytes=size)
+        return self._stored(head, row.value)
 
     def _stored(self, head: NewestRow, value: bytes) -> Stored:
         key = split(head.name)
@@ -124,63 +136,68 @@ class ObjectCatalog:
             decoded = decode(value)
         except Undecodable as error:
             return Stored(key, head, {}, problem=error)
-        found = decoded.object
-        found["metadata"]["resourceVersion"] = str(head.id)
-        _convert(found, self.at(key.path))
-        return Stored(key, head, found, decoded.lacks)
+        obj = decoded.object
+        obj["metadata"]["resourceVersion"] = str(head.id)  # it is not stored: the id of the row is the version
+        _convert(obj, self.at(key.path))
+        return Stored(key, head, obj, decoded.lacks)
 
 
-def _defined(definition: Object) -> Resource:
+def _resource_defined_by(definition: Object) -> Resource:
+    """Return the custom resource that a CustomResourceDefinition describes."""
     spec = dig(definition, "spec", of=dict)
     group, names = dig(spec, "group", of=str), dig(spec, "names", of=dict)
     plural = dig(names, "plural", of=str)
-    served = [dig(one, "name", of=str) for one in records(spec, "versions") if one.get("served")]
-    is_renamed = dig(spec, "conversion", "strategy") != "Webhook"
+    preferred_version = ""
+    # Without a webhook, versions differ only in their name, so we can convert an object as the server does.
+    if dig(spec, "conversion", "strategy") != "Webhook":
+        served = [dig(version, "name", of=str) for version in records(spec, "versions") if version.get("served")]
+        preferred_version = min(served, key=_preference, default="")
     return Resource(
-        f"{group}/{plural}",
-        plural,
-        dig(names, "kind", of=str),
-        group,
-        spec.get("scope") != "Cluster",
-        (dig(names, "singular", of=str), *map(str, dig(names, "shortNames", of=list))),
-        tuple(map(str, dig(names, "categories", of=list))),
-        min(served, key=_preference, default="") if is_renamed else "",
+        path=f"{group}/{plural}",
+        plural=plural,
+        kind=dig(names, "kind", of=str),
+        group=group,
+        is_namespaced=spec.get("scope") != "Cluster",
+        aliases=(dig(names, "singular", of=str), *map(str, dig(names, "shortNames", of=list))),
+        categories=tuple(map(str, dig(names, "categories", of=list))),
+        version=preferred_version,
     )
 
 
 def _preference(version: str) -> tuple[int, int, int, str]:
     """Sorts versions as the API does, the preferred one first: v2, v1, v2beta1, v1alpha1, others."""
-    found = _VERSION.fullmatch(version)
-    if not found:
+    match = _VERSION.fullmatch(version)
+    if not match:
         return 3, 0, 0, version
-    return (None, "beta", "alpha").index(found[2]), -int(found[1]), -int(found[3] or 0), ""
+    major, stage, minor = match.groups()
+    return (None, "beta", "alpha").index(stage), -int(major), -int(minor or 0), ""
 
 
-def _convert(found: Object, resource: Resource) -> None:
+def _convert(obj: Object, resource: Resource) -> None:
     """Turn the stored form of an object into the served one."""
-    version, kind = found["apiVersion"], found["kind"]
+    version, kind = obj["apiVersion"], obj["kind"]
     if resource.version:
-        found["apiVersion"] = f"{resource.group}/{resource.version}"
+        obj["apiVersion"] = f"{resource.group}/{resource.version}"
     elif version == "apiregistration.k8s.io/v1beta1":
-        found["apiVersion"] = "apiregistration.k8s.io/v1"
+        obj["apiVersion"] = "apiregistration.k8s.io/v1"
     elif version == "apiextensions.k8s.io/v1beta1":
-        found["apiVersion"] = "apiextensions.k8s.io/v1"
-        _convert_definition(dig(found, "spec", of=dict))
-    elif (version, kind) == ("batch/v1", "Job") and (labels := dig(found, "spec", "template", "metadata", "labels")):
-        found["metadata"].setdefault("labels", copy(labels))  # a default that applies only after the Job was stored
+        obj["apiVersion"] = "apiextensions.k8s.io/v1"
+        _convert_definition(dig(obj, "spec", of=dict))
+    elif (version, kind) == ("batch/v1", "Job") and (labels := dig(obj, "spec", "template", "metadata", "labels")):
+        obj["metadata"].setdefault("labels", copy(labels))  # a default that applies only after the Job was stored
     elif version == "v1" and kind in ("PersistentVolume", "PersistentVolumeClaim"):
-        dig(found, "status", of=dict).setdefault("phase", "Pending")  # the same
+        dig(obj, "status", of=dict).setdefault("phase", "Pending")  # the same
     elif (version, kind) == ("apps/v1", "StatefulSet"):
-        for claim in records(found, "spec", "volumeClaimTemplates"):
+        for claim in records(obj, "spec", "volumeClaimTemplates"):
             claim.update(apiVersion="v1", kind="PersistentVolumeClaim")
 
 
 def _convert_definition(spec: Object) -> None:
     """Definitions are stored as v1beta1, which has at the top what all versions share."""
     versions = records(spec, "versions")
-    only = spec.pop("version", None)
+    only_version = spec.pop("version", None)
     if not versions:
-        versions = spec["versions"] = [{"name": only, "served": True, "storage": True}]
+        versions = spec["versions"] = [{"name": only_version, "served": True, "storage": True}]
     for old, new in _SHARED_BY_VERSIONS.items():
         if (value := spec.pop(old, None)) is not None:
             for version in versions:
@@ -201,8 +218,8 @@ def _convert_webhook(conversion: Object) -> None:
             conversion["webhook"] = {**dig(conversion, "webhook", of=dict), new: conversion.pop(old)}
 
 
-def is_secret(found: Object) -> bool:
-    return (found.get("apiVersion"), found.get("kind")) == ("v1", "Secret")
+def is_secret(obj: Object) -> bool:
+    return (obj.get("apiVersion"), obj.get("kind")) == ("v1", "Secret")
 
 
 def is_sensitive(path: Sequence[str | int]) -> bool:
@@ -213,14 +230,12 @@ def is_sensitive(path: Sequence[str | int]) -> bool:
 HIDDEN = "(hidden)"  # not base64, so no server takes it for the data
 
 
-def hide_secrets(found: Object) -> bool:
+def hide_secrets(obj: Object) -> bool:
     """Replace the data of a Secret. Returns whether there were any."""
-    if not is_secret(found):
+    if not is_secret(obj):
         return False
-    annotations = dig(found, "metadata", "annotations", of=dict)
-    places = [
-        (data, name) for data in (dig(found, "data", of=dict), dig(found, "stringData", of=dict)) for name in data
-    ]
+    annotations = dig(obj, "metadata", "annotations", of=dict)
+    places = [(data, name) for data in (dig(obj, "data", of=dict), dig(obj, "stringData", of=dict)) for name in data]
     if LAST_APPLIED in annotations:
         places.append((annotations, LAST_APPLIED))
     for holder, name in places:

@@ -19,33 +19,39 @@ _NOT_JSON = "it has CBOR that JSON cannot express"
 
 
 def decode(data: bytes) -> Any:
-    """Raises Undecodable."""
+    """Decode one item that fills all of the data. Raises Undecodable."""
     reader = _Reader(data)
-    found = reader.item(0)
-    if reader.at != len(data):
+    value = reader.item(0)
+    if reader.offset != len(data):
         raise Undecodable("it has bytes after the end of its CBOR")
-    return found
+    return value
 
 
 class _Reader:
     def __init__(self, data: bytes) -> None:
         self.data = data
-        self.at = 0
+        self.offset = 0
 
     def take(self, count: int) -> bytes:
-        self.at += count
-        if self.at > len(self.data):
+        self.offset += count
+        if self.offset > len(self.data):
             raise Undecodable("it is cut off")
-        return self.data[self.at - count : self.at]
+        return self.data[self.offset - count : self.offset]
+
+    def _argument(self, minor: int) -> bytes:
+        """Read the number that belongs to an item: its value, its length or its tag."""
+        if minor < 24:
+            return bytes([minor])
+        if minor > 27:  # reserved, or of indefinite length
+            raise Undecodable("it has CBOR that Kubernetes does not write")
+        return self.take(1 << (minor - 24))  # 1, 2, 4 or 8 bytes
 
     def item(self, depth: int, tag: int | None = None) -> Any:
         if depth > DEEPEST:
             raise too_deep()
         # The first byte has the type, and either a small number or the size of the number that follows.
         major, minor = divmod(self.take(1)[0], 32)
-        if minor > 27:  # reserved, or of indefinite length
-            raise Undecodable("it has CBOR that Kubernetes does not write")
-        argument = self.take(1 << minor - 24) if minor >= 24 else bytes([minor])
+        argument = self._argument(minor)
         number = int.from_bytes(argument, "big")
         if major in (_BYTES, _TEXT):
             text = self.take(number)
@@ -67,6 +73,7 @@ class _Reader:
 
 
 def _simple_or_float(minor: int, argument: bytes) -> bool | float | None:
+    """Decode false, true, null or a finite float. JSON has no other value of the last major type."""
     if minor in _SIMPLE:
         return _SIMPLE[minor]
     if minor in _FLOATS:

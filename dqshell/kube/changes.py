@@ -49,28 +49,31 @@ class Difference:
 
 @dataclass(frozen=True)
 class ObjectChange:
-    """`by`: the program, or "". `note`: what else to know of it, or ""."""
+    """What one row of the table did to its object."""
 
     revision: int
-    time: float | None
-    change: str
+    time: float | None  # in seconds since 1970, if leases or the object tell it
+    change: str  # CREATED, CHANGED or DELETED
     key: ObjectKey
-    by: str
+    by: str  # the program that wrote the row, or "" if that does not show
     differences: list[Difference]
-    note: str
+    note: str  # a remark for the user, such as that a value cannot be read; or ""
 
 
 def differences(old: Any, new: Any, path: Path = ()) -> Iterator[Difference]:
     """Yield the innermost fields that differ, except the record of who manages which."""
-    if path == _BOOKKEEPING or old is new or (old == new and _text(old) == _text(new)):  # True == 1
+    if path == _BOOKKEEPING or old is new:
         return
-    if isinstance(old, (dict, type(None))) and isinstance(new, (dict, type(None))) and (old or new):
+    if old == new and _json_text(old) == _json_text(new):  # for Python alone, True equals 1
+        return
+    are_maps = isinstance(old, (dict, type(None))) and isinstance(new, (dict, type(None)))
+    if are_maps and (old or new):
         old, new = old or {}, new or {}
         for name in sorted(old.keys() | new.keys()):
             if old.get(name) is new.get(name) is None and (name in old) != (name in new):  # a null came or went
                 yield Difference((*path, name), None, None)
             yield from differences(old.get(name), new.get(name), (*path, name))
-    elif isinstance(old, list) and isinstance(new, list) and (paired := _paired(old, new)):
+    elif isinstance(old, list) and isinstance(new, list) and (paired := _pair_items(old, new)):
         for name, (before, after) in paired.items():
             if before is None or after is None:
                 yield Difference((*path, f"[{name}]"), before, after)
@@ -80,19 +83,19 @@ def differences(old: Any, new: Any, path: Path = ()) -> Iterator[Difference]:
         yield Difference(path, old, new)
 
 
-def _text(value: Any) -> str:
+def _json_text(value: Any) -> str:
     return json.dumps(value, sort_keys=True)
 
 
-def _paired(old: list[Any], new: list[Any]) -> dict[str, tuple[Any, Any]]:
-    """The items of two lists that correspond, by their name, type or place. Empty if none do."""
+def _pair_items(old: list[Any], new: list[Any]) -> dict[str, tuple[Any, Any]]:
+    """Pair the items of two lists by their name, type or position. The result is empty if they do not correspond."""
     for field in ("name", "type"):
-        before, after = ({dig(one, field, of=str): one for one in items} for items in (old, new))
+        before, after = ({dig(item, field, of=str): item for item in items} for items in (old, new))
         are_names = len(before) == len(old) and len(after) == len(new) and "" not in before | after
         # If the items have another order now, pairing them by name would hide that.
-        if are_names and [one for one in before if one in after] == [one for one in after if one in before]:
+        if are_names and [name for name in before if name in after] == [name for name in after if name in before]:
             return {name: (before.get(name), after.get(name)) for name in before | after}
-    if len(old) == len(new) and all(isinstance(one, dict) for one in old + new):
+    if len(old) == len(new) and all(isinstance(item, dict) for item in old + new):
         return {str(place): pair for place, pair in enumerate(zip(old, new, strict=True))}
     return {}
 
@@ -105,20 +108,25 @@ def writer(old: Object, new: Object) -> str:
     """
     if new.get("kind") == "Lease" and (holder := dig(new, "spec", "holderIdentity", of=str)):
         return str(holder)
-    earlier = {_entry(one) for one in records(old, *_BOOKKEEPING)}
+    earlier = {_identity(entry) for entry in records(old, *_BOOKKEEPING)}
     entries = records(new, *_BOOKKEEPING)
-    if fresh := [_entry(one) for one in entries if _entry(one) not in earlier]:
+    if fresh := [_identity(entry) for entry in entries if _identity(entry) not in earlier]:
         time, manager, *_ = max(fresh)
         if time and earlier and time < max(earlier)[0]:
             return ""  # an earlier state was restored, with the entries that it had then
         return manager
     # A second write within the same second leaves the entries as they are. Then ask who owns the changed fields.
-    paths = [one.path for one in islice(differences(old, new), 50)]
-    owners = {dig(one, "manager", of=str) for one in entries for path in paths if _owns(one.get("fieldsV1"), path)}
-    return str(owners.pop()) if len(owners) == 1 else ""
+    paths = [difference.path for difference in islice(differences(old, new), 50)]
+    owners = {
+        dig(entry, "manager", of=str) for entry in entries for path in paths if _owns(entry.get("fieldsV1"), path)
+    }
+    if len(owners) == 1:
+        return str(owners.pop())
+    return ""
 
 
-def _entry(entry: Object) -> tuple[str, ...]:
+def _identity(entry: Object) -> tuple[str, ...]:
+    """Return what tells an entry of managedFields from others. The time is first, so that the newest sorts last."""
     return tuple(dig(entry, name, of=str) for name in ("time", "manager", "operation", "subresource"))
 
 
@@ -128,21 +136,22 @@ def _owns(fields: Any, path: Path) -> bool:
         return False
     if not path:
         return True
+    # In managedFields, "f:NAME" is a field and "k:{...}" an item of a list. Nothing is listed inside an atomic field.
     if path[0].startswith("["):
-        inner = [one for name, one in fields.items() if name.startswith("k:")]
+        children = [child for name, child in fields.items() if name.startswith("k:")]
     else:
-        inner = [fields.get(f"f:{path[0]}")]
-    return any(one == {} or _owns(one, path[1:]) for one in inner)
+        children = [fields.get(f"f:{path[0]}")]
+    return any(child == {} or _owns(child, path[1:]) for child in children)
 
 
 @dataclass(frozen=True)
 class Choice:
-    """Which rows are wanted. Without `resources`: all, but leases and events only with `everything`."""
+    """The objects whose rows the user wants to see."""
 
-    resources: tuple[Resource, ...] = ()
+    resources: tuple[Resource, ...] = ()  # empty for all resources
     namespace: str | None = None
     name: str | None = None
-    everything: bool = False
+    everything: bool = False  # without `resources`: also leases, events and the API server's own keys
 
     def has(self, text: str) -> bool:
         key = split(text)
@@ -150,7 +159,8 @@ class Choice:
             return False
         if self.resources:
             is_there = self.namespace in (None, key.namespace) or not key.namespace
-            return is_there and any(key.path == one.path for one in self.resources)
+            return is_there and any(key.path == resource.path for resource in self.resources)
+        # The Namespace object itself counts as a part of its namespace.
         is_there = self.namespace in (None, key.namespace) or key == ObjectKey("namespaces", "", self.namespace or "")
         return is_there and (self.everything or key.path not in FLEETING | INTERNAL)
 
@@ -205,21 +215,25 @@ def _change_of(row: Row, clock: RevisionClock, decoder: ValueDecoder, shows_secr
         if time and time - (seconds(first) or time) > _SKEW:
             return ObjectChange(row.id, time, change, key, "", [], f"brought back: it was first created at {first}")
         return ObjectChange(row.id, time, change, key, writer(old, new), [], decoded.lacks)
-    found = list(differences(old, new))
+    changed = list(differences(old, new))
     if (is_secret(old) or is_secret(new)) and not shows_secrets:
-        found = [_hidden(one) if is_sensitive(one.path) else one for one in found]
-    return ObjectChange(row.id, time, change, key, writer(old, new), found, decoded.lacks)
+        changed = [_without_secret_data(difference) for difference in changed]
+    return ObjectChange(row.id, time, change, key, writer(old, new), changed, decoded.lacks)
 
 
-def _hidden(found: Difference) -> Difference:
-    return Difference(found.path, *(None if one is None else HIDDEN for one in (found.old, found.new)))
+def _without_secret_data(difference: Difference) -> Difference:
+    """Hide the values of a field that holds a Secret's data. It still shows whether the field came or went."""
+    if not is_sensitive(difference.path):
+        return difference
+    old, new = (None if value is None else HIDDEN for value in (difference.old, difference.new))
+    return Difference(difference.path, old, new)
 
 
 def _claimed_time(old: Object, new: Object) -> float | None:
-    """The latest time that the server has put into the object with this write."""
+    """Return the latest time that the server has put into the object with this write."""
 
-    def stamps(found: Object) -> set[str]:
-        created = dig(found, "metadata", "creationTimestamp", of=str)
-        return {created, *(dig(one, "time", of=str) for one in records(found, *_BOOKKEEPING))}
+    def stamps(obj: Object) -> set[str]:
+        created = dig(obj, "metadata", "creationTimestamp", of=str)
+        return {created, *(dig(entry, "time", of=str) for entry in records(obj, *_BOOKKEEPING))}
 
     return seconds(max(stamps(new) - stamps(old), default=""))

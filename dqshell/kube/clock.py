@@ -25,7 +25,7 @@ def renewal(name: str, value: bytes, old_value: bytes) -> float | None:
     """The time of a row, if it renews a lease."""
     if not name.startswith(LEASES.prefix):
         return None
-    new, old = (seconds(dig(peek(one), "spec", "renewTime")) for one in (value, old_value))
+    new, old = (seconds(dig(peek(stored), "spec", "renewTime")) for stored in (value, old_value))
     return new if new != old else None
 
 
@@ -42,7 +42,7 @@ def nearest_tick(kine: Kine, revision: int, step: int) -> Tick | None:
 
 
 class RevisionClock:
-    """Estimates times. It is fastest for revisions that are close to each other."""
+    """Estimates the times of revisions from the renewals around them. Neighbouring revisions need no new query."""
 
     def __init__(self, kine: Kine) -> None:
         self._kine = kine
@@ -51,21 +51,32 @@ class RevisionClock:
         self._after: Tick | None = None
 
     def time(self, revision: int, own: float | None = None) -> float | None:
-        """The time of a revision, or None. `own`: the time that its object claims, in whole seconds. Raises Error."""
+        """Return the time of a revision, or None if nothing tells it. Raises Error.
+
+        `own` is the time that the object itself claims, in whole seconds.
+        """
         if revision not in self._known:
-            self._before, self._after = (nearest_tick(self._kine, revision, step) for step in (-1, 1))
-            first = self._before.revision if self._before else revision - REACH // 10
-            last = self._after.revision if self._after else revision + REACH // 10
-            self._known = range(first, last + 1)
+            self._find_ticks_around(revision)
         before, after = self._before, self._after
         for tick in (before, after):
             if tick and tick.revision == revision:
                 return tick.time
         if before and after and after.time - before.time <= PAUSE:
+            # The object's time is cut to whole seconds, so it may be up to a second before the earlier renewal.
             if own is not None and before.time - 1 <= own <= after.time:
                 return max(own, before.time)
-            part = (revision - before.revision) / (after.revision - before.revision)
-            return before.time + (after.time - before.time) * part
+            fraction = (revision - before.revision) / (after.revision - before.revision)
+            return before.time + (after.time - before.time) * fraction
         if before and not after and (own is None or own < before.time):
             return before.time  # the next renewal is not due yet
         return own
+
+    def _find_ticks_around(self, revision: int) -> None:
+        self._before, self._after = (nearest_tick(self._kine, revision, step) for step in (-1, 1))
+        # Where no renewal is in reach, the search is not repeated for the nearest revisions either.
+        first, last = revision - REACH // 10, revision + REACH // 10
+        if self._before:
+            first = self._before.revision
+        if self._after:
+            last = self._after.revision
+        self._known = range(first, last + 1)

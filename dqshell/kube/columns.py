@@ -11,27 +11,33 @@ _UNITS = (("y", 365 * 86400), ("d", 86400), ("h", 3600), ("m", 60))
 
 def duration(seconds: float) -> str:
     """A time span as kubectl shows ages: "45s", "17m", "3d"."""
-    unit, length = next((one for one in _UNITS if seconds >= 2 * one[1]), ("s", 1))
-    return f"{int(max(seconds, 0) // length)}{unit}"
+    for unit, length in _UNITS:
+        if seconds >= 2 * length:
+            return f"{int(seconds // length)}{unit}"
+    return f"{int(max(seconds, 0))}s"
 
 
 def status(stored: Stored) -> str:
+    """Return the text of the column STATUS."""
     if stored.problem:
-        return "encrypted" if isinstance(stored.problem, Encrypted) else "undecodable"
-    found = stored.object
-    if is_being_deleted(found):
-        finalizers = [*dig(found, "metadata", "finalizers", of=list), *dig(found, "spec", "finalizers", of=list)]
+        if isinstance(stored.problem, Encrypted):
+            return "encrypted"
+        return "undecodable"
+    obj = stored.object
+    if is_being_deleted(obj):
+        finalizers = [*dig(obj, "metadata", "finalizers", of=list), *dig(obj, "spec", "finalizers", of=list)]
         if finalizers:
             return f"Terminating, waits for {', '.join(map(str, finalizers))}"
         return "Terminating"
-    return _of_kind(stored.key.resource.kind, found) or dig(found, "status", "phase", of=str) or _readiness(found)
+    return _status_by_kind(stored.key.resource.kind, obj) or dig(obj, "status", "phase", of=str) or _readiness(obj)
 
 
-def _of_kind(kind: str, found: Object) -> str:
-    spec, state = dig(found, "spec", of=dict), dig(found, "status", of=dict)
+def _status_by_kind(kind: str, obj: Object) -> str:
+    """Return the status of a kind that has a summary of its own, and "" for the other kinds."""
+    spec, state = dig(obj, "spec", of=dict), dig(obj, "status", of=dict)
     match kind:
         case "Pod":
-            return _of_pod(spec, state)
+            return _pod_status(spec, state)
         case "Deployment" | "ReplicaSet" | "StatefulSet" | "ReplicationController":
             return f"{state.get('readyReplicas', 0)}/{spec.get('replicas', 1)} ready"
         case "DaemonSet":
@@ -44,27 +50,29 @@ def _of_kind(kind: str, found: Object) -> str:
         case "Service":
             return f"{spec.get('type', '')} {spec.get('clusterIP') or spec.get('externalName', '')}".strip()
         case "Secret":
-            return str(found.get("type", ""))
+            return str(obj.get("type", ""))
         case "Lease":
             return str(spec.get("holderIdentity", ""))
         case "Event":
-            return f"{found.get('reason', '')}: {found.get('message', '')}"
+            return f"{obj.get('reason', '')}: {obj.get('message', '')}"
     return ""
 
 
-def _of_pod(spec: Object, state: Object) -> str:
+def _pod_status(spec: Object, state: Object) -> str:
     containers = records(state, "containerStatuses")
-    ready = [one for one in containers if one.get("ready")]
+    ready = [container for container in containers if container.get("ready")]
     # Why a container waits, such as CrashLoopBackOff, tells more than the phase of the pod.
-    waiting = [dig(one, "state", "waiting", "reason", of=str) for one in containers]
-    reasons = [reason for reason in (*waiting, state.get("reason")) if reason]
-    phase = reasons[0] if reasons else state.get("phase", "Pending")
+    waiting = [dig(container, "state", "waiting", "reason", of=str) for container in containers]
+    reasons = (reason for reason in (*waiting, state.get("reason")) if reason)
+    phase = next(reasons, state.get("phase", "Pending"))
     return f"{phase}, {len(ready)}/{len(records(spec, 'containers'))} ready"
 
 
-def _readiness(found: Object) -> str:
-    for condition in records(found, "status", "conditions"):
+def _readiness(obj: Object) -> str:
+    for condition in records(obj, "status", "conditions"):
         if condition.get("type") in ("Ready", "Available", "Established"):
             name = str(condition["type"])
-            return name if condition.get("status") == "True" else f"Not{name}"
+            if condition.get("status") == "True":
+                return name
+            return f"Not{name}"
     return ""

@@ -35,11 +35,11 @@ UNION ALL SELECT * FROM (
 
 @dataclass(frozen=True)
 class Compaction:
-    """`waiting`: the seconds of writes that the next run would compact, if leases tell."""
+    """How far compaction has come."""
 
-    revision: int
-    mark: int
-    waiting: float | None
+    revision: int  # the highest id
+    mark: int  # the revision up to which rows are compacted
+    waiting: float | None  # the seconds of writes that the next run would compact, if leases tell
 
     @property
     def lag(self) -> int:
@@ -49,7 +49,9 @@ class Compaction:
     def is_behind(self) -> bool:
         if self.waiting is None:
             return self.lag > _MANY
-        return self.lag > (_HARMLESS if self.waiting > _OVERDUE else _TOO_MANY)
+        if self.waiting > _OVERDUE:
+            return self.lag > _HARMLESS
+        return self.lag > _TOO_MANY
 
     def __str__(self) -> str:
         span = ""
@@ -61,16 +63,19 @@ class Compaction:
 
 
 def compaction_of(query: Query) -> Compaction:
-    """Needs a single query. Raises Error."""
+    """Measure the state of compaction with a single query. Raises Error."""
+    # UNION ALL promises no order. The row with the revision and the mark is the one without a name.
     [(revision, mark, *_), *leases] = sorted(query(_SQL), key=lambda row: row[2] is not None)
     ticks = sorted((id, time) for id, _, *row in leases if (time := renewal(*row)) is not None)
-    waiting = ticks[-1][1] - ticks[0][1] if ticks else 0.0
-    return Compaction(revision, mark, waiting if waiting > 0 else None)
+    times = [time for _, time in ticks]
+    if times and times[-1] > times[0]:
+        return Compaction(revision, mark, waiting=times[-1] - times[0])
+    return Compaction(revision, mark, waiting=None)
 
 
 def health_problems(query: Query) -> list[str]:
     """What `health` says about a database that has Kubernetes' table. Raises Error."""
-    found = compaction_of(query)
-    if not found.is_behind:
+    compaction = compaction_of(query)
+    if not compaction.is_behind:
         return []
-    return [f"Kubernetes' {found}: dqshell kube top says what to do"]
+    return [f"Kubernetes' {compaction}: dqshell kube top says what to do"]

@@ -25,8 +25,9 @@ def is_dbctl_backup(path: str) -> bool:
     if os.path.isdir(path):
         return os.path.exists(os.path.join(path, "0.key"))
     with suppress(OSError, *_DAMAGE), tarfile.open(path) as tar:
-        names = (os.path.basename(one.name) for one in tar if one.isfile())
-        return _FILE.fullmatch(next((name for name in names if not name.startswith(".")), "0.key")) is not None
+        names = (os.path.basename(member.name) for member in tar if member.isfile())
+        first_name = next((name for name in names if not name.startswith(".")), None)
+        return first_name is None or _FILE.fullmatch(first_name) is not None
     return False
 
 
@@ -42,7 +43,12 @@ def load(path: str, connection: sqlite3.Connection) -> None:
     try:
         for number, kind, content in _files(path):
             look()
-            column, value = ("name", content.decode("utf-8", "replace")) if kind == "key" else ("value", content)
+            value: str | bytes
+            if kind == "key":
+                column, value = "name", content.decode("utf-8", "replace")
+            else:
+                column, value = "value", content
+            # The two files of a key come in any order. The first makes the row, and the second completes it.
             connection.execute(
                 f"INSERT INTO kine(id, {column}) VALUES (:id, :value) ON CONFLICT DO UPDATE SET {column} = :value",
                 {"id": number + 1, "value": value},
@@ -52,32 +58,32 @@ def load(path: str, connection: sqlite3.Connection) -> None:
     except _DAMAGE as error:
         raise Error(f"cannot unpack {path}: {error}") from None
     connection.execute("COMMIT")
-    [(whole, last)] = connection.execute("SELECT sum(name != '' AND value NOTNULL), max(id) FROM kine")
+    [(complete, last)] = connection.execute("SELECT sum(name != '' AND value NOTNULL), max(id) FROM kine")
     if last is None:
         raise Error(f"{path} has no keys", advice="`microk8s dbctl backup` can fail like that without an error.")
-    if whole != last:
-        raise Error(f"{path} is incomplete: {last - (whole or 0):,} of {last:,} keys lack a file")
+    if complete != last:
+        raise Error(f"{path} is incomplete: {last - (complete or 0):,} of {last:,} keys lack a file")
 
 
 def _files(path: str) -> Iterator[tuple[int, str, bytes]]:
     """Yield the number, the kind and the content of each file."""
 
-    def check(name: str, size: int) -> None:
+    def check_size(name: str, size: int) -> None:
         if size > LARGEST:
             raise Error(f"{name} in {path} has {readable_size(size)}, and the limit is {readable_size(LARGEST)}")
 
     if os.path.isdir(path):
         for entry in list(os.scandir(path)):
-            if (found := _FILE.fullmatch(entry.name)) and entry.is_file():
-                check(entry.name, entry.stat().st_size)
+            if (match := _FILE.fullmatch(entry.name)) and entry.is_file():
+                check_size(entry.name, entry.stat().st_size)
                 with open(entry.path, "rb") as file:
-                    yield int(found[1]), found[2], file.read()
+                    yield int(match[1]), match[2], file.read()
         return
     with tarfile.open(path) as tar:
         for member in tar:
-            if (found := _FILE.fullmatch(os.path.basename(member.name))) and member.isfile():
-                check(member.name, member.size)
+            if (match := _FILE.fullmatch(os.path.basename(member.name))) and member.isfile():
+                check_size(member.name, member.size)
                 if content := tar.extractfile(member):
-                    yield int(found[1]), found[2], content.read()
+                    yield int(match[1]), match[2], content.read()
         while tar.fileobj.read(1 << 20):  # a compressed file has its checksum at the end
             pass

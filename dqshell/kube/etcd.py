@@ -40,14 +40,14 @@ class _Rejected(Error):
 
 @dataclass
 class EtcdCopy:
-    """`revision`: etcd's after the copy."""
+    """The result of a copy into etcd."""
 
     keys: int = 0
-    with_lifetime: int = 0
-    revision: int = 0
+    with_lifetime: int = 0  # how many of the keys expire
+    revision: int = 0  # etcd's revision after the copy
 
 
-def _encoded(data: bytes) -> str:
+def _base64(data: bytes) -> str:
     return b64encode(data).decode()
 
 
@@ -55,10 +55,13 @@ class Etcd:
     """A connection to one member. Raises ConfigurationError."""
 
     def __init__(self, url: str, ca: str | None, cert: str | None, key: str | None) -> None:
+        if "://" not in url:
+            url = f"http://{url}"
         try:
-            parts = urlsplit(url if "://" in url else f"http://{url}")
+            parts = urlsplit(url)
             host, port = parts.hostname, parts.port or 2379
-            if not host or parts.scheme not in ("http", "https") or parts.username or parts.path.strip("/"):
+            has_extras = parts.username or parts.path.strip("/")
+            if not host or parts.scheme not in ("http", "https") or has_extras:
                 raise ValueError
         except ValueError:
             raise ConfigurationError("--etcd: expected one URL like https://10.0.0.1:2379") from None
@@ -80,7 +83,7 @@ class Etcd:
         self._connection.close()
 
     def _ask(self, path: str, request: dict[str, Any]) -> dict[str, Any]:
-        """Raises _Rejected, or OutcomeUnknown."""
+        """Post a request to the gateway, and return its answer. Raises _Rejected, or OutcomeUnknown."""
         look()
         try:
             self._connection.request("POST", f"/v3/{path}", json.dumps(request), {"Content-Type": "application/json"})
@@ -98,12 +101,13 @@ class Etcd:
         return dict(answer)
 
     def _count(self) -> tuple[int, int]:
-        """The number of all keys, and the revision."""
-        answer = self._ask("kv/range", {"key": _encoded(b"\0"), "range_end": _encoded(b"\0"), "count_only": True})
+        """Return the number of all keys, and the revision."""
+        # For etcd, the range from a NUL to a NUL means all keys.
+        answer = self._ask("kv/range", {"key": _base64(b"\0"), "range_end": _base64(b"\0"), "count_only": True})
         return int(answer.get("count", 0)), int(dig(answer, "header", "revision") or 0)
 
     def copy(self, kine: Kine, progress: Callable[[str], None]) -> EtcdCopy:
-        """Raises an Error that says how many keys were copied."""
+        """Copy all current keys. Raises an Error that says how many keys were copied."""
         try:
             present, _ = self._count()
         except OutcomeUnknown as error:
@@ -112,6 +116,7 @@ class Etcd:
             raise Refused(f"etcd at {self.url} is not empty: it has {present:,} keys", advice=_START_OVER)
         copied = EtcdCopy()
         try:
+            # kine's column `lease` holds a lifetime in seconds. etcd wants the id of a lease, where 0 means none.
             leases = {0: "0"}
             for batch in _batches(kine):
                 for lifetime in {head.lease for head, _ in batch} - leases.keys():
@@ -125,16 +130,18 @@ class Etcd:
         finally:
             progress("")
         present, copied.revision = self._count()
+        # Keys with a lifetime may have expired by now.
         if not copied.keys - copied.with_lifetime <= present <= copied.keys:
             raise PartlyDone(f"{copied.keys:,} keys were copied, but etcd has {present:,}", advice=_START_OVER)
         return copied
 
     def _put(self, batch: list[tuple[NewestRow, bytes]], leases: dict[int, str]) -> None:
         puts = [
-            {"key": _encoded(head.name.encode("utf-8", "surrogateescape")), "value": _encoded(value)}
+            {"key": _base64(head.name.encode("utf-8", "surrogateescape")), "value": _base64(value)}
             | {"lease": leases[head.lease]}
             for head, value in batch
         ]
+        # The transaction writes only if none of its keys exists, so nothing of another program is overwritten.
         are_new = [{"key": put["key"], "target": "CREATE", "create_revision": 0} for put in puts]
         answer = self._ask("kv/txn", {"compare": are_new, "success": [{"request_put": put} for put in puts]})
         if not answer.get("succeeded"):
@@ -142,6 +149,7 @@ class Etcd:
 
 
 def _batches(kine: Kine) -> Iterator[list[tuple[NewestRow, bytes]]]:
+    """Yield the current keys with their values, in groups that fit into one transaction of etcd."""
     batch: list[tuple[NewestRow, bytes]] = []
     size = 0
     for head, value in kine.with_values(head for head in kine.heads("/") if head.name != _HEALTH):
@@ -151,7 +159,7 @@ def _batches(kine: Kine) -> Iterator[list[tuple[NewestRow, bytes]]]:
             yield batch
             batch, size = [], 0
         batch.append((head, value))
-        size += len(value) + 2 * len(head.name)
+        size += len(value) + 2 * len(head.name)  # a request has each key twice: to compare, and to put
     if batch:
         yield batch
 

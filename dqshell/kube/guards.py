@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Danger:
+    """The harm that a kind of change does to Kubernetes, and what to do instead."""
+
     what: str
     advice: str
 
@@ -57,11 +59,12 @@ def unnoticed(statement: Statement) -> Danger | None:
         return DELETES
     if statement.verb in ("UPDATE", "ALTER") or target.on_conflict == "REPLACE":
         return REWRITES
-    is_upsert = statement.verb == "INSERT" and "UPDATE" in tokens(statement.sql)  # the word is reserved
-    return REWRITES if is_upsert else None
+    if statement.verb == "INSERT" and "UPDATE" in tokens(statement.sql):  # an upsert: the word is reserved
+        return REWRITES
+    return None
 
 
 def check_undo(changes: Iterable[Change]) -> None:
     """Raise Refused if one of these changes is of Kubernetes' table."""
-    if any(is_kine(one.table, one.after or one.before or ()) for one in changes):
+    if any(is_kine(change.table, change.after or change.before or ()) for change in changes):
         raise Refused(f"--undo is refused: {UNDOES.what}", advice=UNDOES.advice)

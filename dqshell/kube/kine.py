@@ -25,26 +25,28 @@ _Item = TypeVar("_Item")
 
 
 class NewestRow(NamedTuple):
-    """The newest row of a key, without its value of `size` bytes; and the number and bytes of all rows of the key."""
+    """The newest row of a key, without its value, and the totals of all rows of that key."""
 
     name: str
     id: int
     deleted: bool
     lease: int
-    size: int
-    rows: int
-    bytes: int
+    size: int  # bytes of the newest value
+    rows: int  # the number of all rows of the key
+    bytes: int  # of the values and old values in all those rows
 
 
 class Row(NamedTuple):
-    id: int
-    name: str
+    """One write to a key."""
+
+    id: int  # the revision
+    name: str  # the key
     created: bool
     deleted: bool
-    prev_revision: int
-    lease: int
+    prev_revision: int  # the id of the key's previous row
+    lease: int  # the lifetime in seconds, or 0
     value: bytes
-    old_value: bytes
+    old_value: bytes  # the value that this write replaced
 
 
 _SIZES = "ifnull(length(value), 0) + ifnull(length(old_value), 0)"
@@ -52,15 +54,15 @@ _SIZES = "ifnull(length(value), 0) + ifnull(length(old_value), 0)"
 _HEAD = f"name, max(id), ifnull(deleted, 0), ifnull(lease, 0), ifnull(length(value), 0), count(*), sum({_SIZES})"
 
 
-def _value(column: str) -> str:
-    """SQL for a value. Of one beyond the limit, enough is read to tell that."""
+def _value_sql(column: str) -> str:
+    """Return SQL that reads a value. Of a value beyond the limit, it reads just enough to tell that."""
     blob = f"CAST(ifnull({column}, '') AS BLOB)"
     return f"CASE WHEN length({column}) > {LARGEST} THEN substr({blob}, 1, {LARGEST + 1}) ELSE {blob} END"
 
 
 _ROW = (
     "id, name, ifnull(created, 0), ifnull(deleted, 0), ifnull(prev_revision, 0), ifnull(lease, 0), "
-    f"{_value('value')}, {_value('old_value')}"
+    f"{_value_sql('value')}, {_value_sql('old_value')}"
 )
 
 
@@ -81,12 +83,16 @@ class Kine:
     """The table in the database of a session. Everything raises Error."""
 
     def __init__(self, session: Session, shown: str = "") -> None:
-        """`shown`: how messages name the database."""
+        """Check that the table exists. `shown` is how messages name the database, if it is not the cluster's."""
         self.session = session
-        if not has_kine(session):
-            advice = "" if shown else "If Kubernetes uses another database, name it with --database."
-            shown = shown or f"the database {session.database!r}"
-            raise ProgrammingError(f"{shown} has no table kine of Kubernetes", advice=advice)
+        if has_kine(session):
+            return
+        if shown:
+            raise ProgrammingError(f"{shown} has no table kine of Kubernetes")
+        raise ProgrammingError(
+            f"the database {session.database!r} has no table kine of Kubernetes",
+            advice="If Kubernetes uses another database, name it with --database.",
+        )
 
     def query(self, sql: str, *params: Value) -> Sequence[Sequence[Any]]:
         look()
@@ -101,8 +107,9 @@ class Kine:
         return int(self.query("SELECT ifnull(max(prev_revision), 0) FROM kine WHERE name = ?", MARK_KEY)[0][0])
 
     def first_key(self, least: str, below: str) -> str | None:
-        found: str | None = self.query("SELECT min(name) FROM kine WHERE name >= ? AND name < ?", least, below)[0][0]
-        return found
+        """Return the first key in a range, or None if there is none."""
+        name: str | None = self.query("SELECT min(name) FROM kine WHERE name >= ? AND name < ?", least, below)[0][0]
+        return name
 
     def heads(self, prefix: str = "") -> Iterator[NewestRow]:
         """Yield each key with this prefix, in order, also the deleted ones."""
@@ -142,19 +149,24 @@ class Kine:
 
     def latest(self, name: str) -> Row | None:
         """The newest row of a key, which may be a tombstone."""
-        found = self.query(f"SELECT {_ROW} FROM kine WHERE id = (SELECT max(id) FROM kine WHERE name = ?)", name)
-        return Row(*found[0]) if found else None
+        return self._first_row("id = (SELECT max(id) FROM kine WHERE name = ?)", name)
+
+    def _first_row(self, where: str, *params: Value) -> Row | None:
+        rows = self.query(f"SELECT {_ROW} FROM kine WHERE {where}", *params)
+        return Row(*rows[0]) if rows else None
 
     def living(self, name: str) -> Row | None:
         """The newest row of a key, unless it is deleted."""
-        found = self.latest(name)
-        return None if found is None or found.deleted else found
+        row = self.latest(name)
+        if row is None or row.deleted:
+            return None
+        return row
 
     def with_values(self, heads: Iterable[NewestRow]) -> Iterator[tuple[NewestRow, bytes]]:
         """Yield the keys that are not deleted, with their values."""
-        for some in _batches((head, head.size) for head in heads if not head.deleted):
-            values = dict(map(tuple, self._by_ids(f"id, {_value('value')}", [head.id for head in some])))
-            for head in some:
+        for batch in _batches((head, head.size) for head in heads if not head.deleted):
+            values = dict(map(tuple, self._by_ids(f"id, {_value_sql('value')}", [head.id for head in batch])))
+            for head in batch:
                 if head.id in values:
                     yield head, values[head.id]
                 elif row := self.living(head.name):  # it was replaced and compacted in the meantime
@@ -162,9 +174,9 @@ class Kine:
 
     def rows(self, ids: Iterable[tuple[int, int]]) -> Iterator[Row]:
         """Yield the rows with these ids and sizes, in this order. Skips those that were compacted in the meantime."""
-        for some in _batches(ids):
-            by_id = {row[0]: row for row in self._by_ids(_ROW, some)}
-            yield from [Row(*by_id[id]) for id in some if id in by_id]
+        for batch in _batches(ids):
+            by_id = {row[0]: row for row in self._by_ids(_ROW, batch)}
+            yield from [Row(*by_id[id]) for id in batch if id in by_id]
 
     def _by_ids(self, columns: str, ids: Sequence[int]) -> Sequence[Sequence[Any]]:
         return self.query(f"SELECT {columns} FROM kine WHERE id IN ({','.join('?' * len(ids))})", *ids)
@@ -173,36 +185,39 @@ class Kine:
         """Yield the id, the key and the size of each row after an id, up to the present revision."""
         low, high = after, self.revision() + 1
         count = 500  # many callers need only the first few
-        order = "DESC" if backwards else "ASC"
+        order = _sql_order(backwards)
         sql = f"SELECT id, name, {_SIZES} FROM kine WHERE id > ? AND id < ? ORDER BY id {order} LIMIT ?"
-        while found := self.query(sql, low, high, count):
-            yield from [(id, name, size) for id, name, size in found]
+        while page := self.query(sql, low, high, count):
+            yield from [(id, name, size) for id, name, size in page]
             if backwards:
-                high = found[-1][0]
+                high = page[-1][0]
             else:
-                low = found[-1][0]
+                low = page[-1][0]
             count = _ROWS
 
     def past(self, name: str, backwards: bool = False, after: int = 0) -> Iterator[Row]:
         """Yield the rows of a key after an id."""
         low, high = after, _HIGHEST_ID
         count = 4  # many callers need only the first few
-        order = "DESC" if backwards else "ASC"
+        order = _sql_order(backwards)
         sql = f"SELECT id, {_SIZES} FROM kine WHERE name = ? AND id > ? AND id < ? ORDER BY id {order} LIMIT ?"
-        while found := self.query(sql, name, low, high, count):
-            yield from self.rows((id, size) for id, size in found)
+        while page := self.query(sql, name, low, high, count):
+            yield from self.rows((id, size) for id, size in page)
             if backwards:
-                high = found[-1][0]
+                high = page[-1][0]
             else:
-                low = found[-1][0]
+                low = page[-1][0]
             count = _FETCHED
 
     def nearest(self, prefix: str, start: int, stop: int) -> Row | None:
         """The first row with this prefix, going up or down from one id to another."""
-        order = "ASC" if start <= stop else "DESC"
+        order = _sql_order(backwards=start > stop)
         where = f"id BETWEEN ? AND ? AND +name >= ? AND +name < ? ORDER BY id {order} LIMIT 1"  # + rules the index out
-        found = self.query(f"SELECT {_ROW} FROM kine WHERE {where}", *sorted((start, stop)), prefix, prefix + END)
-        return Row(*found[0]) if found else None
+        return self._first_row(where, *sorted((start, stop)), prefix, prefix + END)
+
+
+def _sql_order(backwards: bool) -> str:
+    return "DESC" if backwards else "ASC"
 
 
 def _batches(sized: Iterable[tuple[_Item, int]]) -> Iterator[list[_Item]]:

@@ -33,10 +33,12 @@ _STAGES = {
 }
 _STAGE_OF = {name: stage for stage, names in _STAGES.items() for name in names.split()}
 
+# Resources that describe the machines and addresses of the old cluster.
 _OF_MACHINES = frozenset(
     "minions csinodes csistoragecapacities volumeattachments resourceslices ipaddresses certificatesigningrequests "
     "podcertificaterequests".split()
 )
+# Objects that every cluster makes for itself.
 _BUILT_IN = frozenset(
     (
         "services default/kubernetes",
@@ -49,6 +51,7 @@ _BUILT_IN = frozenset(
         "priorityclasses system-node-critical",
     )
 )
+# Fields of the metadata, annotations and labels that the old cluster has added.
 _OF_THE_SERVER = (
     "uid resourceVersion creationTimestamp generation managedFields selfLink ownerReferences deletionGracePeriodSeconds"
 )
@@ -63,64 +66,75 @@ _JOB_LABELS = ("controller-uid", "batch.kubernetes.io/controller-uid")
 
 @dataclass
 class Exported:
-    """`left_out`: numbers of objects by reason. `problems`: objects that are missing or incomplete, with the reason."""
+    """The result of an export."""
 
     written: int = 0
-    has_definitions: bool = False
-    has_large: bool = False
-    left_out: Counter[str] = field(default_factory=Counter)
-    problems: list[str] = field(default_factory=list)
+    has_definitions: bool = False  # DEFINITIONS_FILE was written
+    has_large: bool = False  # a manifest may be too large for a plain `kubectl apply`
+    left_out: Counter[str] = field(default_factory=Counter)  # numbers of objects, by reason
+    problems: list[str] = field(default_factory=list)  # a sentence for each object that is missing or incomplete
 
 
-def why_left_out(key: ObjectKey, found: Object, selecting: set[tuple[str, str]]) -> str:
-    """Why a new cluster must not get this object; "" if it should. `selecting`: the Services that have a selector."""
-    labels, annotations = (dig(found, "metadata", name, of=dict) for name in ("labels", "annotations"))
-    is_controlled = any(one.get("controller") for one in records(found, "metadata", "ownerReferences"))
+def why_left_out(key: ObjectKey, obj: Object, selecting: set[tuple[str, str]]) -> str:
+    """Return why a new cluster must not get this object, or "" if it should.
+
+    `selecting` has the namespace and name of each Service with a selector, whose Endpoints a controller makes.
+    """
+    is_controlled = any(owner.get("controller") for owner in records(obj, "metadata", "ownerReferences"))
     if key.path in FLEETING:
         return "leases and events"
     if key.path in _OF_MACHINES:
         return "about the old nodes and addresses"
-    if is_being_deleted(found):
+    if is_being_deleted(obj):
         return "being deleted"
-    if (
-        str(key) in _BUILT_IN
-        or (key.path, key.name) == ("configmaps", "kube-root-ca.crt")
-        or labels.get("kubernetes.io/bootstrapping") == "rbac-defaults"
-        or "kube-aggregator.kubernetes.io/automanaged" in labels
-        or annotations.get("apf.kubernetes.io/autoupdate-spec") == "true"
-    ):
+    if _is_built_in(key, obj):
         return "built into Kubernetes"
     if is_controlled and key.path not in ("secrets", "configmaps", "persistentvolumeclaims"):  # they hold data
         return "made by their owners"
     if key.path == "services/endpoints" and (key.namespace, key.name) in selecting:
         return "made by their owners"
-    if found.get("kind") == "Job" and any(
-        one.get("type") in ("Complete", "Failed") and one.get("status") == "True"
-        for one in records(found, "status", "conditions")
-    ):
+    if obj.get("kind") == "Job" and _has_finished(obj):
         return "finished jobs, which would run again"
     return ""
 
 
-def make_portable(found: Object) -> None:
+def _is_built_in(key: ObjectKey, obj: Object) -> bool:
+    labels, annotations = (dig(obj, "metadata", name, of=dict) for name in ("labels", "annotations"))
+    return (
+        str(key) in _BUILT_IN
+        or (key.path, key.name) == ("configmaps", "kube-root-ca.crt")
+        or labels.get("kubernetes.io/bootstrapping") == "rbac-defaults"
+        or "kube-aggregator.kubernetes.io/automanaged" in labels
+        or annotations.get("apf.kubernetes.io/autoupdate-spec") == "true"
+    )
+
+
+def _has_finished(job: Object) -> bool:
+    return any(
+        condition.get("type") in ("Complete", "Failed") and condition.get("status") == "True"
+        for condition in records(job, "status", "conditions")
+    )
+
+
+def make_portable(obj: Object) -> None:
     """Remove what the old cluster has added to an object, or has allocated for it."""
-    metadata, spec = found["metadata"], dig(found, "spec", of=dict)
-    _remove(found, "status")
+    metadata, spec = obj["metadata"], dig(obj, "spec", of=dict)
+    _remove(obj, "status")
     _remove(metadata, *_OF_THE_SERVER.split())
     annotations = dig(metadata, "annotations", of=dict)
     _remove(annotations, *_ANNOTATIONS)
-    match found["apiVersion"], found["kind"]:
-        case "v1", "Service" if spec.get("clusterIP") != "None":
+    match obj["apiVersion"], obj["kind"]:
+        case "v1", "Service" if spec.get("clusterIP") != "None":  # "None" is no address: it means headless
             _remove(spec, "clusterIP", "clusterIPs")
         case "v1", "Pod":
             _remove(spec, "nodeName", "ephemeralContainers", "priority", "preemptionPolicy", "overhead")
         case "v1", "PersistentVolume":
             _remove(dig(spec, "claimRef", of=dict), "uid", "resourceVersion")
-        case "v1", "Secret" if found.get("type") == "kubernetes.io/service-account-token":
-            _remove(found, "data")  # the new cluster issues its own token
+        case "v1", "Secret" if obj.get("type") == "kubernetes.io/service-account-token":
+            _remove(obj, "data")  # the new cluster issues its own token
             _remove(annotations, "kubernetes.io/service-account.uid")
         case "batch/v1", "Job" if not spec.get("manualSelector"):
-            _remove(spec, "selector")
+            _remove(spec, "selector")  # it names the uid of the old Job
             for holder in (metadata, dig(spec, "template", "metadata", of=dict)):
                 _remove(dig(holder, "labels", of=dict), *_JOB_LABELS)
         case "apps/v1", "StatefulSet":
@@ -136,8 +150,10 @@ def _remove(holder: Object, *names: str) -> None:
 
 def _file_name(key: ObjectKey) -> str:
     stage = _STAGE_OF.get(key.resource.name, 4)
-    content = f"{key.namespace}_{key.resource.name}" if key.namespace else key.resource.name
-    return quote(f"{stage}-{content}"[:240], safe="") + ".yaml"
+    content = key.resource.name
+    if key.namespace:
+        content = f"{key.namespace}_{content}"
+    return quote(f"{stage}-{content}"[:240], safe="") + ".yaml"  # a file's name has at most 255 bytes
 
 
 def export(
@@ -154,7 +170,11 @@ def export(
         os.makedirs(os.path.dirname(target), exist_ok=True)
         partial = mkdtemp(prefix=f"{os.path.basename(target)}.partial-", dir=os.path.dirname(target))
         try:
-            selecting = {(one.key.namespace, one.key.name) for one in services if dig(one.object, "spec", "selector")}
+            selecting = {
+                (service.key.namespace, service.key.name)
+                for service in services
+                if dig(service.object, "spec", "selector")
+            }
             exported = _write(objects, selecting, partial, progress)
             os.rename(partial, target)
         except BaseException:
@@ -179,11 +199,12 @@ def _write(
             exported.problems.append(f"{stored.key} is incomplete: {stored.lacks}")
         return not (reason or stored.problem)
 
-    for name, some in groupby(filter(is_wanted, objects), lambda one: _file_name(one.key)):
+    for name, group in groupby(filter(is_wanted, objects), lambda stored: _file_name(stored.key)):
         exported.has_definitions |= name == DEFINITIONS_FILE
+        # Only the owner may read the files, because Secrets are among them.
         descriptor = os.open(os.path.join(directory, name), os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
         with open(descriptor, "w", encoding="utf-8") as file:
-            for stored in some:
+            for stored in group:
                 make_portable(stored.object)
                 text = as_yaml(stored.object)
                 file.write(f"---\n{text}")

@@ -23,6 +23,8 @@ _ESCAPED = re.compile("[<>&\x7f-\x9f\u2028\u2029]")  # as Go does, and character
 
 
 class _Dumper(getattr(yaml, "CSafeDumper", yaml.SafeDumper)):  # type: ignore[misc]
+    """Writes YAML without anchors, and quotes texts as kubectl does. It uses libyaml if PyYAML was built with it."""
+
     def ignore_aliases(self, _data: object) -> bool:
         return True
 
@@ -38,37 +40,37 @@ class _Dumper(getattr(yaml, "CSafeDumper", yaml.SafeDumper)):  # type: ignore[mi
 _Dumper.add_representer(str, _Dumper.text)
 
 
-def as_yaml(found: object) -> str:
-    text: str = yaml.dump(found, Dumper=_Dumper, allow_unicode=True, default_flow_style=False)
+def as_yaml(value: object) -> str:
+    text: str = yaml.dump(value, Dumper=_Dumper, allow_unicode=True, default_flow_style=False)
     if text.endswith("\n...\n"):  # YAML's end of a document, which would also end the list that this is a part of
         return text.removesuffix("...\n")
     return text
 
 
-def as_json(found: object) -> str:
-    text = json.dumps(found, indent=4, sort_keys=True, ensure_ascii=False)
+def as_json(value: object) -> str:
+    text = json.dumps(value, indent=4, sort_keys=True, ensure_ascii=False)
     return _ESCAPED.sub(lambda match: f"\\u{ord(match[0]):04x}", text) + "\n"
 
 
 def list_as_yaml(objects: Iterable[Object]) -> Iterator[str]:
-    """Yield a List in pieces."""
+    """Yield a Kubernetes List in pieces, so that the objects need not all be in memory."""
     is_empty = True
-    for one in objects:
+    for obj in objects:
         if is_empty:
             yield "apiVersion: v1\nitems:\n"
         is_empty = False
-        yield as_yaml([one])
+        yield as_yaml([obj])
     if is_empty:
         yield "apiVersion: v1\nitems: []\n"
     yield 'kind: List\nmetadata:\n  resourceVersion: ""\n'
 
 
 def list_as_json(objects: Iterable[Object]) -> Iterator[str]:
-    """Yield a List in pieces."""
+    """Yield a Kubernetes List in pieces, so that the objects need not all be in memory."""
     empty = as_json({"apiVersion": "v1", "items": [], "kind": "List", "metadata": {"resourceVersion": ""}})
     head, tail = empty.split("[]")
     before, end = f"{head}[\n", empty  # as long as there is no item
-    for one in objects:
-        yield before + indent(as_json(one).rstrip(), " " * 8)
+    for obj in objects:
+        yield before + indent(as_json(obj).rstrip(), " " * 8)
         before, end = ",\n", f"\n    ]{tail}"
     yield end

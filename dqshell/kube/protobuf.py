@@ -37,39 +37,40 @@ class Undecodable(ValueError):
     """A value is damaged, or beyond a limit. The message says why, and quotes nothing of the value."""
 
 
-def varint(data: bytes, at: int) -> tuple[int, int]:
-    """The number that begins at a position, and the position after it. Raises Undecodable."""
-    if at + 1 < len(data) and data[at] > 127 >= data[at + 1]:  # most lengths
-        return data[at] - 128 + (data[at + 1] << 7), at + 2
+def varint(data: bytes, offset: int) -> tuple[int, int]:
+    """Return the number that begins at an offset, and the offset after it. Raises Undecodable."""
+    # Each byte holds seven bits, the lowest first. Its top bit says that another byte follows.
+    if offset + 1 < len(data) and data[offset] > 127 >= data[offset + 1]:  # two bytes, as most lengths have
+        return data[offset] - 128 + (data[offset + 1] << 7), offset + 2
     number = 0
-    for shift, byte in enumerate(data[at : at + 10]):
+    for shift, byte in enumerate(data[offset : offset + 10]):
         number |= (byte & 127) << 7 * shift
         if byte < 128:
-            return number, at + shift + 1
-    if at + 10 > len(data):
+            return number, offset + shift + 1
+    if offset + 10 > len(data):
         raise Undecodable("it is cut off")
     raise Undecodable("it has a number of more than 64 bits")
 
 
 def fields(data: bytes) -> Iterator[tuple[int, Any]]:
     """Yield the number and the content of each field: an integer, or bytes. Raises Undecodable."""
-    at, end = 0, len(data)
-    while at < end:
+    offset, end = 0, len(data)
+    while offset < end:
         # Most tags and sizes have one byte. Reading those here saves a call for each.
-        tag = data[at]
+        tag = data[offset]
         if tag < 128:
-            at += 1
+            offset += 1
         else:
-            tag, at = varint(data, at)
-        wire = tag & 7
+            tag, offset = varint(data, offset)
+        wire = tag & 7  # the other bits are the number of the field
         if tag < 8:
             raise Undecodable("it has a field with the number 0")
         if wire in (SIZED, VARINT):
-            if at < end and data[at] < 128:
-                size = data[at]
-                at += 1
+            if offset < end and data[offset] < 128:
+                size = data[offset]
+                offset += 1
             else:
-                size, at = varint(data, at)
+                size, offset = varint(data, offset)
             if wire == VARINT:
                 yield tag >> 3, size
                 continue
@@ -77,16 +78,16 @@ def fields(data: bytes) -> Iterator[tuple[int, Any]]:
             size = _FIXED[wire]
         else:
             raise Undecodable(f"it has a field of the unknown wire type {wire}")
-        at += size
-        if at > end:
+        offset += size
+        if offset > end:
             raise Undecodable("it is cut off")
-        yield tag >> 3, data[at - size : at]
+        yield tag >> 3, data[offset - size : offset]
 
 
 def parts(data: bytes, *numbers: int) -> list[bytes]:
     """The bytes of these fields; empty for those that are missing. Raises Undecodable."""
-    found = dict(fields(data))
-    chosen = [found.get(number, b"") for number in numbers]
+    contents = dict(fields(data))
+    chosen = [contents.get(number, b"") for number in numbers]
     if int in map(type, chosen):
         raise Undecodable("it has a number in place of a text")
     return chosen
@@ -107,22 +108,23 @@ def _encode_varint(number: int) -> bytes:
 def parse_json(data: bytes) -> Any:
     """Read JSON as Go does: what is not Unicode becomes U+FFFD. Raises Undecodable."""
     try:
-        found = _JSON.decode(data.decode("utf-8", "replace"))
+        value = _JSON.decode(data.decode("utf-8", "replace"))
     except RecursionError:
         raise too_deep() from None
     except ValueError:
         raise Undecodable("its JSON is cut off or malformed") from None
     if data.count(b"{") + data.count(b"[") > DEEPEST:  # with fewer, it cannot be too deep
-        _check_depth(found)
+        _check_depth(value)
     if b"\\ud" in data or b"\\uD" in data:  # it may have half of a surrogate pair
-        return json.loads(_SURROGATE.sub("\ufffd", json.dumps(found, ensure_ascii=False)))
-    return found
+        return json.loads(_SURROGATE.sub("\ufffd", json.dumps(value, ensure_ascii=False)))
+    return value
 
 
-def _check_depth(found: Any) -> None:
-    level = [found]
+def _check_depth(value: Any) -> None:
+    level = [value]
     for _ in range(DEEPEST):
-        containers = (one.values() if isinstance(one, dict) else one for one in level if isinstance(one, (dict, list)))
+        containers: list[Any] = [node.values() for node in level if isinstance(node, dict)]
+        containers += [node for node in level if isinstance(node, list)]
         level = [inner for container in containers for inner in container]
         if not level:
             return
@@ -152,26 +154,29 @@ def _signed(number: int) -> int:
 
 
 def _time(data: bytes, precision: str = "seconds") -> str | None:
+    """Decode a Time or MicroTime, which has the seconds since 1970 in field 1 and nanoseconds in field 2."""
     if not data:
         return None
-    found = dict(fields(data))
+    contents = dict(fields(data))
     try:
-        time = _EPOCH + timedelta(seconds=_signed(found.get(1, 0)), microseconds=_signed(found.get(2, 0)) // 1000)
+        seconds, nanoseconds = _signed(contents.get(1, 0)), _signed(contents.get(2, 0))
+        time = _EPOCH + timedelta(seconds=seconds, microseconds=nanoseconds // 1000)
     except (OverflowError, TypeError):
         raise Undecodable("it has an impossible time") from None
     return f"{time.isoformat(timespec=precision)}Z"
 
 
 def _int_or_string(data: bytes) -> int | str:
-    found = dict(fields(data))
-    if found.get(1):
+    """Decode an IntOrString. Field 1 says whether it is the number in field 2, or the text in field 3."""
+    contents = dict(fields(data))
+    if contents.get(1):
         return _text(*parts(data, 3))
-    if not isinstance(found.get(2, 0), int):
+    if not isinstance(contents.get(2, 0), int):
         raise Undecodable("it has a text in place of a number")
-    return _signed(found.get(2, 0))
+    return _signed(contents.get(2, 0))
 
 
-def _embedded(data: bytes) -> Any:
+def _embedded_json(data: bytes) -> Any:
     [text] = parts(data, 1)
     return parse_json(text) if text else None
 
@@ -181,29 +186,29 @@ _SCALARS: dict[str, Callable[[Any], Any]] = {
     **_NUMBERS,
     "string": _text,
     "bytes": lambda data: b64encode(data).decode(),
-    "[]string": lambda data: [_text(*parts(encode_field(1, one), 1)) for _, one in fields(data)],  # in a map
+    "[]string": lambda data: [_text(*parts(encode_field(1, item), 1)) for _, item in fields(data)],  # in a map
 }
 SPECIAL: dict[str, Callable[[Any], Any]] = {  # messages that have a JSON form of their own
     "api.resource.Quantity": lambda data: _text(*parts(data, 1)) or "0",
     "meta.v1.Time": _time,
     "meta.v1.MicroTime": lambda data: _time(data, "microseconds"),
-    "meta.v1.FieldsV1": _embedded,
-    "pkg.runtime.RawExtension": _embedded,
+    "meta.v1.FieldsV1": _embedded_json,
+    "pkg.runtime.RawExtension": _embedded_json,
     "util.intstr.IntOrString": _int_or_string,
 }
 
 
 @dataclass(frozen=True, slots=True)
 class Field:
-    """`shape`: "", "*", "[]" or "{}". `convert`: reads a scalar. `drops_zero`: JSON omits false, 0, "" and null."""
+    """A field of a message type, and how it appears in JSON."""
 
-    name: str
-    shape: str
+    name: str  # "" for an inline field
+    shape: str  # "*" for a pointer, "[]" for a list, "{}" for a map, else ""
     type: str
-    convert: Callable[[Any], Any] | None
+    convert: Callable[[Any], Any] | None  # reads a scalar; None for a message
     is_number: bool
-    drops_zero: bool
-    is_always_shown: bool
+    drops_zero: bool  # JSON omits false, 0, "" and null
+    is_always_shown: bool  # JSON has it even if the message does not
 
 
 @cache
@@ -218,24 +223,32 @@ def is_known(type: str) -> bool:
 
 @cache
 def fields_of(type: str) -> tuple[dict[int, Field], list[Field]]:
-    """The fields of a type by number, and those that JSON shows even if they are missing. Of an unknown kind, only the
-    metadata is known."""
-    found = {}
-    for number, (name, full, omit) in _table().get(type, {"1": ["metadata", METADATA, ""]}).items():
-        shape = next((one for one in ("*", "[]", "{}") if full.startswith(one)), "")
-        inner = full.removeprefix(shape)
+    """Return the fields of a type by number, and those that JSON shows even if they are missing.
+
+    Of an unknown kind, only the metadata is known.
+    """
+    by_number = {}
+    for number, (name, full_type, omit) in _table().get(type, {"1": ["metadata", METADATA, ""]}).items():
+        shape = next((prefix for prefix in ("*", "[]", "{}") if full_type.startswith(prefix)), "")
+        inner = full_type.removeprefix(shape)
         can_be_empty = bool(shape) or inner in _SCALARS  # a struct is never empty for "omitempty"
         is_omitted = omit == "omitzero" or (omit == "omitempty" and can_be_empty)
-        found[int(number)] = Field(
-            name, shape, inner, _SCALARS.get(inner), inner in _NUMBERS, is_omitted and not shape, not is_omitted
+        by_number[int(number)] = Field(
+            name=name,
+            shape=shape,
+            type=inner,
+            convert=_SCALARS.get(inner),
+            is_number=inner in _NUMBERS,
+            drops_zero=is_omitted and not shape,
+            is_always_shown=not is_omitted,
         )
-    return found, [field for field in found.values() if field.is_always_shown]
+    return by_number, [field for field in by_number.values() if field.is_always_shown]
 
 
 class Decoder:
     """Decodes the messages of one value. `unknown` collects the fields that the table lacks, as "PodSpec 99".
 
-    `seen`: messages that were decoded before, by type and bytes. It makes similar values much faster to decode, but
+    `seen` holds messages that were decoded before, by type and bytes. Similar values then decode much faster, but
     their results share parts, and must not be changed.
     """
 
@@ -245,44 +258,44 @@ class Decoder:
         self._left = _MOST_MESSAGES
 
     def message(self, type: str, data: bytes) -> Any:
-        """Raises Undecodable. No type contains itself, so the table limits the depth."""
+        """Decode a message. No type contains itself, so the table limits the depth. Raises Undecodable."""
         seen = self._seen
-        if seen is not None and (found := seen.get((type, data))) is not None:
-            return found
+        if seen is not None and (decoded := seen.get((type, data))) is not None:
+            return decoded
         self._left -= 1
         if self._left < 0:
             raise Undecodable(f"it has more than {_MOST_MESSAGES:,} parts")
-        found = SPECIAL[type](data) if type in SPECIAL else self._struct(type, data)
+        decoded = SPECIAL[type](data) if type in SPECIAL else self._struct(type, data)
         if seen is not None:
-            seen[type, data] = found
-        return found
+            seen[type, data] = decoded
+        return decoded
 
     def _struct(self, type: str, data: bytes) -> Object:
         known, always_shown = fields_of(type)
-        found: Object = {}
+        decoded: Object = {}
         for number, content in fields(data):
             field = known.get(number)
             if field is None:
                 self.unknown[f"{type.rpartition('.')[2]} {number}"] = None
             elif field.is_number != isinstance(content, int):
-                numbers = _packed(field, content)
-                found.setdefault(field.name, []).extend(numbers)
-            elif field.shape == "{}":
+                numbers = _packed_numbers(field, content)
+                decoded.setdefault(field.name, []).extend(numbers)
+            elif field.shape == "{}":  # each entry of a map is a message with a key and a value
                 key, content = parts(content, 1, 2)
                 value = field.convert(content) if field.convert else self.message(field.type, content)
-                found.setdefault(field.name, {})[_text(key)] = value
+                decoded.setdefault(field.name, {})[_text(key)] = value
             elif content or not field.drops_zero:
                 value = field.convert(content) if field.convert else self.message(field.type, content)
                 if field.shape == "[]":
-                    found.setdefault(field.name, []).append(value)
+                    decoded.setdefault(field.name, []).append(value)
                 elif field.name:
-                    found[field.name] = value
+                    decoded[field.name] = value
                 else:  # an inline field
-                    found.update(value)
+                    decoded.update(value)
         for field in always_shown:
-            if field.name and field.name not in found:
-                found[field.name] = self._zero(field)
-        return found
+            if field.name and field.name not in decoded:
+                decoded[field.name] = self._zero(field)
+        return decoded
 
     def _zero(self, field: Field) -> Any:
         """What Go's JSON has for a field that is missing."""
@@ -293,12 +306,12 @@ class Decoder:
         return field.convert(0 if field.is_number else b"")
 
 
-def _packed(field: Field, content: bytes | int) -> list[Any]:
+def _packed_numbers(field: Field, content: bytes | int) -> list[Any]:
     """Read a list of numbers that shares one field. Any other mismatch of the wire type is damage."""
     if isinstance(content, int) or field.shape != "[]" or field.convert is None:
         raise Undecodable(f"its field {field.name or field.type} has the wrong type")
-    found, at = [], 0
-    while at < len(content):
-        number, at = varint(content, at)
-        found.append(field.convert(number))
-    return found
+    numbers, offset = [], 0
+    while offset < len(content):
+        number, offset = varint(content, offset)
+        numbers.append(field.convert(number))
+    return numbers

@@ -15,17 +15,16 @@ ROOT = "/registry/"
 
 @dataclass(frozen=True)
 class Resource:
-    """`aliases`: short names, and a singular that is not the kind. `version`: the one that the API serves, if that may
-    differ from the stored one in nothing but its name. `is_namespaced` is None if only the keys tell."""
+    """A type of object, such as pods, and where its keys are."""
 
-    path: str
+    path: str  # the part of its keys after /registry/
     plural: str
     kind: str = ""
     group: str = ""
-    is_namespaced: bool | None = None
-    aliases: tuple[str, ...] = ()
-    categories: tuple[str, ...] = ()
-    version: str = ""
+    is_namespaced: bool | None = None  # None if only the keys tell
+    aliases: tuple[str, ...] = ()  # short names, and a singular that is not the kind
+    categories: tuple[str, ...] = ()  # names for several resources, such as "all"
+    version: str = ""  # the one that the API serves, if it differs from the stored one in nothing but its name
 
     @property
     def prefix(self) -> str:
@@ -34,22 +33,31 @@ class Resource:
     @cached_property
     def name(self) -> str:
         """Its name for people and for kubectl. Custom resources have their group."""
-        return self.plural if self.path in BUILT_IN else self.full_name
+        if self.path in BUILT_IN:
+            return self.plural
+        return self.full_name
 
     @property
     def full_name(self) -> str:
-        return f"{self.plural}.{self.group}" if self.group else self.plural
+        if self.group:
+            return f"{self.plural}.{self.group}"
+        return self.plural
 
     def key(self, namespace: str, name: str) -> str:
-        return f"{self.prefix}{namespace}/{name}" if namespace else self.prefix + name
+        if namespace:
+            return f"{self.prefix}{namespace}/{name}"
+        return self.prefix + name
 
     def is_called(self, word: str) -> bool:
         """Whether this is one of its names, perhaps followed by its group, or its version and group."""
         name, _, group = word.lower().partition(".")
         version, _, rest = group.partition(".")
-        groups = (group, rest) if version[:1] == "v" and version[1:2].isdigit() else (group,)
-        fits = any(f"{self.group}.".startswith(f"{one}.") or not one for one in groups)
-        return fits and name != "" and name in (self.plural, self.kind.lower(), *self.aliases)
+        groups = [group]
+        if version[:1] == "v" and version[1:2].isdigit():  # as in deployments.v1.apps
+            groups.append(rest)
+        # The group may be left out, or cut short at a dot.
+        group_fits = any(not start or f"{self.group}.".startswith(f"{start}.") for start in groups)
+        return group_fits and name != "" and name in (self.plural, self.kind.lower(), *self.aliases)
 
 
 # Each group's kinds, with their short names. A star marks those without a namespace.
@@ -78,6 +86,7 @@ _KINDS = {
     "storage.k8s.io": "*CSIDriver *CSINode CSIStorageCapacity *StorageClass:sc *VolumeAttachment "
     "*VolumeAttributesClass:vac",
 }
+# The resources whose keys do not begin with their plural.
 _ODD_PATHS = {
     "nodes": "minions",
     "ingresses": "ingress",
@@ -101,13 +110,16 @@ def _plural_of(kind: str) -> str:
 
 
 def _built_in(group: str, entry: str) -> Resource:
+    """Make a resource from an entry of _KINDS, such as "*Node:no"."""
     kind, *aliases = entry.lstrip("*").split(":")
     plural = _plural_of(kind.lower())
     categories = ("all",) if kind in _IN_ALL.split() else ()
-    return Resource(_ODD_PATHS.get(plural, plural), plural, kind, group, entry[0] != "*", tuple(aliases), categories)
+    is_namespaced = not entry.startswith("*")
+    return Resource(_ODD_PATHS.get(plural, plural), plural, kind, group, is_namespaced, tuple(aliases), categories)
 
 
-BUILT_IN = {one.path: one for group in _KINDS for one in (_built_in(group, entry) for entry in _KINDS[group].split())}
+_RESOURCES = [_built_in(group, entry) for group, entries in _KINDS.items() for entry in entries.split()]
+BUILT_IN = {resource.path: resource for resource in _RESOURCES}
 NAMESPACES, SERVICES = BUILT_IN["namespaces"], BUILT_IN["services/specs"]
 LEASES, DEFINITIONS = BUILT_IN["leases"], BUILT_IN[_ODD_PATHS["customresourcedefinitions"]]
 

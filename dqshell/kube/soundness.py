@@ -18,16 +18,16 @@ _ENDINGS = (b"", b"\x1a\0\x22\0")  # after the object: an empty encoding and con
 
 
 class _Message:
-    """A type. `tags`: the type of each field that is a message, else None. `read`: decodes a special type instead."""
+    """A type of message, prepared for a quick walk over its fields."""
 
     def __init__(self, read: Callable[[bytes], object] | None = None) -> None:
-        self.read = read
-        self.tags: dict[int, _Message | None] = {}
-        self.sound: set[bytes] = set()
+        self.read = read  # decodes a special type, which is not walked
+        self.tags: dict[int, _Message | None] = {}  # the type of each field that is a message, else None
+        self.sound: set[bytes] = set()  # messages of this type that have passed before
 
 
 class Soundness:
-    """Remembers sound parts, because objects have many in common."""
+    """Checks values, and remembers their sound parts, because objects have many in common."""
 
     def __init__(self) -> None:
         self._types: dict[str, _Message] = {}
@@ -40,22 +40,24 @@ class Soundness:
             return False
         if self._size > _REMEMBERED:
             self._size = 0
-            for one in self._types.values():
-                one.sound.clear()
+            for message in self._types.values():
+                message.sound.clear()
         try:
+            # After the magic bytes come a tag, a length of one byte, and that many bytes.
             header = value[: len(PROTOBUF) + 2 + value[len(PROTOBUF) + 1]]  # with apiVersion and kind
             if header not in self._kinds:
                 self._kinds[header] = self._kind(header)
-            size, at = varint(value, len(header) + 1)
-            self._walk(self._kinds[header], value[at : at + size])
+            size, offset = varint(value, len(header) + 1)
+            self._walk(self._kinds[header], value[offset : offset + size])
         except (ValueError, LookupError):
             return False
-        return value[len(header)] == _OBJECT and 0 < size <= len(value) - at and value[at + size :] in _ENDINGS
+        has_object = value[len(header)] == _OBJECT and 0 < size <= len(value) - offset
+        return has_object and value[offset + size :] in _ENDINGS
 
     def _kind(self, header: bytes) -> _Message:
         """The type that a header names. Raises ValueError, or LookupError if it is not a known kind."""
         [names] = parts(header[len(PROTOBUF) :], 1)
-        name = type_name(*(one.decode() for one in parts(names, 1, 2)))
+        name = type_name(*(part.decode() for part in parts(names, 1, 2)))
         if not is_known(name) or fields_of(name)[0][1].type != METADATA:
             raise LookupError(name)
         return self._type(name)
@@ -79,28 +81,29 @@ class Soundness:
         return message
 
     def _walk(self, message: _Message, data: bytes) -> None:
-        """Raises Undecodable, or LookupError for an unknown field or a missing byte."""
-        tags, at, end = message.tags, 0, len(data)
-        while at < end:
-            tag = data[at]
+        """Check each field of a message. Raises Undecodable, or LookupError for an unknown field or a missing byte."""
+        # This runs for each field of each object, so it reads tags and sizes itself instead of calling `fields`.
+        tags, offset, end = message.tags, 0, len(data)
+        while offset < end:
+            tag = data[offset]
             if tag > 127:  # a varint of two bytes
-                at += 1
-                tag += data[at] - 1 << 7
-            inner, size = tags[tag], data[at + 1]
-            at += 2
+                offset += 1
+                tag += data[offset] - 1 << 7
+            inner, size = tags[tag], data[offset + 1]
+            offset += 2
             if size > 127:
-                size, at = varint(data, at - 1)
+                size, offset = varint(data, offset - 1)
             if tag & 7 == VARINT:
                 continue
-            at += size
+            offset += size
             if inner is self._metadata:  # no two are the same
-                self._walk(inner, data[at - size : at])
-            elif inner is not None and (part := data[at - size : at]) not in inner.sound:
+                self._walk(inner, data[offset - size : offset])
+            elif inner is not None and (part := data[offset - size : offset]) not in inner.sound:
                 if inner.read:
                     inner.read(part)
                 else:
                     self._walk(inner, part)
                 inner.sound.add(part)
                 self._size += size + _PER_PART
-        if at != end:
+        if offset != end:
             raise Undecodable("it is cut off")

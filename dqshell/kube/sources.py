@@ -29,31 +29,23 @@ _MARGIN = 1800  # seconds by which the times in an archive may be off
 
 @dataclass(frozen=True)
 class Past:
-    """How much of what compaction has removed is wanted from an archive: all, or back to a time, or so many entries."""
+    """How much of what compaction has removed is wanted from an archive. Without a limit, all of it is read."""
 
-    since: float | None = None
-    entries: int | None = None
+    since: float | None = None  # back to this time
+    entries: int | None = None  # or so many entries of the raft log
 
 
 @dataclass
 class Source:
-    """A table `kine`, wherever it is.
-
-    is_running     it is that of a running cluster
-    has_revisions  its ids are Kubernetes' revisions; a backup of `microk8s dbctl` has none
-    is_damaged     the newest entries are lost
-    has_earlier    an archive reaches further back than it was read
-    notices        what the user should know of it
-    entries        the entry of the raft log that wrote each revision
-    """
+    """A table `kine`, in a cluster or in files, and what is known about its origin."""
 
     kine: Kine
-    is_running: bool = False
-    has_revisions: bool = True
-    is_damaged: bool = False
-    has_earlier: bool = False
-    notices: list[str] = field(default_factory=list)
-    entries: dict[int, int] = field(default_factory=dict)
+    is_running: bool = False  # it is the table of a running cluster
+    has_revisions: bool = True  # its ids are Kubernetes' revisions; a backup of `microk8s dbctl` has none
+    is_damaged: bool = False  # the newest entries are lost
+    has_earlier: bool = False  # an archive reaches further back than it was read
+    notices: list[str] = field(default_factory=list)  # what the user should know of it
+    entries: dict[int, int] = field(default_factory=dict)  # the entry of the raft log that wrote each revision
 
     def complete_after(self) -> int:
         """The revision after which no row is missing. Raises Error."""
@@ -70,7 +62,7 @@ def moment(text: str) -> float:
 
 @contextmanager
 def open_source(path: str, database: str, at: str | None, past: Past | None = None) -> Iterator[Source]:
-    """Open a path. `at`: an entry or a time. Raises Error.
+    """Open the table at a path, as it was at the entry or time `at`, or else in its newest state. Raises Error.
 
     With `past`, the rows that compaction has removed are added, as far as a raft log has them.
     """
@@ -81,7 +73,10 @@ def open_source(path: str, database: str, at: str | None, past: Past | None = No
             return
         if at is not None:
             raise ConfigurationError(f"--at needs a node's data directory or an archive, and {path} is a backup")
-        node = stack.enter_context(open_file(path, "file")) if is_file else _from_dbctl(stack, path)
+        if is_file:
+            node = stack.enter_context(open_file(path, "file"))
+        else:
+            node = _from_dbctl(stack, path)
         yield Source(_table(stack, node, database, path), has_revisions=is_file)
 
 
@@ -107,7 +102,7 @@ def _from_dbctl(stack: ExitStack, path: str) -> FileNode:
 
 
 def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: Past | None) -> Source:
-    places = _needed(stack.enter_context(find_data([path])), at, past)
+    places = _parts_to_read(stack.enter_context(find_data([path])), at, past)
     log = stack.enter_context(open_newest(places))
     index = log.last
     notices = []
@@ -126,8 +121,8 @@ def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: 
     return source
 
 
-def _needed(places: Sequence[DataPlace], at: str | None, past: Past | None) -> Sequence[DataPlace]:
-    """The same places, but of archives only the part that must be read."""
+def _parts_to_read(places: Sequence[DataPlace], at: str | None, past: Past | None) -> Sequence[DataPlace]:
+    """Return the same places, but of archives only the part that must be read."""
     first = last = at
     if at is not None and not at.isdecimal():
         first, last = (f"@{max(moment(at) + margin, 0):.0f}" for margin in (-_MARGIN, _MARGIN))
@@ -136,7 +131,9 @@ def _needed(places: Sequence[DataPlace], at: str | None, past: Past | None) -> S
     if past:
         entries = past.entries if first == last else None  # a time is no entry to count from
         return during(places, None, last, entries)
-    return places if at is None else during(places, first, last)
+    if at is None:
+        return places
+    return during(places, first, last)
 
 
 class _Renewal(NamedTuple):
@@ -156,15 +153,15 @@ def _entry_at(log: Log, database: str, at: str) -> tuple[int, str]:
         if renewed.time <= wanted:
             before = renewed
         elif before is None:
-            advice = f"Its first lease is from {_shown(renewed.time)}."
+            advice = f"Its first lease is from {_local_time(renewed.time)}."
             raise InterfaceError(f"the log has nothing from {at}", advice=advice)
         else:
             index = _interpolated(before, renewed, wanted)
-            span = f"between {_shown(before.time)} and {_shown(renewed.time)}"
+            span = f"between {_local_time(before.time)} and {_local_time(renewed.time)}"
             return index, f"{database} as it was after entry {index}, which leases place {span}"
     if before is not None:
         index = log.last if wanted > before.time else before.entry
-        return index, f"{database} as it was after entry {index}; the last lease is from {_shown(before.time)}"
+        return index, f"{database} as it was after entry {index}; the last lease is from {_local_time(before.time)}"
     index = entry_of(log, at)
     return index, f"{database} as it was after entry {index}; {ESTIMATE}"
 
@@ -177,18 +174,19 @@ def _interpolated(before: _Renewal, after: _Renewal, wanted: float) -> int:
     return before.entry + int((after.entry - before.entry) * ((wanted - before.time) / span))
 
 
-def _shown(seconds: float) -> str:
+def _local_time(seconds: float) -> str:
     return strftime("%Y-%m-%d %H:%M:%S", localtime(seconds))
 
 
 def _renewals(log: Log, database: str) -> Iterator[_Renewal]:
+    """Yield each entry of the raft log that renews a lease, in order."""
     for step in history(log, log.first, log.last, database):
         for change in step.changes:
             row = change.after
             if change.change == INSERT and row and is_kine(change.table, row):
-                then = renewal(str(row["name"]), _blob(row["value"]), _blob(row["old_value"]))
-                if then is not None:
-                    yield _Renewal(step.event.index, then)
+                renewed_at = renewal(str(row["name"]), _blob(row["value"]), _blob(row["old_value"]))
+                if renewed_at is not None:
+                    yield _Renewal(step.event.index, renewed_at)
 
 
 def _blob(value: object) -> bytes:
@@ -203,11 +201,16 @@ def _add_compacted(connection: sqlite3.Connection, log: Log, database: str, last
         [(revision,)] = connection.execute("SELECT ifnull(max(seq), 0) FROM sqlite_sequence WHERE name = 'kine'")
     connection.execute("BEGIN")
     connection.execute("DROP INDEX IF EXISTS kine_name_prev_revision_uindex")  # only true of rows that coexist
-    insert = f"INSERT OR IGNORE INTO kine({', '.join(COLUMNS)}) VALUES ({', '.join(f':{one}' for one in COLUMNS)})"
+    insert = (
+        f"INSERT OR IGNORE INTO kine({', '.join(COLUMNS)}) VALUES ({', '.join(f':{column}' for column in COLUMNS)})"
+    )
     for step in history(log, log.first, last, database):
         for change in step.changes:
             row = change.after or change.before
-            if row and is_kine(change.table, row) and isinstance(id := row["id"], int) and id <= revision:
+            if not row or not is_kine(change.table, row):
+                continue
+            id = row["id"]
+            if isinstance(id, int) and id <= revision:
                 connection.execute(insert, dict(row))
                 if change.change == INSERT:
                     entries[id] = step.event.index

@@ -31,11 +31,11 @@ _WATCHED = 1.0  # seconds for which writes are counted if no lease tells the tim
 
 @dataclass
 class Share:
-    """Keys that are not deleted, all rows, and the bytes of their values and old values."""
+    """The space that some keys take in the table."""
 
-    objects: int = 0
+    objects: int = 0  # keys that are not deleted
     rows: int = 0
-    bytes: int = 0
+    bytes: int = 0  # of the values and old values in all rows
 
     def add(self, head: NewestRow) -> None:
         if not head.deleted:
@@ -52,34 +52,36 @@ class Activity:
     keys: Counter[str] = field(default_factory=Counter)
 
     def add(self, rows: Iterable[Row]) -> None:
-        reader = ValueDecoder()
+        decoder = ValueDecoder()
         for row in rows:
             if key := split(row.name):
-                by = DELETIONS if row.deleted else writer(reader.peek(row.old_value), reader.peek(row.value))
-                self.writers[by or UNNAMED] += 1
+                if row.deleted:
+                    program = DELETIONS
+                else:
+                    program = writer(decoder.peek(row.old_value), decoder.peek(row.value))
+                self.writers[program or UNNAMED] += 1
                 self.keys[str(key)] += 1
 
 
 @dataclass
 class Usage:
-    """`size`, `free`: bytes of the database, and of its free pages. `current`: bytes of the newest values. `rate`:
-    writes a second. `encrypted`, `unknown`: numbers of objects by resource."""
+    """All that `kube top` measures of the table."""
 
     compaction: Compaction
-    size: int
-    free: int
+    size: int  # bytes of the database
+    free: int  # bytes of its free pages
     total: Share = field(default_factory=Share)
-    current: int = 0
-    gap_rows: int = 0
-    rate: float | None = None
+    current: int = 0  # bytes of the newest values
+    gap_rows: int = 0  # rows with which old releases fill missing revisions
+    rate: float | None = None  # writes a second
     resources: dict[str, Share] = field(default_factory=lambda: defaultdict(Share))
     namespaces: dict[str, Share] = field(default_factory=lambda: defaultdict(Share))
-    busiest: list[NewestRow] = field(default_factory=list)
-    largest: list[NewestRow] = field(default_factory=list)
+    busiest: list[NewestRow] = field(default_factory=list)  # the keys with the most rows
+    largest: list[NewestRow] = field(default_factory=list)  # the keys with the most bytes
     activity: Activity = field(default_factory=Activity)
-    undecodable: dict[ObjectKey, str] = field(default_factory=dict)
-    encrypted: Counter[str] = field(default_factory=Counter)
-    unknown: Counter[str] = field(default_factory=Counter)
+    undecodable: dict[ObjectKey, str] = field(default_factory=dict)  # with the reason
+    encrypted: Counter[str] = field(default_factory=Counter)  # numbers of objects, by resource
+    unknown: Counter[str] = field(default_factory=Counter)  # the same, for objects with parts that we cannot decode
 
 
 def page_bytes(kine: Kine) -> tuple[int, int]:
@@ -91,7 +93,7 @@ def page_bytes(kine: Kine) -> tuple[int, int]:
 def survey(kine: Kine, is_running: bool, progress: Callable[[str], None], has_revisions: bool = True) -> Usage:
     """Count all rows, and decode each current value. Raises Error.
 
-    `is_running`: it is a cluster, not a file. Without `has_revisions`, the ids tell nothing of the writes.
+    `is_running` says that it is a cluster, not a file. Without `has_revisions`, the ids tell nothing of the writes.
     """
     begun = monotonic()
     compaction = Compaction(0, 0, None)
@@ -99,24 +101,24 @@ def survey(kine: Kine, is_running: bool, progress: Callable[[str], None], has_re
         compaction = compaction_of(kine.query)
     usage = Usage(compaction, *page_bytes(kine))
     soundness = Soundness()
-    for number, (head, value) in enumerate(kine.with_values(_counted(usage, kine.heads()))):
+    for number, (head, value) in enumerate(kine.with_values(_count_keys(usage, kine.heads()))):
         if number % 1000 == 0:
             progress(f"read {usage.total.rows:,} rows")
         if not soundness.is_sound(value):  # only then is the slow decoding needed
-            _check(usage, head, value)
+            _note_decoding_problem(usage, head, value)
     if has_revisions:
         usage.activity.add(kine.rows(newest(kine, usage.compaction.mark)))
         usage.rate = _rate_by_leases(kine, usage.compaction.revision, is_running)
-    if usage.rate is None and is_running:
+    if usage.rate is None and is_running:  # no lease tells it, so count the writes ourselves
         sleep(max(begun + _WATCHED - monotonic(), 0.0))
         usage.rate = (kine.revision() - usage.compaction.revision) / (monotonic() - begun)
     progress("")
     return usage
 
 
-def _counted(usage: Usage, heads: Iterable[NewestRow]) -> Iterator[NewestRow]:
+def _count_keys(usage: Usage, heads: Iterable[NewestRow]) -> Iterator[NewestRow]:
     """Add all keys to the usage, and yield those of objects."""
-    some: list[NewestRow] = []
+    unranked: list[NewestRow] = []
     for head in heads:
         key = split(head.name)
         if key is None:
@@ -130,12 +132,12 @@ def _counted(usage: Usage, heads: Iterable[NewestRow]) -> Iterator[NewestRow]:
         usage.resources[key.resource.name].add(head)
         if key.namespace:
             usage.namespaces[key.namespace].add(head)
-        some.append(head)
-        if len(some) > 5000:  # rank them in parts, so that memory does not grow with the table
-            _rank(usage, some)
-            some = []
+        unranked.append(head)
+        if len(unranked) > 5000:  # rank them in parts, so that memory does not grow with the table
+            _rank(usage, unranked)
+            unranked = []
         yield head
-    _rank(usage, some)
+    _rank(usage, unranked)
 
 
 def _rank(usage: Usage, heads: list[NewestRow]) -> None:
@@ -143,7 +145,7 @@ def _rank(usage: Usage, heads: list[NewestRow]) -> None:
     usage.largest = heapq.nlargest(SHOWN, usage.largest + heads, key=attrgetter("bytes"))
 
 
-def _check(usage: Usage, head: NewestRow, value: bytes) -> None:
+def _note_decoding_problem(usage: Usage, head: NewestRow, value: bytes) -> None:
     try:
         if head.size > LARGEST:
             raise too_large(head.size)

@@ -17,29 +17,30 @@ PROTOBUF = b"k8s\0"
 ENCRYPTED = b"k8s:enc:"
 
 _DELETION = (9, 10)  # deletionTimestamp and deletionGracePeriodSeconds in the metadata
-_REMEMBERED = 4_000_000  # bytes of values whose parts a Reader remembers
+_REMEMBERED = 4_000_000  # bytes of values whose parts a ValueDecoder remembers
 
 
 class Encrypted(Undecodable):
-    """Only the API server can read the value. `how`: see `encryption`."""
+    """Only the API server can read the value. `provider` also names the key, as `encryption` returns it."""
 
-    def __init__(self, how: str) -> None:
-        super().__init__(f"it is encrypted ({how})")
-        self.how = how
+    def __init__(self, provider: str) -> None:
+        super().__init__(f"it is encrypted ({provider})")
+        self.provider = provider
 
 
 @dataclass(frozen=True)
 class Decoded:
-    """An object as it is stored. `lacks`: a sentence on what our table of types does not know of it, or ""."""
+    """An object as it is stored."""
 
     object: Object
-    lacks: str = ""
+    lacks: str = ""  # a sentence on the parts that our table of types does not know
 
 
 def encryption(value: bytes) -> str:
     """The provider and the name of the key, as in "aescbc, key1"; "" if the value is not encrypted."""
     if not value.startswith(ENCRYPTED):
         return ""
+    # It begins like k8s:enc:aescbc:v1:key1:, unless it is damaged and lacks some of these parts.
     provider, _, key, *_ = [*value[len(ENCRYPTED) : 200].split(b":"), b"", b""]
     return f"{provider.decode('ascii', 'replace')}, {key.decode('ascii', 'replace')}"
 
@@ -55,24 +56,24 @@ def type_name(version: str, kind: str) -> str:
 
 
 def decode(value: bytes, seen: dict[tuple[str, bytes], Any] | None = None) -> Decoded:
-    """Decode a whole object. `seen`: see Decoder. Raises Undecodable, or Encrypted."""
+    """Decode a whole object. Decoder explains `seen`. Raises Undecodable, or Encrypted."""
     if len(value) > LARGEST:
         raise too_large(len(value))
     if not value.startswith(PROTOBUF):
-        return Decoded(_self_described(value))
+        return Decoded(_decode_json_or_cbor(value))
     version, kind, body = _envelope(value)
     type = type_name(version, kind)
     if type in SPECIAL:
         raise Undecodable("it has no metadata")
     decoder = Decoder(seen)
-    found = {"apiVersion": version, "kind": kind, **decoder.message(type, body)}
-    if not isinstance(found.get("metadata"), dict):
+    obj = {"apiVersion": version, "kind": kind, **decoder.message(type, body)}
+    if not isinstance(obj.get("metadata"), dict):
         raise Undecodable("it has no metadata")
     if not is_known(type):
-        return Decoded(found, f"the kind {kind} of {version} is unknown, so only its metadata is decoded")
+        return Decoded(obj, f"the kind {kind} of {version} is unknown, so only its metadata is decoded")
     if decoder.unknown:
-        return Decoded(found, f"unknown fields are not decoded: {', '.join(list(decoder.unknown)[:20])}")
-    return Decoded(found)
+        return Decoded(obj, f"unknown fields are not decoded: {', '.join(list(decoder.unknown)[:20])}")
+    return Decoded(obj)
 
 
 class ValueDecoder:
@@ -86,15 +87,17 @@ class ValueDecoder:
         self._size += len(value)
         if self._size > _REMEMBERED or len(self._seen) > 20_000:
             self._seen, self._size = {}, 0
-        found = decode(value, self._seen)
-        if found.lacks:  # a remembered part would not be reported again
+        decoded = decode(value, self._seen)
+        if decoded.lacks:  # a remembered part would not be reported again
             self._seen = {}
-        return found
+        return decoded
 
     def peek(self, value: bytes | None) -> Object:
         """The object; {} if there is none, or it cannot be decoded."""
+        if not value:
+            return {}
         try:
-            return self.decode(value).object if value else {}
+            return self.decode(value).object
         except Undecodable:
             return {}
 
@@ -107,38 +110,41 @@ def peek(value: bytes | None) -> Object:
 def _envelope(value: bytes) -> tuple[str, str, bytes]:
     """The apiVersion, the kind, and the message of the object."""
     type, body = parts(value[len(PROTOBUF) :], 1, 2)
-    version, kind = (one.decode("utf-8", "replace") for one in parts(type, 1, 2))
+    version, kind = (part.decode("utf-8", "replace") for part in parts(type, 1, 2))
     if not (version and kind and body):
         raise Undecodable("it is cut off")
     return version, kind, body
 
 
-def _self_described(value: bytes) -> Object:
-    if how := encryption(value):
-        raise Encrypted(how)
+def _decode_json_or_cbor(value: bytes) -> Object:
+    if provider := encryption(value):
+        raise Encrypted(provider)
     if value.startswith(cbor.MAGIC):
-        found = cbor.decode(value)
+        obj = cbor.decode(value)
     elif value.lstrip().startswith(b"{"):
-        found = parse_json(value)
+        obj = parse_json(value)
     elif value:
         raise Undecodable("it is neither protobuf, JSON nor CBOR")
     else:
         raise Undecodable("it is empty")
-    if not (dig(found, "kind", of=str) and dig(found, "apiVersion", of=str) and type(found.get("metadata")) is dict):
+    if not (dig(obj, "kind", of=str) and dig(obj, "apiVersion", of=str) and type(obj.get("metadata")) is dict):
         raise Undecodable("it lacks apiVersion, kind or metadata")
-    return dict(found)
+    return dict(obj)
 
 
-def dig(found: Any, *path: str, of: type = object) -> Any:
-    """What is at a path in an object. If that is missing, or not of this type: an empty one, or None without a type."""
+def dig(value: Any, *path: str, of: type = object) -> Any:
+    """Return what is at a path in an object. Stored objects may be malformed, so this never fails.
+
+    If the value is missing, or is not of the type `of`, the result is an empty one of that type; without `of`, None.
+    """
     for name in path:
-        found = found.get(name) if isinstance(found, dict) else None
-    return found if isinstance(found, of) else of()
+        value = value.get(name) if isinstance(value, dict) else None
+    return value if isinstance(value, of) else of()
 
 
-def records(found: Any, *path: str) -> list[Object]:
+def records(value: Any, *path: str) -> list[Object]:
     """The objects in the list at a path."""
-    return [one for one in dig(found, *path, of=list) if isinstance(one, dict)]
+    return [item for item in dig(value, *path, of=list) if isinstance(item, dict)]
 
 
 def seconds(stamp: object) -> float | None:
@@ -149,8 +155,8 @@ def seconds(stamp: object) -> float | None:
         return None
 
 
-def is_being_deleted(found: Object) -> bool:
-    return bool(dig(found, "metadata", "deletionTimestamp"))
+def is_being_deleted(obj: Object) -> bool:
+    return bool(dig(obj, "metadata", "deletionTimestamp"))
 
 
 def short_size(size: float) -> str:
@@ -163,35 +169,36 @@ def short_size(size: float) -> str:
 def label(value: bytes) -> str | None:
     """A few words in place of a value: "<Pod shop/web-1, 2.1 KB>". None if it is not one of Kubernetes."""
     size = short_size(len(value))
-    if how := encryption(value):
-        return f"<encrypted ({how}), {size}>"
+    if provider := encryption(value):
+        return f"<encrypted ({provider}), {size}>"
     try:
-        found = decode(value).object
+        obj = decode(value).object
     except Undecodable as error:
         if not value.startswith(PROTOBUF):
             return None  # nothing shows that it was meant to be an object
         return f"<undecodable: {error}, {size}>"
-    names = [dig(found, "metadata", field, of=str) for field in ("namespace", "name")]
-    title = f"{found['kind']} {'/'.join(name for name in names if name)}".rstrip()
+    names = [dig(obj, "metadata", field, of=str) for field in ("namespace", "name")]
+    title = f"{obj['kind']} {'/'.join(name for name in names if name)}".rstrip()
     return f"<{title}, {size}>"
 
 
 def without_deletion(value: bytes) -> bytes:
     """The value of an object that is being deleted, as if that had not begun. Raises Undecodable."""
     if not value.startswith(PROTOBUF):
-        found = decode(value).object
+        obj = decode(value).object
         for name in ("deletionTimestamp", "deletionGracePeriodSeconds"):
-            found["metadata"].pop(name, None)
-        return json.dumps(found, ensure_ascii=False, separators=(",", ":")).encode()  # the server reads both forms
+            obj["metadata"].pop(name, None)
+        return json.dumps(obj, ensure_ascii=False, separators=(",", ":")).encode()  # the server reads both forms
     _, kind, body = _envelope(value)
-    changes = {1: _edited(parts(body, 1)[0], dict.fromkeys(_DELETION))}
+    # In the object, field 1 is the metadata, 2 the spec and 3 the status. In the envelope, field 2 is the object.
+    changes = {1: _with_fields(parts(body, 1)[0], dict.fromkeys(_DELETION))}
     if kind == "Namespace":  # its finalizer, without which the next deletion would leave its contents; and its phase
         changes |= {2: encode_field(1, b"kubernetes"), 3: encode_field(1, b"Active")}
-    return PROTOBUF + _edited(value[len(PROTOBUF) :], {2: _edited(body, changes)})
+    return PROTOBUF + _with_fields(value[len(PROTOBUF) :], {2: _with_fields(body, changes)})
 
 
-def _edited(message: bytes, changes: Mapping[int, bytes | None]) -> bytes:
+def _with_fields(message: bytes, changes: Mapping[int, bytes | None]) -> bytes:
     """A message with other contents in some fields; None removes a field."""
     kept = [(number, content) for number, content in fields(message) if number not in changes]
     kept += [(number, content) for number, content in changes.items() if content is not None]
-    return b"".join(encode_field(*one) for one in sorted(kept, key=lambda one: one[0]))
+    return b"".join(encode_field(*field) for field in sorted(kept, key=lambda field: field[0]))

@@ -22,14 +22,16 @@ _MANY_GAPS = 1_000
 
 @dataclass(frozen=True)
 class Cause:
-    what: str
+    """A finding of `kube top`, and what to do about it."""
+
+    finding: str
     advice: str = ""
 
 
 def verdict(usage: Usage) -> list[Cause]:
     """The findings, the most urgent one first. There is at least one."""
-    found = [*_damage(usage), *_compaction(usage), *_load(usage), *_size(usage)]
-    return found or [Cause("Nothing stands out: the database is neither large nor busy, and compaction keeps up.")]
+    causes = [*_damage(usage), *_compaction(usage), *_load(usage), *_size(usage)]
+    return causes or [Cause("Nothing stands out: the database is neither large nor busy, and compaction keeps up.")]
 
 
 def _kube(*words: str) -> str:
@@ -63,16 +65,17 @@ def _compaction(usage: Usage) -> Iterator[Cause]:
 def _load(usage: Usage) -> Iterator[Cause]:
     writers = usage.activity.writers
     if usage.rate is not None and usage.rate >= _BUSY:
-        what = f"Kubernetes is busy, with {usage.rate:,.0f} writes a second."
+        finding = f"Kubernetes is busy, with {usage.rate:,.0f} writes a second."
         named = [(name, count) for name, count in writers.most_common() if name not in (UNNAMED, DELETIONS)]
-        if named and named[0][1] * 3 >= writers.total():
+        if named and named[0][1] * 3 >= writers.total():  # it makes a third of all writes, or more
             name, count = named[0]
-            yield Cause(f"{what} {name} makes {count / writers.total():.0%} of them.", "Slow it down, or stop it.")
+            yield Cause(f"{finding} {name} makes {count / writers.total():.0%} of them.", "Slow it down, or stop it.")
         else:
-            yield Cause(what, f"To see what changes: {_kube('history', '--all', '--last', '50')}")
+            yield Cause(finding, f"To see what changes: {_kube('history', '--all', '--last', '50')}")
     for head in usage.busiest[:3]:
         key = split(head.name)
-        if key and head.rows >= _HOT_ROWS and head.rows * 5 >= usage.total.rows:
+        is_hot = head.rows >= _HOT_ROWS and head.rows * 5 >= usage.total.rows  # a fifth of the table, or more
+        if key and is_hot:
             yield Cause(
                 f"{key} has {head.rows / usage.total.rows:.0%} of all rows ({head.rows:,}, {short_size(head.bytes)}).",
                 f"To see who rewrites it, and what changes: {_kube('history', *key.words, '--last', '10')}",
@@ -88,12 +91,14 @@ def _size(usage: Usage) -> Iterator[Cause]:
             "Stop the API servers first. dqshell refuses it on releases before 1.18.2.",
         )
     if usage.total.bytes >= _LARGE:
-        name, share = max(usage.resources.items(), key=lambda one: one[1].bytes)
-        what = (
+        name, share = max(usage.resources.items(), key=lambda item: item[1].bytes)
+        finding = (
             f"The database is large: {name} take {share.bytes / usage.total.bytes:.0%} of "
             f"{short_size(usage.total.bytes)}, with {counted(share.objects, 'object')} in {counted(share.rows, 'row')}."
         )
         if usage.current * 4 < usage.total.bytes:
-            yield Cause(what, f"Current values are only {short_size(usage.current)}; compaction removes most others.")
+            yield Cause(
+                finding, f"Current values are only {short_size(usage.current)}; compaction removes most others."
+            )
         else:
-            yield Cause(what, f"Delete with kubectl what you do not need. To list them: {_kube('get', name, '-A')}")
+            yield Cause(finding, f"Delete with kubectl what you do not need. To list them: {_kube('get', name, '-A')}")

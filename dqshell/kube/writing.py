@@ -38,31 +38,30 @@ ORDER BY place"""
 
 @dataclass(frozen=True)
 class Write:
-    """One new row. CREATE takes place only if the key is absent; the others only if `seen` is its newest row.
+    """One new row. It is written only if the key is still as the plan saw it."""
 
-    `size`: bytes of the old and the new value. `load` returns the new one.
-    """
-
-    action: str
+    action: str  # CREATE, CHANGE or DELETE
     name: str
-    size: int
-    seen: int = 0
-    load: Callable[[], bytes] | None = None
+    size: int  # bytes of the old and the new value
+    seen: int = 0  # the id that must still be the key's newest; for CREATE, the key must be absent instead
+    load: Callable[[], bytes] | None = None  # returns the new value
     lease: int = 0
 
 
 @dataclass
 class Written:
-    """`skipped`: the steps whose key had changed in the meantime. `longest`: the seconds of the slowest statement."""
+    """The result of writing a plan."""
 
     done: list[Write] = field(default_factory=list)
-    skipped: list[Write] = field(default_factory=list)
-    longest: float = 0.0
+    skipped: list[Write] = field(default_factory=list)  # their keys had changed in the meantime
+    longest: float = 0.0  # the seconds of the slowest statement
 
 
 def write(kine: Kine, steps: Sequence[Write], progress: Callable[[str], None]) -> Written:
     """Write the steps in their order. Raises an Error that says how many were written."""
-    written, waiting, limit = Written(), deque(steps), _LEAST * 2
+    written = Written()
+    waiting = deque(steps)
+    limit = _LEAST * 2
     try:
         while waiting:
             took = _insert(kine, _next_batch(waiting, limit), written)
@@ -75,9 +74,9 @@ def write(kine: Kine, steps: Sequence[Write], progress: Callable[[str], None]) -
             if waiting:
                 sleep(min(took, 1.0))  # Kubernetes' turn
     except Cancelled as cancelled:
-        raise _explained(cancelled.doubt or interrupted(""), written, len(steps)) from None
+        raise _error_for_plan(cancelled.doubt or interrupted(""), written, len(steps)) from None
     except Error as error:
-        raise _explained(error, written, len(steps)) from None
+        raise _error_for_plan(error, written, len(steps)) from None
     finally:
         progress("")
     return written
@@ -96,34 +95,42 @@ def _next_batch(waiting: deque[Write], limit: int) -> list[Write]:
 
 
 def _insert(kine: Kine, batch: Sequence[Write], written: Written) -> float:
-    """Returns the seconds that the statement took."""
+    """Write a batch with one statement, and note its steps in `written`. Returns the seconds that it took."""
     rows = [f"({place}, '{step.action}', {step.seen:d}, {step.lease:d}, ?, ?)" for place, step in enumerate(batch)]
-    params: list[Value] = [one for step in batch for one in (step.name, step.load() if step.load else None)]
+    params: list[Value] = []
+    for step in batch:
+        value = step.load() if step.load else None
+        params += [step.name, value]
     begun = monotonic()
     result = kine.session.run(_INSERT.format(", ".join(rows)), params)
     took = monotonic() - begun
     count, last = result.rows_affected or 0, result.last_insert_id or 0
     names = {step.name for step in batch[:count]}
     try:
-        if 0 < count < len(batch):
+        if 0 < count < len(batch):  # some were skipped; the new rows, whose ids are consecutive, tell which
             names = {row[0] for row in kine.query("SELECT name FROM kine WHERE id > ? AND id <= ?", last - count, last)}
     finally:  # after a failure, at least their number is right
         for step in batch:
-            (written.done if step.name in names else written.skipped).append(step)
+            if step.name in names:
+                written.done.append(step)
+            else:
+                written.skipped.append(step)
     return took
 
 
-def _explained(error: Error, written: Written, total: int) -> Error:
+def _error_for_plan(error: Error, written: Written, total: int) -> Error:
     """Say what became of the whole plan, in place of one statement."""
     done = f"{len(written.done):,} of {total:,} changes"
     error = error.amended(statement="INSERT INTO kine ...")
     if error.outcome is Outcome.UNKNOWN:
         advice = "The last write may or may not have been applied. To see what is left, run it with --dry-run."
-        return error.amended(partial=Partial(done) if written.done else None, advice=advice)
+        known = Partial(done) if written.done else None
+        return error.amended(partial=known, advice=advice)
     if error.outcome is Outcome.APPLIED:  # an interrupt came between the statement and our reading of its answer
         partial = Partial(f"{done}, and those of one more statement")
         return Interrupted("interrupted", advice="Run it again for the others.").amended(partial=partial)
     if not written.done:
         return error
+    # The plan is partly written, so the class of the statement's error no longer fits.
     kind = Interrupted if isinstance(error, Interrupted) else PartlyDone
     return kind(error.message, advice="Run it again for the others.").amended(partial=Partial(done, left="the others"))

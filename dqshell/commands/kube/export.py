@@ -65,51 +65,58 @@ def export(
             raise InterfaceError("--etcd copies all keys, so it takes no namespace")
         with closing(Etcd(etcd or "", etcd_ca, etcd_cert, etcd_key)) as target, options.chosen_source(call) as source:
             is_whole = _to_etcd(call.console, source, target)
-    return ExitCode.OK if is_whole and not source.is_damaged else ExitCode.FAILED
+    if not is_whole or source.is_damaged:
+        return ExitCode.FAILED
+    return ExitCode.OK
 
 
-def _steps(console: Console, done: str, steps: list[str]) -> None:
+def _show_steps(console: Console, done: str, steps: list[str]) -> None:
     console.line(f"{done}; now do this:")
     for number, step in enumerate(steps, 1):
         console.line(f"{number}. {step}")
 
 
 def _to_manifests(console: Console, source: Source, path: str, namespace: str | None) -> bool:
+    """Write the manifests, and say how to apply them. Returns whether every object was exported whole."""
     catalog = ObjectCatalog(source.kine)
     objects = catalog.objects(None, namespace)
     if namespace is not None:
-        itself = catalog.object(NAMESPACES.key("", namespace))
-        if itself is None:
+        namespace_object = catalog.object(NAMESPACES.key("", namespace))
+        if namespace_object is None:
             raise Error(f"there is no namespace {namespace}")
-        objects = chain([itself], objects)
+        objects = chain([namespace_object], objects)
     exported = manifests.export(objects, catalog.objects(SERVICES, namespace), path, console.progress)
     for reason, count in exported.left_out.most_common():
         console.notice(f"left out {count:,}: {reason}")
     for problem in exported.problems:
         options.warn(console, problem)
-    apply = ["kubectl", "apply", *["--server-side"] * exported.has_large, "-f"]
+    apply = ["kubectl", "apply"]
+    if exported.has_large:  # otherwise kubectl repeats each manifest in an annotation, whose size is limited
+        apply.append("--server-side")
+    apply.append("-f")
     steps = [shell_command(*apply, path)]
-    if exported.has_definitions:
+    if exported.has_definitions:  # custom resources are refused until their definitions are established
         definitions = os.path.join(path, manifests.DEFINITIONS_FILE)
         wait = shell_command("kubectl", "wait", "--for=condition=Established", "-f", definitions)
         steps[:0] = [shell_command(*apply, definitions), wait]
-    _steps(console, f"{path} has {counted(exported.written, 'object')}", steps)
+    _show_steps(console, f"{path} has {counted(exported.written, 'object')}", steps)
     return not exported.problems
 
 
 def _to_etcd(console: Console, source: Source, etcd: Etcd) -> bool:
+    """Copy all keys, and say how to start Kubernetes on them. Returns True, because an incomplete copy is an error."""
     revision = source.kine.revision()
     copied = etcd.copy(source.kine, console.progress)
     if source.is_running and (written := source.kine.revision() - revision):
         options.warn(console, f"Kubernetes made {counted(written, 'write')} during the copy, which etcd may lack")
-    bump = f"--bump-revision {revision + 1_000_000} --mark-compacted" if source.has_revisions else ""
     steps = [
         "If an API server has run since this state, stop all of them, and export again into a new etcd.",
         f"Start each API server with --etcd-servers={etcd.url}, and with its encryption configuration, if it has one.",
         "Restart all kubelets, controllers and operators: revisions begin anew, so their watches would stay silent.",
     ]
-    if bump:
+    if source.has_revisions:
+        bump = f"--bump-revision {revision + 1_000_000} --mark-compacted"
         steps[-1] += f" Or, before step 2, save a snapshot of etcd, and run: etcdutl snapshot restore FILE {bump}"
     done = f"{etcd.url} has {counted(copied.keys, 'key')}, {copied.with_lifetime:,} of them with a lifetime"
-    _steps(console, done, steps)
+    _show_steps(console, done, steps)
     return True

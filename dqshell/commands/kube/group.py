@@ -28,5 +28,7 @@ def kube(call: Call, *words: str) -> None:
       sudo dqshell -C microk8s kube top
       dqshell kube get pods -A --directory backup.db
     """
-    what = f"kube has no command {words[0]!r}" if words else "kube needs a command"
-    raise InterfaceError(what, advice="Its commands are top, get, history, export, delete, undelete and restore.")
+    advice = "Its commands are top, get, history, export, delete, undelete and restore."
+    if words:
+        raise InterfaceError(f"kube has no command {words[0]!r}", advice=advice)
+    raise InterfaceError("kube needs a command", advice=advice)

@@ -69,10 +69,10 @@ def history(
         resources, names = options.resources_and_names(ObjectCatalog(source.kine), words)
         namespace = options.chosen_namespace(call, resources)
         rows = Choice(tuple(resources), namespace, next(iter(names), None), all).rows(source.kine, last)
-        found = changes(source.kine, rows, show_secrets)
+        selected = changes(source.kine, rows, show_secrets)
         if begin is not None:
-            found = _from(found, begin)
-        _show(console, _with_notice_if_empty(console, found, namespace), source.entries, output, format)
+            selected = _since(selected, begin)
+        _show(console, _with_notice_if_empty(console, selected, namespace), source.entries, output, format)
         if revision := source.complete_after():
             notice = f"compaction has removed most changes up to revision {revision}"
             if source.is_running:
@@ -82,10 +82,14 @@ def history(
 
 
 def _show(
-    console: Console, found: Iterable[ObjectChange], entries: Mapping[int, int], output: str | None, format: str | None
+    console: Console,
+    selected: Iterable[ObjectChange],
+    entries: Mapping[int, int],
+    output: str | None,
+    format: str | None,
 ) -> None:
-    """Show each change as soon as it is found. `output`, `format`: the options -o and -f."""
-    records = (_record(change, entries) for change in found)
+    """Show each change as soon as it is found, in the form that the option -o (`output`) or -f (`format`) asks for."""
+    records = (_record(change, entries) for change in selected)
     form = output or console.settings.mode
     if form == "yaml":
         _show_yaml(console, records)
@@ -98,16 +102,16 @@ def _show(
         _show_table(console, records)
     else:
         longest = _LONGEST if console.is_for_a_person else None
-        for change in found:
+        for change in selected:
             for line in _lines(change, entries, longest):
                 console.line(line)
             console.shown()
 
 
-def _from(found: Iterable[ObjectChange], begin: float) -> Iterator[ObjectChange]:
+def _since(selected: Iterable[ObjectChange], begin: float) -> Iterator[ObjectChange]:
     """The changes from a time on. One without a time is left out only if a later one is too old."""
     undated: list[ObjectChange] = []
-    for change in found:
+    for change in selected:
         undated.append(change)
         if change.time is not None:
             if change.time >= begin:
@@ -117,10 +121,10 @@ def _from(found: Iterable[ObjectChange], begin: float) -> Iterator[ObjectChange]
 
 
 def _with_notice_if_empty(
-    console: Console, found: Iterable[ObjectChange], namespace: str | None
+    console: Console, selected: Iterable[ObjectChange], namespace: str | None
 ) -> Iterator[ObjectChange]:
     is_empty = True
-    for change in found:
+    for change in selected:
         is_empty = False
         yield change
     if is_empty:
@@ -133,8 +137,8 @@ def _record(change: ObjectChange, entries: Mapping[int, int]) -> dict[str, Any]:
     if change.time is not None:
         time = datetime.fromtimestamp(change.time).astimezone().isoformat(timespec="seconds")
     if change.change == CHANGED:
-        before = {one.field: one.old for one in change.differences}
-        after = {one.field: one.new for one in change.differences}
+        before = {difference.field: difference.old for difference in change.differences}
+        after = {difference.field: difference.new for difference in change.differences}
     return {
         "revision": change.revision,
         "entry": entries.get(change.revision),
@@ -160,7 +164,8 @@ def _show_yaml(console: Console, records: Iterable[dict[str, Any]]) -> None:
 
 
 def _show_json(console: Console, records: Iterable[dict[str, Any]]) -> None:
-    before, end = "[", "[]\n"  # as long as there is no record
+    # The array is written piece by piece. These two texts are those for an array that has no record yet.
+    before, end = "[", "[]\n"
     for record in records:
         console.write(before + json.dumps(record))
         before, end = ",\n", "]\n"
@@ -171,17 +176,23 @@ def _show_table(console: Console, records: Iterable[dict[str, Any]]) -> None:
     renderer = console.renderer()
     renderer.columns(_COLUMNS)
     for record in records:
-        renderer.rows([tuple(_json(cell) if isinstance(cell, dict) else cell for cell in record.values())])
+        for column in ("before", "after"):  # a cell cannot hold an object
+            if record[column] is not None:
+                record[column] = _json_text(record[column])
+        renderer.rows([tuple(record.values())])
     renderer.finish()
 
 
-def _json(value: object) -> str:
+def _json_text(value: object) -> str:
     return json.dumps(value, ensure_ascii=False)
 
 
 def _lines(change: ObjectChange, entries: Mapping[int, int], longest: int | None) -> Iterator[str]:
-    time = "?" if change.time is None else strftime("~%Y-%m-%d %H:%M:%S", localtime(change.time))
-    if longest is not None:  # a terminal is narrow
+    """Yield the lines that show a change to people. `longest` limits the length of values on a terminal."""
+    time = "?"
+    if change.time is not None:
+        time = strftime("~%Y-%m-%d %H:%M:%S", localtime(change.time))
+    if longest is not None:  # a terminal is narrow, so leave out today's date
         time = time.replace(strftime("%Y-%m-%d "), "")
     title = f"{change.revision}  {time}  {change.change} {change.key}"
     if change.by:
@@ -190,17 +201,24 @@ def _lines(change: ObjectChange, entries: Mapping[int, int], longest: int | None
         title += f" (entry {entries[change.revision]})"
     yield title.replace("\n", "\\n")
     for difference in change.differences:
-        yield f"    {difference.field}: {_values(difference, longest)}"
+        yield f"    {difference.field}: {_old_and_new(difference, longest)}"
     if change.note:
         yield f"    ({change.note})"
 
 
-def _values(difference: Difference, longest: int | None) -> str:
-    """Both values. Long ones are shown from where they differ."""
-    both = ["(none)" if value is None else _json(value) for value in (difference.old, difference.new)]
-    if longest is not None and max(map(len, both)) > longest:
-        same = next((place for place, (old, new) in enumerate(zip(*both, strict=False)) if old != new), 0)
-        if same > longest // 2:
-            both = [f"...{text[same - longest // 3 :]}" for text in both]
-        both = [text if len(text) <= longest else f"{text[: longest - 3]}..." for text in both]
-    return " -> ".join(both)
+def _old_and_new(difference: Difference, longest: int | None) -> str:
+    """Return both values as "old -> new". Long ones are shown from shortly before the place where they differ."""
+    texts = ["(none)" if value is None else _json_text(value) for value in (difference.old, difference.new)]
+    if longest is not None and max(map(len, texts)) > longest:
+        pairs = enumerate(zip(*texts, strict=False))
+        first_difference = next((offset for offset, (old, new) in pairs if old != new), 0)
+        if first_difference > longest // 2:
+            texts = [f"...{text[first_difference - longest // 3 :]}" for text in texts]
+        texts = [_shorten(text, longest) for text in texts]
+    return " -> ".join(texts)
+
+
+def _shorten(text: str, longest: int) -> str:
+    if len(text) <= longest:
+        return text
+    return f"{text[: longest - 3]}..."

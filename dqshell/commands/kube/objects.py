@@ -59,41 +59,48 @@ def get(
         catalog = ObjectCatalog(source.kine)
         resources, names = options.resources_and_names(catalog, words)
         namespace = options.chosen_namespace(call, resources)
-        showing = _Showing(console, catalog, show_managed_fields, show_secrets, source.has_revisions)
+        display = _ObjectDisplay(console, catalog, show_managed_fields, show_secrets, source.has_revisions)
         is_single = len(resources) == len(names) == 1
-        found: Iterable[Stored]
+        objects: Iterable[Stored]
         if names:
-            found = _named(catalog, resources, namespace, names)
+            objects = _objects_named(catalog, resources, namespace, names)
             if is_single and output in ("yaml", "json"):
-                _check_readable(found[0])
+                _check_readable(objects[0])
         elif resources:
-            found = chain.from_iterable(catalog.objects(one, namespace) for one in resources)
+            objects = chain.from_iterable(catalog.objects(resource, namespace) for resource in resources)
         else:
-            found = catalog.objects(None, namespace)
-        found = showing.watch(found)
+            objects = catalog.objects(None, namespace)
+        objects = display.watch(objects)
         if output in ("yaml", "json"):
-            showing.documents(found, output, is_single)
+            display.documents(objects, output, is_single)
         elif output == "name":
-            showing.names(found)
+            display.names(objects)
         else:
-            showing.table(found, len(resources) != 1, namespace is None, output == "wide")
-        ignores_namespace = resources and not any(one.is_namespaced for one in resources)
-        showing.finish(None if ignores_namespace else namespace)
-        return ExitCode.FAILED if showing.has_failed or source.is_damaged else ExitCode.OK
+            display.table(
+                objects, has_resource=len(resources) != 1, has_namespace=namespace is None, is_wide=output == "wide"
+            )
+        if resources and not any(resource.is_namespaced for resource in resources):
+            namespace = None  # it did not limit the search, so the notice about an empty list must not name it
+        display.finish(namespace)
+        if display.has_failed or source.is_damaged:
+            return ExitCode.FAILED
+        return ExitCode.OK
 
 
-def _named(
+def _objects_named(
     catalog: ObjectCatalog, resources: Sequence[Resource], namespace: str | None, names: Sequence[str]
 ) -> list[Stored]:
-    found = []
+    """Return the objects with these names. Raises Error if one of them is missing."""
+    objects = []
     for key in [options.key_of(resource, namespace, name) for resource in resources for name in names]:
         stored = catalog.object(key)
         if stored is None:
-            is_deleted = catalog.kine.latest(key) is not None
-            advice = "It was deleted: see dqshell kube undelete." if is_deleted else ""
+            advice = ""
+            if catalog.kine.latest(key) is not None:  # a tombstone
+                advice = "It was deleted: see dqshell kube undelete."
             raise Error(f"{split(key)} not found", advice=advice)
-        found.append(stored)
-    return found
+        objects.append(stored)
+    return objects
 
 
 def _is_damaged(stored: Stored) -> bool:
@@ -106,7 +113,7 @@ def _check_readable(stored: Stored) -> None:
         raise DataError(f"{stored.key} cannot be decoded: {stored.problem}")
 
 
-class _Showing:
+class _ObjectDisplay:
     """Shows objects, and then says what was hidden or could not be read."""
 
     def __init__(
@@ -117,8 +124,9 @@ class _Showing:
         self._has_managed_fields = has_managed_fields
         self._has_secrets = has_secrets
         self._has_revisions = has_revisions
-        self._count = self._hidden = 0
-        self._warnings: Counter[str] = Counter()
+        self._count = 0  # objects so far
+        self._hidden = 0  # Secrets whose data were hidden
+        self._warnings: Counter[str] = Counter()  # each with the number of objects that it concerns
         self.has_failed = False
 
     def watch(self, objects: Iterable[Stored]) -> Iterator[Stored]:
@@ -141,30 +149,36 @@ class _Showing:
             self._console.notice(options.nothing_found("objects", namespace))
 
     def documents(self, objects: Iterable[Stored], output: str, is_single: bool) -> None:
-        readable = (self._shown(one) for one in objects if not _is_damaged(one))
+        """Write the objects as YAML or JSON: a single one by itself, and any other number as a List."""
+        readable = (self._document_of(stored) for stored in objects if not _is_damaged(stored))
         as_document, as_list = _PRINTERS[output]
-        pieces = map(as_document, readable) if is_single else as_list(readable)
+        pieces: Iterator[str]
+        if is_single:
+            pieces = map(as_document, readable)
+        else:
+            pieces = as_list(readable)
         for piece in pieces:
             self._console.write(piece)
 
-    def _shown(self, stored: Stored) -> Object:
-        found, key = stored.object, stored.key
+    def _document_of(self, stored: Stored) -> Object:
+        """Return the object as it is to be shown. Of an encrypted one, only what its key tells is known."""
+        obj, key = stored.object, stored.key
         if isinstance(stored.problem, Encrypted):
             self._warnings[f"{key.resource.name}: only the name is shown, because {stored.problem}"] += 1
             resource = self._catalog.at(key.path)
             metadata = {"name": key.name, "resourceVersion": str(stored.head.id)}
             if key.namespace:
                 metadata["namespace"] = key.namespace
-            found = {"kind": resource.kind or resource.name, "metadata": metadata, "encrypted": stored.problem.how}
+            obj = {"kind": resource.kind or resource.name, "metadata": metadata, "encrypted": stored.problem.provider}
         elif stored.lacks:
             self._warnings[f"{key.resource.name}: {stored.lacks}"] += 1
         if not self._has_managed_fields:
-            found["metadata"].pop("managedFields", None)
+            obj["metadata"].pop("managedFields", None)
         if not self._has_revisions:
-            del found["metadata"]["resourceVersion"]
-        if not self._has_secrets and hide_secrets(found):
+            del obj["metadata"]["resourceVersion"]
+        if not self._has_secrets and hide_secrets(obj):
             self._hidden += 1
-        return found
+        return obj
 
     def names(self, objects: Iterable[Stored]) -> None:
         for stored in objects:
@@ -175,7 +189,7 @@ class _Showing:
             self._console.line(f"{kind}/{stored.key.name}")
 
     def table(self, objects: Iterable[Stored], has_resource: bool, has_namespace: bool, is_wide: bool) -> None:
-        """Programs get fixed columns. People get those that tell something."""
+        """Write the objects as a table. Programs get fixed columns, and people only those that tell something."""
         console = self._console
         rows = [self._row(stored) for stored in objects]
         if not console.is_for_a_person:
@@ -207,5 +221,7 @@ class _Showing:
 
 
 def _age(created: str | None) -> str:
-    then = seconds(created)
-    return duration(time() - then) if then else ""
+    created_at = seconds(created)
+    if created_at:
+        return duration(time() - created_at)
+    return ""

@@ -35,7 +35,7 @@ secrets_option = click.option("--show-secrets", is_flag=True, help="show the dat
 
 def resource_argument(required: bool) -> Callable[[Callable[..., object]], Callable[..., object]]:
     def complete(_context: click.Context, _parameter: click.Parameter, begun: str) -> list[str]:
-        return sorted(one.plural for one in BUILT_IN.values() if one.plural.startswith(begun))
+        return sorted(resource.plural for resource in BUILT_IN.values() if resource.plural.startswith(begun))
 
     return click.argument("resource", type=Kind("RESOURCE"), required=required, shell_complete=complete)
 
@@ -106,7 +106,8 @@ def resources_and_names(catalog: ObjectCatalog, words: Sequence[str]) -> tuple[l
         first, *names = first.split("/", 1)
     if any(not name or "/" in name for name in names):
         raise InterfaceError("a name is not empty, and has no slash", advice="Give its namespace with -n.")
-    return list(dict.fromkeys(one for word in first.split(",") for one in catalog.named(word))), names
+    resources = [resource for word in first.split(",") for resource in catalog.named(word)]
+    return list(dict.fromkeys(resources)), names
 
 
 def chosen_namespace(call: Call, resources: Sequence[Resource]) -> str | None:
@@ -128,8 +129,8 @@ def key_of(resource: Resource, namespace: str | None, name: str) -> str:
     return resource.key(namespace, name)
 
 
-def nothing_found(what: str, namespace: str | None) -> str:
+def nothing_found(things: str, namespace: str | None) -> str:
     """The notice for an empty list."""
     if namespace:
-        return f"no {what} found in the namespace {namespace}"
-    return f"no {what} found"
+        return f"no {things} found in the namespace {namespace}"
+    return f"no {things} found"

@@ -65,11 +65,11 @@ def top(call: Call, *, watch: float | None, output: str | None, format: str | No
             return ExitCode.OK
         usage = survey(source.kine, source.is_running, console.progress, has_revisions=source.has_revisions)
         if output == "yaml":
-            console.write(printing.as_yaml(_facts(usage)))
+            console.write(printing.as_yaml(_as_object(usage)))
         elif output == "json":
-            console.write(printing.as_json(_facts(usage)))
+            console.write(printing.as_json(_as_object(usage)))
         elif console.settings.mode in ("json", "jsonl"):
-            console.line(json.dumps(_facts(usage)))
+            console.line(json.dumps(_as_object(usage)))
         elif format:
             console.show(("section", "name", "objects", "rows", "bytes", "text"), _rows(usage))
         else:
@@ -78,16 +78,19 @@ def top(call: Call, *, watch: float | None, output: str | None, format: str | No
 
 
 def _largest(shares: Mapping[str, Share]) -> list[tuple[str, Share]]:
-    return sorted(shares.items(), key=lambda one: -one[1].bytes)
+    return sorted(shares.items(), key=lambda item: -item[1].bytes)
 
 
-def _facts(usage: Usage) -> dict[str, Any]:
-    def shares(found: Mapping[str, Share]) -> list[dict[str, Any]]:
-        return [{"name": name, **asdict(share)} for name, share in _largest(found)]
+def _as_object(usage: Usage) -> dict[str, Any]:
+    """Return all measurements as one object, for YAML and JSON."""
+
+    def shares(by_name: Mapping[str, Share]) -> list[dict[str, Any]]:
+        return [{"name": name, **asdict(share)} for name, share in _largest(by_name)]
 
     def keys(heads: Iterable[NewestRow]) -> list[dict[str, Any]]:
         return [{"key": head.name, "rows": head.rows, "bytes": head.bytes} for head in heads]
 
+    rate = None if usage.rate is None else round(usage.rate, 2)
     return {
         **asdict(usage.total),
         "current_bytes": usage.current,
@@ -98,7 +101,7 @@ def _facts(usage: Usage) -> dict[str, Any]:
         "compacted_revision": usage.compaction.mark,
         "compaction_lag": usage.compaction.lag,
         "compaction_is_behind": usage.compaction.is_behind,
-        "writes_per_second": None if usage.rate is None else round(usage.rate, 2),
+        "writes_per_second": rate,
         "resources": shares(usage.resources),
         "namespaces": shares(usage.namespaces),
         "keys_by_rows": keys(usage.busiest),
@@ -109,12 +112,12 @@ def _facts(usage: Usage) -> dict[str, Any]:
         ],
         "encrypted": dict(usage.encrypted),
         "partly_unknown": dict(usage.unknown),
-        "verdict": [{"finding": one.what, "advice": one.advice or None} for one in verdict(usage)],
+        "verdict": [{"finding": cause.finding, "advice": cause.advice or None} for cause in verdict(usage)],
     }
 
 
 def _rows(usage: Usage) -> list[Sequence[Cell]]:
-    """Everything as one table."""
+    """Return all measurements as one table, for -f. The first column says what a row is about."""
     rows: list[Sequence[Cell]] = [("total", None, *astuple(usage.total), "; ".join(_summary(usage)))]
     for section, shares in (("resource", usage.resources), ("namespace", usage.namespaces)):
         rows += [(section, name, *astuple(share), None) for name, share in _largest(shares)]
@@ -122,7 +125,8 @@ def _rows(usage: Usage) -> list[Sequence[Cell]]:
         rows.append(("key", head.name, int(not head.deleted), head.rows, head.bytes, None))
     rows += [("writer", name, None, count, None, None) for name, count in usage.activity.writers.most_common()]
     rows += [("undecodable", str(key), 1, None, None, why) for key, why in usage.undecodable.items()]
-    return rows + [("verdict", None, None, None, None, f"{one.what} {one.advice}".strip()) for one in verdict(usage)]
+    rows += [("verdict", None, None, None, None, f"{cause.finding} {cause.advice}".strip()) for cause in verdict(usage)]
+    return rows
 
 
 def _summary(usage: Usage) -> list[str]:
@@ -154,9 +158,9 @@ def _report(console: Console, usage: Usage) -> None:
     if len(usage.undecodable) > NAMED:  # the verdict names only so many
         for key, why in usage.undecodable.items():
             console.line(f"undecodable: {key}: {why}")
-    for finding in verdict(usage):
-        _show_wrapped(console, finding.what, "", width)
-        _show_wrapped(console, finding.advice, "  ", width)
+    for cause in verdict(usage):
+        _show_wrapped(console, cause.finding, "", width)
+        _show_wrapped(console, cause.advice, "  ", width)
 
 
 def _tables(usage: Usage, most: int) -> list[list[tuple[str, str, str, str]]]:
@@ -167,7 +171,9 @@ def _tables(usage: Usage, most: int) -> list[list[tuple[str, str, str, str]]]:
         if shares:  # the one with the most rows is of interest even if they are small
             busiest = max(shares, key=lambda name: shares[name].rows)
             shown[busiest] = shares[busiest]
-        rows = [(name, f"{one.objects:,}", f"{one.rows:,}", short_size(one.bytes)) for name, one in shown.items()]
+        rows = [
+            (name, f"{share.objects:,}", f"{share.rows:,}", short_size(share.bytes)) for name, share in shown.items()
+        ]
         tables.append([(title, "objects", "rows", "size"), *rows])
     for title, heads in (("key, by rows", usage.busiest), ("key, by size", usage.largest)):
         rows = [(str(split(head.name)), "", f"{head.rows:,}", short_size(head.bytes)) for head in heads[:most]]

@@ -78,7 +78,7 @@ def undelete(call: Call, *words: str) -> ExitCode:
 
 
 def _undeletion_from(call: Call, kine: Kine, path: str, words: Sequence[str]) -> plans.WritePlan:
-    """An archive may hold weeks, so read its end first, and more only if the deletion is not in there."""
+    """Plan to undelete from a path. An archive may hold weeks, so read its end first, and more only if needed."""
     entries = _RECENT
     while True:
         with options.file_source(call, path, Past(entries=entries)) as source:
@@ -114,8 +114,10 @@ def restore(call: Call, file: str, *, namespace: str | None) -> ExitCode:
         if os.path.isfile(file) and backup.has_manifest(file):
             backup.verify(file, console.progress)
         console.progress(f"checking {file}")
-        if (found := source.kine.query("PRAGMA integrity_check(1)")[0][0]) != "ok":  # a missing key would be deleted
-            raise Error(f"{file} is damaged: {' '.join(found.split())}")
+        # Damage may hide keys of the backup, and then their objects would be deleted from the cluster.
+        integrity = source.kine.query("PRAGMA integrity_check(1)")[0][0]
+        if integrity != "ok":
+            raise Error(f"{file} is damaged: {' '.join(integrity.split())}")
         console.progress(f"comparing {file} with the cluster")
         plan = plans.restoration(kine, source.kine, namespace)
         console.progress("")
@@ -123,6 +125,7 @@ def restore(call: Call, file: str, *, namespace: str | None) -> ExitCode:
 
 
 def _key(call: Call, kine: Kine, words: Sequence[str]) -> str:
+    """Return the key of the one object that the arguments name. Raises Error."""
     resources, names = options.resources_and_names(ObjectCatalog(kine), words)
     if len(resources) != 1 or len(names) != 1:
         raise InterfaceError("name one resource and one object, as in: pod web-1")
@@ -130,13 +133,15 @@ def _key(call: Call, kine: Kine, words: Sequence[str]) -> str:
 
 
 def _tally(steps: Sequence[Write], words: dict[str, str]) -> str:
+    """Count the steps in a phrase such as "deleted 2 objects, created 1 object". `words` has each action's verb."""
     counts = Counter(step.action for step in steps)
     return ", ".join(f"{word} {counted(counts[action], 'object')}" for action, word in words.items() if counts[action])
 
 
 def _carry_out(call: Call, kine: Kine, plan: plans.WritePlan) -> ExitCode:
     """Show a plan, ask, and write it. Raises Error."""
-    console, is_dry = call.console, call.values["dry_run"]
+    console = call.console
+    is_dry = call.values["dry_run"]
     check_reads(kine.session, console)
     shown = plan.steps
     if console.is_for_a_person and not is_dry:
@@ -162,6 +167,6 @@ def _carry_out(call: Call, kine: Kine, plan: plans.WritePlan) -> ExitCode:
     if not written.skipped:
         return code
     keys = [str(split(name)) for name in dict.fromkeys(step.name for step in written.skipped)]
-    what = listed(keys, _SHOWN)
+    message = f"not written, because it has changed since the plan: {listed(keys, _SHOWN)}"
     kind = PartlyDone if written.done else Refused
-    raise kind(f"not written, because it has changed since the plan: {what}", advice="Run it again for a new plan.")
+    raise kind(message, advice="Run it again for a new plan.")
