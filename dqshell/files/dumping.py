@@ -25,15 +25,15 @@ from .nul_texts import WholeTexts
 
 
 class _Rows(NamedTuple):
-    """The place of a table's rows in a dump. `has_rowid`: the first of the `columns` is the rowid."""
+    """Stands for the rows of a table in the plan of a dump, until they are read."""
 
     table: str
     columns: list[str]
-    has_rowid: bool
-    sql: str
+    has_rowid: bool  # the first of the columns is the rowid
+    sql: str  # the query that reads them
 
 
-_Part = str | _Rows
+_Part = str | _Rows  # a text to write as it is, or rows to read
 
 # SQLite's own tables cannot be created. These statements make them ready for their rows.
 _RESTORED_INTERNALS = {
@@ -43,8 +43,10 @@ _RESTORED_INTERNALS = {
 
 
 class SqlDump:
-    """One run of `.dump`. After a failure, the output ends with a ROLLBACK, so that nobody restores half of it by
-    mistake."""
+    """One run of `.dump`.
+
+    After a failure, the output ends with a ROLLBACK, so that nobody restores half of it by mistake.
+    """
 
     def __init__(
         self, session: Session, console: Console, patterns: Sequence[str], options: Collection[str] = ()
@@ -70,6 +72,7 @@ class SqlDump:
                 self._write_all(self._parts(), None)
 
     def _plan(self) -> list[SnapshotQuery]:
+        """Note the parts of the dump, and return the queries that must see the same moment."""
         self._planned = list(self._parts())
         return [SnapshotQuery(part.sql, len(part.columns)) for part in self._planned if isinstance(part, _Rows)]
 
@@ -104,19 +107,20 @@ class SqlDump:
         self._writable_schema = False
         if not self._data_only:
             yield "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n"
-        which = " OR ".join(map(_like, self._patterns)) or f"tbl_name <> '{TABLE}'"
+        is_wanted = " OR ".join(map(_like, self._patterns)) or f"tbl_name <> '{TABLE}'"
+        # sqlite_sequence comes last: it exists only once a table with AUTOINCREMENT has been created.
         tables = self._fetch(
-            f"SELECT name, sql FROM sqlite_schema AS o WHERE ({which}) AND type = 'table' AND sql NOT NULL "
+            f"SELECT name, sql FROM sqlite_schema AS o WHERE ({is_wanted}) AND type = 'table' AND sql NOT NULL "
             "ORDER BY tbl_name = 'sqlite_sequence', rowid"
         )
         for name, sql in tables:
             yield from self._table(name, sql)
         if not self._data_only:
             for (sql,) in self._fetch(
-                f"SELECT sql FROM sqlite_schema AS o WHERE ({which}) AND sql NOT NULL "
+                f"SELECT sql FROM sqlite_schema AS o WHERE ({is_wanted}) AND sql NOT NULL "
                 "AND type IN ('index', 'trigger', 'view') ORDER BY rowid"
             ):
-                yield _ended(sql)
+                yield _with_semicolon(sql)
         if self._writable_schema:
             yield "PRAGMA writable_schema=OFF;\n"
         if not self._data_only:
@@ -135,8 +139,10 @@ class SqlDump:
             yield self._rows(name)
 
     def _virtual_table(self, name: str, sql: str) -> Iterator[str]:
-        """Yield a virtual table as a row of the schema. Its shadow tables are dumped as ordinary ones, so it must not
-        create them."""
+        """Yield a virtual table as a row of the schema.
+
+        CREATE VIRTUAL TABLE would also create its shadow tables, which are dumped as ordinary ones.
+        """
         if not self._writable_schema:
             yield "PRAGMA writable_schema=ON;\n"
             self._writable_schema = True
@@ -150,7 +156,9 @@ class SqlDump:
         columns = [column.name for column in self._schema.columns(name) if not column.is_generated]
         # Every page repeats the names, so make them short.
         selected = [f"{quoted(column)} AS _" for column in columns]
-        rowid = self._rowid(name) if "preserve_rowids" in self._options else ""
+        rowid = ""
+        if "preserve_rowids" in self._options:
+            rowid = self._rowid(name)
         if rowid:
             columns.insert(0, rowid)
             selected.insert(0, rowid)
@@ -192,16 +200,19 @@ class SqlDump:
         return self._session.run(sql).fetchall()  # type: ignore[return-value]
 
     def _write(self, text: str) -> None:
-        # Names may contain control characters, too.
-        self._console.write(safe(text) if self._console.on_terminal else text)
+        if self._console.on_terminal:  # names may contain control characters, too
+            text = safe(text)
+        self._console.write(text)
 
 
-def _ended(sql: str) -> str:
+def _with_semicolon(sql: str) -> str:
     """The statement of an index, a trigger or a view, with a semicolon that no comment hides."""
     if has_open_comment(sql):
         return f"{sql}*/;\n"
     # Like sqlite3, do not look whether the dashes begin a comment. Another line does no harm.
-    return f"{sql}\n;\n" if "--" in sql else f"{sql};\n"
+    if "--" in sql:
+        return f"{sql}\n;\n"
+    return f"{sql};\n"
 
 
 def _like(pattern: str) -> str:

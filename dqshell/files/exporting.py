@@ -1,5 +1,7 @@
-"""Write a table, or the result of a query, to a file for `dqshell export`. The file gets its name only when it is
-complete."""
+"""Write a table, or the result of a query, to a file for `dqshell export`.
+
+The file gets its name only when it is complete.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +41,7 @@ _BY_ENDING = {
     "xlsx": "xlsx",
 }
 
-_OURS = ("/dev/std", "/dev/fd/", "/proc/self/fd/")  # paths of open files, which other programs may write to, too
+_OWN_STREAMS = ("/dev/std", "/dev/fd/", "/proc/self/fd/")  # paths of open files, which other programs may write to, too
 
 
 def format_of(path: str) -> str:
@@ -66,15 +68,16 @@ def export(
 ) -> None:
     """Write the result of a query. Raises Error.
 
-    `tell` is called with what the format cannot hold. `is_table`: first look for texts with a NUL, which servers cut
-    off. This reads all rows once more. `may_freeze`: it is no view, which may take any time while writers wait.
+    tell        is called with a notice about each thing that the format cannot hold
+    is_table    first look for texts with a NUL, which servers cut off; this reads all rows once more
+    may_freeze  writers may be held up for the query; not for a view, which may take any time
     """
     statement = Statement(sql)
     if not (statement.reads and statement.yields_rows):
         raise InterfaceError("only a query that changes nothing can be exported")
     names: list[str] = []
     if is_table:
-        names = session.run(f"SELECT * FROM ({statement.sql}\n) LIMIT 0").columns or []
+        names = session.run(f"SELECT * FROM ({statement.sql}\n) LIMIT 0").columns or []  # a comment may end it
     frozen = None
     if may_freeze:
         frozen = session.freeze(lambda: [SnapshotQuery(statement.sql, len(names))])
@@ -98,7 +101,8 @@ def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Calla
         tell(f"texts are cut off at a NUL in {cut}; the formats json, jsonl and insert write them completely")
         whole.cut = []
     result = whole.run()
-    is_utf_8 = is_clear = True
+    is_utf_8 = True
+    is_unambiguous = True
     columns = names or result.columns or []
     try:
         renderer.columns(columns)
@@ -106,7 +110,7 @@ def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Calla
             look()
             is_utf_8 = is_utf_8 and _is_utf_8(page)
             if settings.mode == "list":  # it has neither quotes nor escapes
-                is_clear = is_clear and _is_clear(page, settings.separator, len(columns))
+                is_unambiguous = is_unambiguous and _is_unambiguous(page, settings.separator, len(columns))
             if isinstance(page, str):
                 renderer.text(page)
             else:
@@ -120,13 +124,13 @@ def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Calla
         tell("some texts are not UTF-8; only the format insert writes them so that they can be read back")
     if settings.mode in ("json", "jsonl") and len(set(columns)) < len(columns):
         tell("some columns have the same name, and readers of JSON keep only the last one; rename them with AS")
-    if not is_clear:
+    if not is_unambiguous:
         tell("some texts contain a separator, a line end or a quote; to read them back, use -f csv instead of list")
 
 
-def _is_clear(page: str | Page, separator: str, columns: int) -> bool:
+def _is_unambiguous(page: str | Page, separator: str, columns: int) -> bool:
     """Whether the cells of these rows can be told apart without quotes."""
-    if isinstance(page, str):
+    if isinstance(page, str):  # rows that the compiled module has joined already
         return '"' not in page and page.count(separator) == page.count("\n") * (columns - 1)
     texts = "".join(_texts(page))
     return not any(mark in texts for mark in (separator, "\n", '"'))
@@ -148,13 +152,12 @@ def _texts(page: str | Page) -> list[str]:
 def export_to_file(
     export: Callable[[Write], object], settings: Settings, path: str, check: Callable[[], object], private: bool = False
 ) -> int | None:
-    """Let `export` write into a file, which is replaced if it exists. Returns its size. Raises Error; then the file is
-    unchanged.
+    """Let `export` write into a file, which is replaced if it exists, and return the file's size.
 
-    `check` is called after everything was read, and may raise Error. `private`: only the owner can read the file.
-    Devices, pipes and our own streams are written directly, and have no size.
+    `check` is called after everything was read, and may raise Error. If `private`, only the owner can read the file.
+    Devices, pipes and our own streams are written directly, and have no size. Raises Error; then a file is unchanged.
     """
-    if os.path.exists(path) and (path.startswith(_OURS) or not os.path.isfile(path)):
+    if os.path.exists(path) and (path.startswith(_OWN_STREAMS) or not os.path.isfile(path)):
         with explained("write", path):
             with BufferedWriter(Writer(path, "a"), 1 << 16) as device:
                 settings.for_terminal = device.isatty()

@@ -11,36 +11,33 @@ from ..sqltext.quoting import quoted
 if TYPE_CHECKING:
     from ..driver.sessions.snapshot_reads import FrozenReader
 
-_HAS_ONE = "(typeof({0}) = 'text' AND instr({0}, char(0)) > 0)"
-_AS_BLOB = f"CASE WHEN {_HAS_ONE} THEN CAST({{0}} AS BLOB) ELSE {{0}} END"  # a blob arrives whole
+_HAS_NUL = "(typeof({0}) = 'text' AND instr({0}, char(0)) > 0)"
+_AS_BLOB = f"CASE WHEN {_HAS_NUL} THEN CAST({{0}} AS BLOB) ELSE {{0}} END"  # a blob arrives whole
 # A third faster, because numbers sort before texts, and blobs after them.
-_MAY_HAVE_ONE = "({0} >= '' AND instr({0}, char(0)))"
+_MAY_HAVE_NUL = "({0} >= '' AND instr({0}, char(0)))"
 
 
 class WholeTexts:
-    """The rows of a query with whole texts. `names`: those of its columns.
-
-    `cut`: positions of the columns in which servers cut a text off. If it is empty, as without names, the original
-    query is run.
-    """
+    """Runs a query so that its texts arrive whole. If none has a NUL, the original query is run."""
 
     def __init__(self, session: Session | FrozenReader, sql: str, names: Sequence[str]) -> None:
         self._session = session
         self._sql = sql
-        self.names = names
-        self._places = [f"c{place}" for place in range(len(names))]
+        self.names = names  # of the query's columns; without them, no NUL is looked for
+        self._places = [f"c{place}" for place in range(len(names))]  # their own names need not be unique
         self._source = f"WITH q({','.join(self._places)}) AS ({sql}\n)"
-        self.cut = self._find()
+        self.cut = self._columns_with_nul()  # the positions of the columns in which servers would cut a text off
 
-    def _find(self) -> list[int]:
+    def _columns_with_nul(self) -> list[int]:
         if not self.names:
             return []
-        some = " OR ".join(map(_MAY_HAVE_ONE.format, self._places))
-        if not self._session.run(f"{self._source} SELECT 1 FROM q WHERE {some} LIMIT 1").fetchall():
+        # Most tables have no NUL at all, so a quick test comes before the one for each column.
+        any_nul = " OR ".join(map(_MAY_HAVE_NUL.format, self._places))
+        if not self._session.run(f"{self._source} SELECT 1 FROM q WHERE {any_nul} LIMIT 1").fetchall():
             return []
-        each = ", ".join(f"max({_HAS_ONE.format(place)})" for place in self._places)
-        [found] = self._session.run(f"{self._source} SELECT {each} FROM q").fetchall()
-        return [place for place, is_cut in enumerate(found) if is_cut]
+        nul_by_column = ", ".join(f"max({_HAS_NUL.format(place)})" for place in self._places)
+        [flags] = self._session.run(f"{self._source} SELECT {nul_by_column} FROM q").fetchall()
+        return [place for place, is_cut in enumerate(flags) if is_cut]
 
     def run(self) -> Result:
         """Run the query, whose rows are for `pages`."""
@@ -51,17 +48,18 @@ class WholeTexts:
             value = _AS_BLOB.format(column) if place in self.cut else column
             selected.append(f"{value} AS {quoted(name)}")
         # Further columns tell these texts from real blobs.
-        selected += [_HAS_ONE.format(self._places[place]) for place in self.cut]
+        selected += [_HAS_NUL.format(self._places[place]) for place in self.cut]
         return self._session.run(f"{self._source} SELECT {', '.join(selected)} FROM q")
 
     def pages(self, result: Result, form: Callable[[], Any]) -> Iterator[list[tuple[Value, ...]] | str]:
-        """The rows, or text as from `Result.pages_made_by`."""
+        """Return the pages of the result: lists of rows, or text as from `Result.pages_made_by`."""
         if not self.cut:
             return result.pages_made_by(form)
         width = len(self.names)
-        return ([self._restored(row, width) for row in page] for page in result.pages)
+        return ([self._with_whole_texts(row, width) for row in page] for page in result.pages)
 
-    def _restored(self, row: tuple[Value, ...], width: int) -> tuple[Value, ...]:
+    def _with_whole_texts(self, row: tuple[Value, ...], width: int) -> tuple[Value, ...]:
+        """Turn the blobs that stand for texts back into texts, and drop the columns that mark them."""
         cells = list(row[:width])
         for place, is_cut in zip(self.cut, row[width:], strict=True):
             cell = cells[place]

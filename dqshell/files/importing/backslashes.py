@@ -1,5 +1,8 @@
-r"""Find out what the backslashes in a text file are: escapes, as PostgreSQL's COPY, MySQL and `export` write them, or
-data, as in C:\Users."""
+r"""Find out what the backslashes in a text file are.
+
+They may be escapes, as PostgreSQL's COPY, MySQL and `export` write them, or data, as in C:\Users. The beginning of the
+file is searched for signs of either. If the two readings would differ and nothing decides, the user must.
+"""
 
 from __future__ import annotations
 
@@ -25,16 +28,20 @@ _LETTER = rb"\\[bfnrtv]"
 
 
 def is_like_csv(head: bytes, form: Form) -> bool:
-    """Whether a tsv file that begins with `head` has csv's quotes, or backslashes that are data. Raises InterfaceError
-    if it can be read in two ways."""
-    first = head.lstrip().split(b"\n", form.skip_lines + 1)[: form.skip_lines + 1][-1]
-    names = first.rstrip(b"\r").split(b"\t")
+    """Whether a tsv file that begins with `head` has csv's quotes, or backslashes that are data.
+
+    Raises InterfaceError if it can be read in two ways.
+    """
+    first_line = head.lstrip().split(b"\n", form.skip_lines + 1)[: form.skip_lines + 1][-1]
+    names = first_line.rstrip(b"\r").split(b"\t")
     if all(len(name) > 1 and name[:1] == name[-1:] == b'"' for name in names):  # `export` never does that
         return True
     are_escapes = _are_escapes(head, b"\t", is_quoted=False)
-    if are_escapes is None and form.is_guessed and _has(_PATH, head, b"\t"):
+    if are_escapes is not None:
+        return not are_escapes
+    if form.is_guessed and _has(_PATH, head, b"\t"):
         raise _uncertain()
-    return are_escapes is False or (are_escapes is None and _has(_DOUBLED, head, b"\t"))
+    return _has(_DOUBLED, head, b"\t")
 
 
 def open_delimited(
@@ -72,7 +79,7 @@ class _Signs:
         self._are_uncertain = are_escapes is None and not has_path
 
     def check(self, has_nulls: bool) -> None:
-        """Raise InterfaceError if the file can be read in two ways. `has_nulls`: as in Form."""
+        """Raise InterfaceError if the file can be read in two ways. `has_nulls` is the attribute of Form."""
         if self._has_null and has_nulls and not self._are_escapes:
             raise InterfaceError(
                 r"\N seems to be NULL, but other backslashes are data",
@@ -110,19 +117,23 @@ def _uncertain() -> InterfaceError:
 
 
 def _has(pattern: bytes, head: bytes, column: bytes) -> bool:
-    return _compiled(pattern, column).search(head) is not None
+    return _compile(pattern, column).search(head) is not None
 
 
-def _compiled(pattern: bytes, column: bytes) -> re.Pattern[bytes]:
+def _compile(pattern: bytes, column: bytes) -> re.Pattern[bytes]:
+    """Compile one of the patterns above, with its signs <, > and ~ spelled out for this separator."""
     pattern = pattern.replace(b"<", rb"(?:^|(?<=~))").replace(b">", rb"(?=~|\r?$)")
     return re.compile(pattern.replace(b"~", re.escape(column)), re.MULTILINE)
 
 
 def _are_escapes(head: bytes, column: bytes, is_quoted: bool) -> bool | None:
     """Whether all backslashes are escapes. None if that is uncertain, or if there are none."""
-    known = _compiled(_ESCAPES_IN_QUOTES if is_quoted else _ESCAPES, column)
-    rest, count = known.subn(b"", head.removesuffix(b"\\"))
-    if b"\\" in (rest if is_quoted else re.sub(_LETTER, b"", rest)):
+    escapes = _ESCAPES_IN_QUOTES if is_quoted else _ESCAPES
+    # The head may end in the middle of an escape.
+    rest, count = _compile(escapes, column).subn(b"", head.removesuffix(b"\\"))
+    if not is_quoted:
+        rest = re.sub(_LETTER, b"", rest)  # these prove nothing, either way
+    if b"\\" in rest:
         return False
     return True if count else None
 
@@ -136,9 +147,9 @@ class _Requoted:
 
     def read(self, size: int) -> bytes:
         data = self._file.read(size)
-        while data.endswith(b"\\") and (more := self._file.read(1)):
+        while data.endswith(b"\\") and (more := self._file.read(1)):  # do not split an escape
             data += more
-        return self._replace(lambda found: _PLAIN.get(found[0], found[0][1:]), data)
+        return self._replace(lambda match: _PLAIN.get(match[0], match[0][1:]), data)
 
 
-_PLAIN = {b'\\"': b'""', b"\\N": b"", b"\\0": b"\0"}
+_PLAIN = {b'\\"': b'""', b"\\N": b"", b"\\0": b"\0"}  # any other escape just loses its backslash

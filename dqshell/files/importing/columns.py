@@ -22,6 +22,7 @@ from ...output.progress import ProgressLine
 from ...sqltext.quoting import fold
 from ..header_mark import is_headerless
 from .delimited import OpenFields
+from .first_record import field_texts
 from .json_records import parse
 from .loading import Loading
 from .plan import DETECTED, ImportPlan
@@ -42,15 +43,14 @@ _FEW = 20  # columns that are listed individually
 
 
 class ColumnChoice:
-    """The choice for one import. In its methods, `known` has the columns of the table, or is None if that is missing.
+    """Chooses the columns for one import.
 
-    has_created_table  the table was missing, and exists now
-    has_found_header   the first record names the columns, although the user has not said so
+    In its methods, `known` has the columns of the table, or is None if the table is missing.
     """
 
     def __init__(self, plan: ImportPlan, table: TargetTable, loading: Loading, console: Console) -> None:
-        self.has_created_table = False
-        self.has_found_header = False
+        self.has_created_table = False  # the table was missing, and exists now
+        self.has_found_header = False  # the first record names the columns, although the user has not said so
         self._plan = plan
         self._table = table
         self._loading = loading
@@ -59,21 +59,24 @@ class ColumnChoice:
         self._form_as_given = copy(plan.form)
 
     def with_header(self, records: Records, known: Columns | None, source: ImportSource) -> Chosen:
-        """The first record names the columns, or in JSON the first objects do."""
+        """Choose the columns that the first record names, or in JSON the first objects."""
         first = next(records, None)
         if first is None:
             return None, []
         if self._plan.form.is_json:
             if known is not None:
                 return known, [first]
-            others = iter(records) if source.total > 0 else _at_hand(records)  # do not wait for more from a pipe
+            if source.total > 0:
+                others = iter(records)
+            else:  # do not wait for more from a pipe
+                others = _at_hand(records)
             sample = [first, *islice(others, _SAMPLE)]
             return self._create_for_objects(sample, source), sample
-        names = _names(records.fields(first))
+        names = field_texts(records.fields(first))
         while len(names) > 1 and not names[-1]:  # each line ends with a separator
             names.pop()
         if self._plan.header:
-            return self._named(known, names, source), []
+            return self._columns_named(known, names, source), []
         columns = self._create(names, source, by_record=True)
         if self._plan.form.doubt:
             self._console.tell("warning", self._plan.form.doubt, shown=True)
@@ -81,21 +84,23 @@ class ColumnChoice:
         return columns, []
 
     def without_header(self, records: Records, known: Columns | None, source: ImportSource) -> Chosen:
-        """The plan names the columns, or there are as many as in the table. But the first record may name them, too."""
+        """Choose the columns that the plan names, or all of the table, unless the first record has their names."""
         if known is None or self._plan.columns or self._plan.form.is_json:
-            return self._named(known, self._plan.columns, source), []
+            return self._columns_named(known, self._plan.columns, source), []
         first = next(records, None)
         if first is None:
             return known, []
-        names = [] if isinstance(first[1], OpenFields) else _names(records.fields(first))
+        if isinstance(first[1], OpenFields):  # a bad record, which is reported when it is loaded
+            return known, [first]
+        names = field_texts(records.fields(first))
         if not _are_columns(names, known) or is_headerless(source.path):
             return known, [first]
         self._console.notice("the first record names the columns, and is not imported (-H)")
         self.has_found_header = True
-        return self._named(known, names, source), []
+        return self._columns_named(known, names, source), []
 
-    def _named(self, known: Columns | None, names: Sequence[str], source: ImportSource) -> Columns:
-        """The columns with these names, or all columns if there are no names."""
+    def _columns_named(self, known: Columns | None, names: Sequence[str], source: ImportSource) -> Columns:
+        """Return the columns with these names, or all columns if there are no names. Creates a missing table."""
         if known is None:
             return self._create(names, source)
         check_number(len(names or known))
@@ -109,12 +114,12 @@ class ColumnChoice:
                 advice=f"It has {', '.join(name for name, _ in known)}.",
             )
         folded = [fold(name) for name in names]
-        if twice := next((name for name in folded if folded.count(name) > 1), None):
-            raise InterfaceError(f"the column {by_name[twice][0]!r} is named more than once")
+        if repeated := next((name for name in folded if folded.count(name) > 1), None):
+            raise InterfaceError(f"the column {by_name[repeated][0]!r} is named more than once")
         return [by_name[name] for name in folded]
 
     def _create(self, names: Sequence[str], source: ImportSource, by_record: bool = False) -> Columns:
-        """Create the table. `by_record`: the names come from a record, which the next run must skip."""
+        """Create the table. With `by_record`, the names come from a record, which the next run must skip."""
         check_number(len(names))
         names, _ = column_names(names)
         types = self._types(len(names), source, by_record or self._plan.header)
@@ -124,14 +129,14 @@ class ColumnChoice:
         else:
             self._table.session.run(statement)
         self.has_created_table = True
-        columns = _described(names, types)
+        columns = _describe_columns(names, types)
         if self._plan.types == DETECTED and "TEXT" in types and not source.path:
             columns += ", all TEXT (--types)"
         self._console.notice(f"the table {self._plan.table} was created, with {columns}")
         return list(zip(names, types, strict=True))
 
     def _types(self, width: int, source: ImportSource, has_header: bool) -> list[str]:
-        """The types of the columns of a new table."""
+        """Return the types for the columns of a new table. To detect them, the file is read once in advance."""
         plan = self._plan
         if not plan.form.has_only_texts:
             return [""] * width  # without a type, numbers stay numbers
@@ -170,18 +175,13 @@ class ColumnChoice:
         return self._create(list(names.values()), source)
 
 
-def _described(names: Sequence[str], types: Sequence[str]) -> str:
+def _describe_columns(names: Sequence[str], types: Sequence[str]) -> str:
     """The columns of a new table, for a notice. Their types are shown only if some are for numbers."""
     if len(names) > _FEW:
         return f"{len(names)} columns"
     if not set(types) <= {"TEXT", ""}:
         names = [f"{name} {type}" for name, type in zip(names, types, strict=True)]
     return f"the columns {', '.join(names)}"
-
-
-def _names(fields: Sequence[object]) -> list[str]:
-    """The names of columns in a record."""
-    return [str("" if field is None else field).strip() for field in fields]
 
 
 def _are_columns(names: Sequence[str], columns: Columns) -> bool:
@@ -191,7 +191,8 @@ def _are_columns(names: Sequence[str], columns: Columns) -> bool:
     """
     named = set(map(fold, names))
     known = {fold(name) for name, _ in columns}
-    return len(named) == len(names) and (named == known or (len(named) > 1 and named < known))
+    has_duplicates = len(named) < len(names)
+    return not has_duplicates and (named == known or (len(named) > 1 and named < known))
 
 
 def _at_hand(records: Records) -> Iterator[Record]:

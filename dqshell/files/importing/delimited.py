@@ -25,19 +25,22 @@ Record = tuple[int, list[Field]]  # the line in which it begins, and its fields
 
 @dataclass(eq=False)
 class Separators:
-    """The separators of columns and rows, and the `quote` around fields; "" for none. `has_blanks`: blanks before a
-    field do not belong to it."""
+    """The characters that divide a file into records and fields."""
 
     column: str
     row: str = "\n"
-    quote: str = '"'
-    has_blanks: bool = False
+    quote: str = '"'  # around fields; "" for none
+    has_blanks: bool = False  # blanks before a field do not belong to it
 
     @property
     def options(self) -> dict[str, Any]:
-        """Those of Python's csv."""
-        quoting = {"quotechar": self.quote} if self.quote else {"quoting": csv.QUOTE_NONE}
-        return {"delimiter": self.column, "skipinitialspace": self.has_blanks, **quoting}
+        """The same as arguments for Python's csv.reader."""
+        options: dict[str, Any] = {"delimiter": self.column, "skipinitialspace": self.has_blanks}
+        if self.quote:
+            options["quotechar"] = self.quote
+        else:
+            options["quoting"] = csv.QUOTE_NONE
+        return options
 
 
 _NUL = "\0" if sys.version_info >= (3, 11) else "\udc00"  # csv of Python 3.10 refuses NULs
@@ -47,37 +50,36 @@ ASCII = Separators("\x1f", "\x1e", quote="")
 
 
 class OpenFields(list["Field"]):
-    """The fields of a last record that ends inside quotes. `line`: where these begin."""
+    """The fields of a last record that ends inside quotes."""
 
     def __init__(self, fields: list[Field], line: int) -> None:
         super().__init__(fields)
-        self.line = line
+        self.line = line  # in which the quotes were opened
 
 
 class DelimitedRecords(RecordsInLines):
-    """Each record is the line in which it begins, and its fields.
+    """Reads the records of csv and similar formats. Each is the line in which it begins, and its fields.
 
-    Invalid UTF-8 becomes lone surrogates. `has_nulls`: an empty field is None, unless it is quoted. Raises
-    InterfaceError if a record is too long.
+    Invalid UTF-8 becomes lone surrogates. Raises InterfaceError if a record is too long.
     """
 
     def __init__(self, file: Readable, separators: Separators) -> None:
         super().__init__(file, separators.row.encode())
-        self.has_nulls = False
+        self.has_nulls = False  # an empty field is None, unless it is quoted
         self._separators = separators
         self._column = separators.column.encode()
         self._quote = separators.quote.encode()
         self._is_ascii = separators.row != "\n"  # then a carriage return is data, too
         self._record: list[str] = []  # the lines of the current record
         self._parts = 0  # of the last line that are not read yet
-        self._is_over = False
-        column, quote = re.escape(separators.column), re.escape(separators.quote)
-        quoted = f"({quote})[^{quote}]*(?:{quote}{quote}[^{quote}]*)*{quote}" if quote else "()"
-        blanks = " *" if separators.has_blanks else ""
-        # Finds each field's opening quote, or "". Python's csv does not tell whether an empty field was quoted.
-        self._beginnings = re.compile(f"{blanks}(?:{quoted})?[^{column}]*{column}")
+        self._is_over = False  # csv has asked for a line after the last one
+        self._beginnings = _opening_quotes(separators)
         csv.field_size_limit(records.MAX_RECORD)
-        self._fields = self._split() if self._is_ascii else csv.reader(self._texts(), **separators.options)
+        self._fields: Iterator[list[str]]
+        if self._is_ascii:
+            self._fields = self._split()
+        else:
+            self._fields = csv.reader(self._texts(), **separators.options)
 
     def __next__(self) -> Record:
         while True:
@@ -91,13 +93,16 @@ class DelimitedRecords(RecordsInLines):
                     fields = [str(field).replace(_NUL, "\0") for field in fields]
             except (csv.Error, MemoryError) as error:
                 raise InterfaceError(f"line {line}: {_reason_of(error)}") from None
-            if self._is_over:  # csv has asked for a line after the last one, so a quote is still open
+            if self._is_over:  # so a quote is still open
                 return line, OpenFields(fields, line + "".join(fields[:-1]).count("\n"))  # type: ignore[arg-type]
+            # A blank line has no field, or a single one of blanks.
             if self.keeps_empty or len(fields) > 1 or (fields and str(fields[0]).strip()):
                 break
         if self.has_nulls and "" in fields:
             fields = self._with_nulls(fields, "".join(self._record).rstrip("\r\n"))
-        return line, fields or [None if self.has_nulls else ""]
+        if not fields:  # an empty line that is kept has one empty field
+            fields = [None if self.has_nulls else ""]
+        return line, fields
 
     def fields(self, record: Record) -> list[Field]:
         if isinstance(record[1], OpenFields):
@@ -105,6 +110,7 @@ class DelimitedRecords(RecordsInLines):
         return record[1]
 
     def _split(self) -> Iterator[list[str]]:
+        """Yield the fields of each line in a file without quotes, whose rows csv cannot tell apart."""
         for line, _ in self._lines:
             yield text_of(line).split(self._separators.column)
 
@@ -125,7 +131,7 @@ class DelimitedRecords(RecordsInLines):
         self._is_over = True
 
     def _with_nulls(self, fields: list[Field], text: str) -> list[Field]:
-        """Replace empty fields by None, unless they are quoted. `text`: the fields as they are in the file."""
+        """Replace empty fields by None, unless they are quoted. `text` has the fields as they are in the file."""
         quote = self._separators.quote
         if not quote or quote * 2 not in text:
             return [field or None for field in fields]
@@ -145,10 +151,12 @@ class DelimitedRecords(RecordsInLines):
             joined = self._column.join(lines)
             if b"\r" in joined:
                 return None
+        # Each line must have `width` fields. `map` and `count` check that without a loop in Python.
         if list(map(bytes.count, lines, repeat(self._column))).count(width - 1) < len(lines):
             return None
         if width == 1 and not self.keeps_empty and not all(map(bytes.strip, lines)):  # a blank line must be skipped
             return None
+        # An empty field shows as two separators in a row, also at either end once one is added there.
         has_nulls = self.has_nulls and self._column * 2 in b"".join((self._column, joined, self._column))
         first = self._lines.skip(len(lines))
 
@@ -161,26 +169,40 @@ class DelimitedRecords(RecordsInLines):
         return JoinedPack(joined, self._column, width, len(lines), record, has_nulls)
 
     def _take_quoted(self, most: int, width: int) -> Pack | None:
-        """The same for lines with quotes, where a record may span several of them."""
+        """Do what `take` does, for lines with quotes, where a record may span several of them."""
         texts = map(add, map(text_of, self._lines.rest()), repeat("\n"))
         reader = csv.reader(texts, strict=True, **self._separators.options)
         try:
-            found = list(islice(reader, most))
+            rows = list(islice(reader, most))
         except csv.Error:  # malformed, or not complete yet
             return None
-        if set(map(len, found)) != {width}:
+        if set(map(len, rows)) != {width}:
             return None
-        fields: list[Field] = list(chain.from_iterable(found))
+        fields: list[Field] = list(chain.from_iterable(rows))
         if self.has_nulls and "" in fields:
             fields = self._with_nulls(fields, text_of(self._column.join(self._lines.peek(reader.line_num))))
         first = self._lines.skip(reader.line_num)
 
         def record(place: int) -> Record:
             begin = place * width
+            # Only now is the line worked out: each line end inside an earlier field has moved the record down.
             line = first + place + sum([field.count("\n") for field in fields[:begin] if field])
             return line, fields[begin : begin + width]
 
         return Pack(fields, width, record)
+
+
+def _opening_quotes(separators: Separators) -> re.Pattern[str]:
+    """Return a pattern that finds the opening quote of each field, or "" if it has none.
+
+    Python's csv does not tell whether an empty field was quoted.
+    """
+    column, quote = re.escape(separators.column), re.escape(separators.quote)
+    quoted = "()"
+    if quote:
+        quoted = f"({quote})[^{quote}]*(?:{quote}{quote}[^{quote}]*)*{quote}"
+    blanks = " *" if separators.has_blanks else ""
+    return re.compile(f"{blanks}(?:{quoted})?[^{column}]*{column}")
 
 
 def _reason_of(error: csv.Error | MemoryError) -> str:

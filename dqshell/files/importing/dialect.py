@@ -27,16 +27,7 @@ _NUMBER = re.compile(r"\s*[-+]?[0-9][0-9.,' ]*%?\s*")
 
 
 class Form:
-    """What the user has said about a file. The rest is detected.
-
-    format      csv, tsv, jsonl, json or xlsx
-    is_guessed  the format comes from the file's name
-    has_nulls   an empty field is NULL, unless it is quoted
-    doubt       why the first record, which names the columns, may be a row instead
-    skip_lines  lines above the table
-    margin      blank columns left of it
-    sheet       its name or number; in JSON, the key of the records
-    """
+    """How a file is to be read. It begins as what the user has said, and opening the file adds what is detected."""
 
     def __init__(
         self,
@@ -49,16 +40,16 @@ class Form:
         skip_lines: int = 0,
         sheet: str = "",
     ) -> None:
-        self.format = format
-        self.is_guessed = is_guessed
-        self.delimiter = typed("--delimiter", delimiter)
-        self.quote = typed("--quote", quote)
+        self.format = format  # csv, tsv, jsonl, json or xlsx
+        self.is_guessed = is_guessed  # the format comes from the file's name
+        self.delimiter = _option_character("--delimiter", delimiter)
+        self.quote = _option_character("--quote", quote)
         self.encoding = encoding
-        self.has_nulls = True
-        self.doubt = ""
-        self.skip_lines = skip_lines
-        self.margin = 0
-        self.sheet = sheet
+        self.has_nulls = True  # an empty field is NULL, unless it is quoted
+        self.doubt = ""  # why the first record, which names the columns, may be a row instead
+        self.skip_lines = skip_lines  # lines above the table
+        self.margin = 0  # blank columns left of the table
+        self.sheet = sheet  # its name or number; in JSON, the key of the records
 
     @property
     def is_json(self) -> bool:
@@ -70,12 +61,12 @@ class Form:
         return self.format in ("csv", "tsv")
 
 
-def typed(option: str, text: str | None) -> str | None:
-    """The single character given in an option. Raises InterfaceError."""
+def _option_character(option: str, text: str | None) -> str | None:
+    """Return the single character that an option gives or names. Raises InterfaceError."""
     if text is None:
         return None
-    if option == "--delimiter" and len(text) > 1 and text[-1] == " ":
-        return typed(option, text[:-1]) + " "  # type: ignore[operator]  # with blanks behind each
+    if option == "--delimiter" and len(text) > 1 and text[-1] == " ":  # as in ', ': blanks follow each delimiter
+        return f"{_option_character(option, text[:-1])} "
     character = _TYPED.get(text.lower(), text)
     if option == "--quote" and text.lower() in ("", "none"):
         return ""
@@ -85,10 +76,10 @@ def typed(option: str, text: str | None) -> str | None:
 
 
 def find(text: bytes, form: Form, delimiter: str | None, width: int, names_columns: bool, tell: Tell) -> Separators:
-    """How to separate the fields of a file that begins with `text`. Adds a line to `form.skip_lines` if it tells that.
+    """Return the separators of a file that begins with `text`. Raises InterfaceError if they are not certain.
 
-    `width`: the expected number of fields, 0 if unknown. `names_columns`: the first record is a header. Raises
-    InterfaceError if the result is not certain.
+    `width` is the expected number of fields, or 0 if unknown. `names_columns` says that the first record is a header.
+    What is above and left of the table is noted in `form`.
     """
     head = text.decode("utf-8", "replace")
     lines = head.split("\n")
@@ -100,12 +91,16 @@ def find(text: bytes, form: Form, delimiter: str | None, width: int, names_colum
         form.skip_lines += 1
         lines = lines[1:]
     quoting = '"' if form.quote is None else form.quote
-    has_blanks = delimiter is not None and len(delimiter) > 1  # as in --delimiter ', '
-    delimiter = delimiter[0] if delimiter else _delimiter(lines, quoting, width, tell)
+    if delimiter:
+        has_blanks = len(delimiter) > 1  # as in --delimiter ', '
+        delimiter = delimiter[0]
+    else:
+        has_blanks = False
+        delimiter = _detect_delimiter(lines, quoting, width, tell)
     separators = Separators(delimiter, quote=quoting, has_blanks=has_blanks)
     records = _records(lines, separators, form.skip_lines)
     if not has_blanks and (_have_blanks(lines, delimiter) or _have_quotes(records, quoting)):
-        shown = "\\t" if delimiter == "\t" else delimiter
+        shown = delimiter.replace("\t", "\\t")
         tell(f"fields begin with a blank; to remove it, use --delimiter '{shown} '")
     if names_columns:
         check_header(_without_margins(records, form, tell), form, tell)
@@ -126,33 +121,34 @@ def _without_margins(records: list[Numbered], form: Form, tell: Tell) -> list[Nu
 def is_table(head: bytes) -> bool:
     """Whether a file without tabs has several columns."""
     lines = head.decode("utf-8", "replace").splitlines()[:_LINES]
-    return any(_Shape(_records(lines, Separators(one))).is_table for one in ",;|")
+    return any(_Shape(_records(lines, Separators(delimiter))).is_table for delimiter in ",;|")
 
 
 def _records(lines: Sequence[str], separators: Separators, above: int = 0) -> list[Numbered]:
     """The first records that are not empty, each with its line."""
     reader = csv.reader([f"{line}\n" for line in lines], **separators.options)
-    found: list[Numbered] = []
+    records: list[Numbered] = []
     line = above + 1
     try:
         for record in reader:
             if any(map(str.strip, record)):
-                found.append((line, record))
+                records.append((line, record))
             line = above + reader.line_num + 1
     except csv.Error:  # a field is too long for csv
         pass
-    return found
+    return records
 
 
-def _delimiter(lines: Sequence[str], quote: str, width: int, tell: Tell) -> str:
+def _detect_delimiter(lines: Sequence[str], quote: str, width: int, tell: Tell) -> str:
     """The character that separates the fields; a comma unless there is evidence for another one."""
     likely = _likely_delimiters(lines, quote, width)
     if not likely and lines and re.fullmatch(r'"[^"]*"( "[^"]*")+', lines[0]):
         raise InterfaceError("the fields may be separated by blanks", advice="Then use --delimiter space.")
-    if not likely or likely == [","] or ("," in likely and any(map(_SEPARATING_COMMA.search, lines))):
+    commas_separate = "," in likely and any(map(_SEPARATING_COMMA.search, lines))
+    if not likely or likely == [","] or commas_separate:
         return ","
     if len(likely) > 1:
-        names = " or ".join(_NAMES[one] for one in likely)
+        names = " or ".join(_NAMES[delimiter] for delimiter in likely)
         raise InterfaceError(f"the fields may be separated by {names}", advice="Name the separator with --delimiter.")
     tell(f"the fields are separated by {_NAMES[likely[0]]} (--delimiter)")
     return likely[0]
@@ -160,35 +156,32 @@ def _delimiter(lines: Sequence[str], quote: str, width: int, tell: Tell) -> str:
 
 def _likely_delimiters(lines: Sequence[str], quote: str, width: int) -> list[str]:
     """The characters that make the most regular table of the lines, preferably one of the expected `width`."""
-    shapes = {one: _Shape(_records(lines, Separators(one, quote=quote))) for one in _DELIMITERS}
-    likely = [one for one in _DELIMITERS if shapes[one].is_table]
-    likely = [one for one in likely if shapes[one].width == width] or likely
-    fewest_others = min((shapes[one].others for one in likely), default=0)
-    likely = [one for one in likely if shapes[one].others == fewest_others]
+    shapes = {char: _Shape(_records(lines, Separators(char, quote=quote))) for char in _DELIMITERS}
+    likely = [char for char in _DELIMITERS if shapes[char].is_table]
+    likely = [char for char in likely if shapes[char].width == width] or likely
+    fewest_others = min((shapes[char].others for char in likely), default=0)
+    likely = [char for char in likely if shapes[char].others == fewest_others]
     if fewest_others:  # a title or a number may contain commas
-        widest = max(shapes[one].width for one in likely)
-        likely = [one for one in likely if shapes[one].width == widest]
+        widest = max(shapes[char].width for char in likely)
+        likely = [char for char in likely if shapes[char].width == widest]
     return likely
 
 
 class _Shape:
-    """What records look like, by their numbers of fields: lines of text, or a table with perhaps a title above.
-
-    width     of the table: what most of its records have
-    others    records of another width
-    is_table  whether there is a table of several columns
-    """
+    """Judges by their numbers of fields whether records are lines of text, or a table with perhaps a title above."""
 
     def __init__(self, records: Sequence[Numbered]) -> None:
         widths = [len(record) for _, record in records]
+        # The width of the table is the most common one, apart from records of a single field.
         [(self.width, count)] = Counter(width for width in widths if width > 1).most_common(1) or [(1, 0)]
-        self.others = len(widths) - count
+        self.others = len(widths) - count  # records of another width
         title = widths.index(self.width) if count else 0  # the number of records above the table
         below_title = len(widths) - title
         # A table that is perfectly regular may have a title of any length, unless it is so small that it may be chance.
         is_regular = count == below_title and count > 1 and count * self.width > 4
         # Otherwise it must be the larger part of the file; and below a title, fewer records may differ.
-        is_steady = count >= (0.75 if title else 0.5) * below_title
+        least_share = 0.75 if title else 0.5
+        is_steady = count >= least_share * below_title
         is_most = count > self.others or (count == self.others and count > 1)
         self.is_table = is_regular or (is_steady and is_most)
 
@@ -214,24 +207,25 @@ def check_header(records: Sequence[Numbered], form: Form, tell: Tell) -> None:
 
 def _check_title(records: Sequence[Numbered], tell: Tell) -> None:
     """Refuse a title above the table."""
-    few = records[:20]
-    if len(few) < 2:
+    sample = records[:20]
+    if len(sample) < 2:
         return
-    shape = _Shape(few)
+    shape = _Shape(sample)
     width = shape.width
     if not shape.is_table:
-        [(width, _)] = Counter(len(record) for _, record in few[1:]).most_common(1)
-    if _names_most(few[0][1], width):
-        if not _names_most(few[1][1], width) or not _names_numbers(few[1:]):
+        [(width, _)] = Counter(len(record) for _, record in sample[1:]).most_common(1)
+    # A first record that names most columns is the header, unless the second one looks like a header as well.
+    if _names_most(sample[0][1], width):
+        if not _names_most(sample[1][1], width) or not _names_numbers(sample[1:]):
             return
-        last = few[0][0] + "".join(map(str, few[0][1])).count("\n")
-        if few[1][0] == last + 1:  # no blank line between them
-            tell(f"line {few[1][0]} looks like a header, too: do both lines belong to the table? (--skip-lines)")
+        last_line = sample[0][0] + "".join(map(str, sample[0][1])).count("\n")
+        if sample[1][0] == last_line + 1:  # no blank line between them
+            tell(f"line {sample[1][0]} looks like a header, too: do both lines belong to the table? (--skip-lines)")
             return
-    for line, record in few[1:]:
+    for line, record in sample[1:]:
         if _names_most(record, width):
             raise InterfaceError(
-                f"line {few[0][0]} does not name the {width} columns",
+                f"line {sample[0][0]} does not name the {width} columns",
                 advice=f"If line {line} does, skip the lines above it: --skip-lines {line - 1}. If none does, name "
                 "the columns: --columns NAME,...",
             )

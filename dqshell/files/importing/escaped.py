@@ -22,7 +22,7 @@ _ESCAPED = {"b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "v": "\v"}
 
 
 class EscapedRecords(RecordsInLines):
-    """Each record is the line in which it begins, and its text."""
+    """Reads the records of such a file. Each is the line in which it begins, and its text with the escapes."""
 
     def __init__(self, file: Readable, column: str = "\t", is_mysql: bool = False) -> None:
         super().__init__(file)
@@ -36,10 +36,10 @@ class EscapedRecords(RecordsInLines):
             number = self._lines.number
             line, ended = next(self._lines)
             line = line.removesuffix(b"\r")
-            while ended and _goes_on(line):
+            while ended and _ends_with_escape(line):
                 following, ended = next(self._lines, (b"", False))
                 line += b"\n" + following.removesuffix(b"\r")
-            if _goes_on(line):  # the file ends behind it
+            if _ends_with_escape(line):  # the file ends behind it
                 line += b"\\"
             if line == _END:
                 continue
@@ -51,7 +51,7 @@ class EscapedRecords(RecordsInLines):
 
     def _split(self, text: str) -> list[str | None]:
         column = self._column.decode()
-        if f"\\{column}" in text:
+        if f"\\{column}" in text:  # only an escaped separator needs the slower pattern
             return list(map(self._value, self._field.findall(text + column)))
         fields: list[str | None] = text.split(column)  # type: ignore[assignment]
         if "\\" not in text:
@@ -63,7 +63,7 @@ class EscapedRecords(RecordsInLines):
             return field
         if field == "\\N":
             return None
-        return self._escape.sub(_unescaped, field)
+        return self._escape.sub(_unescape, field)
 
     def take(self, most: int, width: int) -> Pack | None:
         """Split many lines at once. Returns None if one of them is not an ordinary record."""
@@ -78,6 +78,7 @@ class EscapedRecords(RecordsInLines):
             return None
         if b"\\" + self._column in joined + self._column:  # an escaped separator, or an escaped line end
             return None
+        # Each line must have `width` fields. `map` and `count` check that without a loop in Python.
         if list(map(bytes.count, lines, repeat(self._column))).count(width - 1) < len(lines):
             return None
         try:
@@ -94,7 +95,7 @@ class EscapedRecords(RecordsInLines):
         return JoinedPack(joined, self._column, width, len(lines), record)
 
 
-def _unescaped(escape: re.Match[str]) -> str:
+def _unescape(escape: re.Match[str]) -> str:
     code = escape[1]
     if code in "89" or (code.isalpha() and code not in _ESCAPED):
         raise DataError(f"\\{code} is not an escape: to read backslashes as data, use --quote '\"'")
@@ -103,6 +104,6 @@ def _unescaped(escape: re.Match[str]) -> str:
     return _ESCAPED.get(code, code)
 
 
-def _goes_on(line: bytes) -> bool:
-    """Whether the line end behind it is escaped."""
+def _ends_with_escape(line: bytes) -> bool:
+    """Whether the line ends with an odd number of backslashes, so that the line end behind it is escaped."""
     return line.endswith(b"\\") and (len(line) - len(line.rstrip(b"\\"))) % 2 == 1

@@ -27,7 +27,7 @@ _KINDS = {
 
 def doubt_about_names(records: Sequence[tuple[int, Sequence[object]]]) -> str:
     """A warning if the first record looks like the others; otherwise "". Each record comes with its line."""
-    rows = [["" if field is None else str(field).strip() for field in fields] for _, fields in records[:_ROWS]]
+    rows = [field_texts(fields) for _, fields in records[:_ROWS]]
     if not rows or not _is_like_a_row(rows[0], rows[1:]):
         return ""
     shown = ", ".join(rows[0])
@@ -36,8 +36,14 @@ def doubt_about_names(records: Sequence[tuple[int, Sequence[object]]]) -> str:
     return f"line {records[0][0]} names the columns, and is not imported, but it looks like a row: {shown}"
 
 
+def field_texts(fields: Sequence[object]) -> list[str]:
+    """Return the fields as texts without blanks around them, as they would name columns. NULL becomes ""."""
+    return ["" if field is None else str(field).strip() for field in fields]
+
+
 def _is_like_a_row(first: Sequence[str], rows: Sequence[Sequence[str]]) -> bool:
-    periods = values = 0
+    periods = 0  # years or dates above numbers, as in a table with a column for each year
+    values = 0  # fields that look like data
     for place, field in enumerate(first):
         if not _has_content(field):
             continue

@@ -1,5 +1,8 @@
-"""Read JSON: an object or array in each line, or values that span several lines. These may be the items of an array,
-also of one inside an object, as many web services answer."""
+"""Read records from JSON, and convert them to rows.
+
+A file has an object or array in each line, or values that span several lines. These may be the items of an array, also
+of one inside an object, as many web services answer.
+"""
 
 from __future__ import annotations
 
@@ -21,12 +24,12 @@ from .text import Text
 
 _READ = 1 << 18
 _BLANKS = " \t\r\n"
-_NEAR = 12  # characters before the end at which an incomplete value may look invalid
+_NEAR_END = 12  # characters before the end at which an incomplete value may look invalid
 _INEXACT = re.compile(r"[0-9][.eE]|-0")  # in numbers that Python may write in another way
 
 
 class JsonRecords(RecordsInLines):
-    """Each record is a line without its end: number and text."""
+    """Reads JSON Lines. Each record is the number of a line and its text, which is parsed later."""
 
     def __next__(self) -> tuple[int, str]:
         while True:
@@ -37,19 +40,19 @@ class JsonRecords(RecordsInLines):
 
 
 class JsonValues(Records):
-    """Iterates over the items of the array, or the values themselves, each with its line.
+    """Reads JSON whose values span lines. The records are the items of its array, or else the values themselves.
 
-    `columns`: the names of the table's columns, as `fold` makes them, if there is a table. `tell` is called if the
-    records are under a key of a single object; `key` chooses one. Raises InterfaceError.
+    `columns` has the names of the table's columns, as `fold` makes them, if there is a table. If the records are under
+    a key of a single object, `tell` is called; `key` chooses among several such keys. Raises InterfaceError.
     """
 
     def __init__(self, text: Text, columns: set[str], tell: Tell, key: str = "") -> None:
         self._text = text
         self._decode = getincrementaldecoder("utf-8")("surrogateescape").decode
-        self._value = _decoder().raw_decode
+        self._parse = _decoder().raw_decode
         self._buffer = ""
-        self._at = 0
-        self._line = 1
+        self._offset = 0  # in the buffer
+        self._line = 1  # of that offset in the file
         self._ended = False
         mark = self._next_mark()
         if mark == "{":
@@ -68,20 +71,20 @@ class JsonValues(Records):
             yield self._read_record()
 
     def _items(self, is_inside: bool = False) -> Iterator[Record]:
-        """The items of the array that begins here. `is_inside` an object: what follows it describes the records."""
-        self._at += 1
+        """Yield the items of the array that begins here. If it `is_inside` an object, the rest of that is ignored."""
+        self._offset += 1
         while (mark := self._next_mark()) != "]":
             if not mark:
                 raise self._malformed("the file ends inside the array")
             yield self._read_record()
             if (mark := self._next_mark()) == ",":
-                self._at += 1
+                self._offset += 1
             elif mark not in ("", "]"):
                 raise self._malformed(f"a comma or ] was expected, not {mark!r}")
         if is_inside:
-            self._at = len(self._buffer)  # `_enter` has parsed the whole object, so its rest is valid
+            self._offset = len(self._buffer)  # `_enter` has parsed the whole object, so its rest is valid
         else:
-            self._at += 1
+            self._offset += 1
         if after := self._next_mark():
             raise self._malformed(f"there is something after the array: {after!r}")
 
@@ -97,7 +100,7 @@ class JsonValues(Records):
         if self._next_mark() or not (path := _path_to_records(value, columns, tell, wanted)):
             return chain([(line, _with_digits(value, text))], self._values())
         # Read the object once more, so that each record gets its own line and text.
-        self._buffer, self._at, self._line = text, 0, line
+        self._buffer, self._offset, self._line = text, 0, line
         for key in path:
             self._go_to(key)
         return self._items(is_inside=True)
@@ -105,66 +108,67 @@ class JsonValues(Records):
     def _go_to(self, wanted: str) -> None:
         """Go to the value of a key in the object that begins here, and is in memory as a whole."""
         while True:
-            self._at += 1  # behind a brace or comma
+            self._offset += 1  # behind a brace or comma
             self._next_mark()
-            key, self._at = self._value(self._buffer, self._at)
+            key, self._offset = self._parse(self._buffer, self._offset)
             self._next_mark()
-            self._at += 1  # behind a colon
+            self._offset += 1  # behind a colon
             self._next_mark()
             if key == wanted:
                 return
-            _, end = self._value(self._buffer, self._at)
-            self._line += self._buffer.count("\n", self._at, end)
-            self._at = end
+            _, end = self._parse(self._buffer, self._offset)
+            self._line += self._buffer.count("\n", self._offset, end)
+            self._offset = end
             self._next_mark()
 
     def at_hand(self) -> int:
         """Whether the next value seems to be in memory."""
-        return self._buffer.find("}", self._at) >= 0
+        return self._buffer.find("}", self._offset) >= 0
 
     def _next_mark(self) -> str:
         """The next character that is not blank; "" at the end."""
         while True:
-            begin = self._at
+            begin = self._offset
             rest = self._buffer[begin : begin + 100]
             blanks = len(rest) - len(rest.lstrip(_BLANKS))
             self._line += rest.count("\n", 0, blanks)
-            self._at += blanks
+            self._offset += blanks
             if blanks < len(rest):
                 return rest[blanks]
-            if self._at == len(self._buffer) and not self._more():
+            if self._offset == len(self._buffer) and not self._read_more():
                 return ""
 
     def _read_value(self) -> tuple[object, str]:
         """The next object or array, and its text."""
         while True:
             try:
-                value, end = self._value(self._buffer, self._at)
+                value, end = self._parse(self._buffer, self._offset)
             except ValueError as error:
-                place = getattr(error, "pos", 0)
-                is_cut = place >= len(self._buffer) - _NEAR or str(error).startswith("Unterminated string")
-                if is_cut and self._more():
+                error_offset = getattr(error, "pos", 0)
+                # The value may only be incomplete, because the buffer ends in the middle of it.
+                is_cut = error_offset >= len(self._buffer) - _NEAR_END or str(error).startswith("Unterminated string")
+                if is_cut and self._read_more():
                     continue
-                self._line += self._buffer.count("\n", self._at, place)
+                self._line += self._buffer.count("\n", self._offset, error_offset)
                 raise InterfaceError(f"line {self._line}: {_reason_of(error)}") from None
             except RecursionError:
                 raise self._malformed("it is nested too deeply") from None
             if not isinstance(value, (dict, list)):
                 raise DataError(f"line {self._line}: neither an object nor an array")
-            text = self._buffer[self._at : end]
+            text = self._buffer[self._offset : end]
             self._line += text.count("\n")
-            self._at = end
+            self._offset = end
             return value, text
 
-    def _more(self) -> bool:
-        """Read more. Returns whether there was any."""
+    def _read_more(self) -> bool:
+        """Read more of the file into the buffer, and drop what was used. Returns whether there was more."""
         if self._ended:
             return False
-        left = len(self._buffer) - self._at
+        left = len(self._buffer) - self._offset
         if left > MAX_RECORD:
             raise InterfaceError(f"line {self._line}: a value of more than {MAX_RECORD >> 20} MiB")
-        parts = [self._buffer[self._at :]]
-        self._at = 0
+        parts = [self._buffer[self._offset :]]
+        self._offset = 0
         size = 0
         while size <= left:  # doubles the text, so that long values are not parsed too often
             data = self._text.read(_READ)
@@ -182,23 +186,23 @@ class JsonValues(Records):
 
 def _path_to_records(value: Any, columns: set[str], tell: Tell, wanted: str) -> tuple[str, ...]:
     """The keys that lead to the records in a single object; none if it is itself a record. Raises InterfaceError."""
-    found = {".".join(path): path for path in _arrays(value, ())}
+    candidates = {".".join(path): path for path in _arrays(value, ())}
     if wanted:
-        if wanted not in found:
+        if wanted not in candidates:
             raise InterfaceError(
-                f"there are no records under {wanted!r}", advice=f"There are: {', '.join(found) or 'none'}."
+                f"there are no records under {wanted!r}", advice=f"There are: {', '.join(candidates) or 'none'}."
             )
-        found = {wanted: found[wanted]}
+        candidates = {wanted: candidates[wanted]}
     elif columns and columns >= set(map(fold, value)):  # each key names a column, so the object is a row
         return ()
-    elif (not columns or len(found) > 1) and len(value) > 1:  # an empty array may belong to a row
-        found = {name: path for name, path in found.items() if reduce(getitem, path, value)}
-    if len(found) > 1:
+    elif (not columns or len(candidates) > 1) and len(value) > 1:  # an empty array may belong to a row
+        candidates = {name: path for name, path in candidates.items() if reduce(getitem, path, value)}
+    if len(candidates) > 1:
         raise InterfaceError(
-            f"there are records under {' and under '.join(map(repr, found))}",
-            advice=f"Choose: {shell_command('--sheet', next(iter(found)))}",
+            f"there are records under {' and under '.join(map(repr, candidates))}",
+            advice=f"Choose: {shell_command('--sheet', next(iter(candidates)))}",
         )
-    for name, path in found.items():
+    for name, path in candidates.items():
         tell(f"the records under {name!r} are imported")
         return path
     if not columns and any(isinstance(item, (dict, list)) for item in value.values()):
@@ -211,12 +215,12 @@ def _arrays(value: dict[str, object], path: tuple[str, ...]) -> Iterator[tuple[s
     for key, item in value.items():
         if isinstance(item, dict):
             yield from _arrays(item, (*path, key))
-        elif isinstance(item, list) and all(isinstance(one, dict) for one in item):
+        elif isinstance(item, list) and all(isinstance(element, dict) for element in item):
             yield (*path, key)
 
 
 class UnknownKeys(DataError):
-    """An object has `keys` for which there are no columns."""
+    """An object has keys for which there are no columns."""
 
     def __init__(self, keys: list[str]) -> None:
         super().__init__(f"there is no column {keys[0]!r} to import into")
@@ -228,7 +232,8 @@ class Objects:
 
     def __init__(self, columns: Sequence[str]) -> None:
         self._places = {fold(column): place for place, column in enumerate(columns)}
-        self._width = self._in_arrays = len(columns)
+        self._width = len(columns)
+        self._in_arrays = len(columns)  # the values that an array must have, however many columns are added
         self._keys: list[str] = []  # of the previous object, because the next one usually has the same
         self._order: list[int] = []  # their positions
 
@@ -277,7 +282,7 @@ def parse(text: str) -> Any:
 
 
 class Digits:
-    """A number as it is written."""
+    """A JSON number that keeps its digits as they are written."""
 
     __slots__ = ("text",)
 
@@ -286,8 +291,11 @@ class Digits:
 
 
 def _with_digits(value: Any, text: str) -> Any:
-    """The record that was parsed from the text. If there are objects or arrays in it, which are stored as text, all its
-    numbers are Digits, because Python would round some."""
+    """Return the record that was parsed from the text, parsed again if that is needed to keep its numbers exact.
+
+    Objects and arrays inside a record are stored as text. Python would round some of their numbers, so in such a record
+    all numbers become Digits.
+    """
     is_flat = text.find("{", 1) < 0 and text.find("[", 1) < 0
     if is_flat or not _INEXACT.search(text):
         return value
@@ -320,7 +328,9 @@ def _as_value(item: Any) -> Value:
             return json_text(item, _encoder())
         except RecursionError:
             raise DataError("it is nested too deeply") from None
-    return _decoder().decode(item.text) if isinstance(item, Digits) else item  # type: ignore[no-any-return]
+    if isinstance(item, Digits):  # a number of the record itself, not one inside a text
+        return _decoder().decode(item.text)  # type: ignore[no-any-return]
+    return item  # type: ignore[no-any-return]
 
 
 @cache
@@ -329,14 +339,14 @@ def _encoder() -> Callable[[object], str]:
 
 
 def json_text(item: object, encode: Callable[[object], str]) -> str:
-    """The item as JSON, by `encode` as far as it has no Digits."""
+    """Return the item as JSON. `encode` writes all parts of it that have no Digits."""
     if isinstance(item, Digits):
         return item.text
     try:
         return encode(item)
-    except TypeError:  # there are some inside
+    except TypeError:  # there are Digits inside
         if isinstance(item, dict):
             members = [f"{encode(key)}:{json_text(value, encode)}" for key, value in item.items()]
             return "{" + ",".join(members) + "}"
         assert isinstance(item, list)
-        return f"[{','.join([json_text(one, encode) for one in item])}]"
+        return f"[{','.join([json_text(element, encode) for element in item])}]"

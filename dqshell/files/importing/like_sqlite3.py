@@ -28,13 +28,14 @@ from .source import ImportSource
 from .table import TargetTable, check_number, column_names, create_table
 
 
-def _of_the_mode(settings: Settings) -> Separators:
-    """The separators of the output mode. For CSV, rows end with a newline, as in most files."""
+def _separators_of_mode(settings: Settings) -> Separators:
+    """Return the separators of the output mode, which `.import` uses by default. Raises InterfaceError."""
+    # The mode csv writes CR LF, but most files end their rows with a newline alone.
     if settings.mode == "csv" and settings.row_separator == "\r\n":
         settings.row_separator = "\n"
-    for separator, what in ((settings.separator, "column"), (settings.row_separator, "row")):
+    for separator, kind in ((settings.separator, "column"), (settings.row_separator, "row")):
         if len(separator) != 1 or not separator.isascii():
-            raise InterfaceError(f"the {what} separator must be one character for .import, and is {separator!r}")
+            raise InterfaceError(f"the {kind} separator must be one character for .import, and is {separator!r}")
     if settings.separator in "\r\n" or settings.separator == settings.row_separator:
         raise InterfaceError(f"the column separator cannot be {settings.separator!r} for .import")
     has_quotes = settings.mode != "ascii" and '"' not in (settings.separator, settings.row_separator)
@@ -54,7 +55,10 @@ class DotImport:
         self._skip = options.get("skip", 0)
         named = [{"csv": CSV, "ascii": ASCII}[option] for option in options if option in ("csv", "ascii")]
         self._is_by_mode = not named
-        self._separators = named[-1] if named else _of_the_mode(console.settings)
+        if named:
+            self._separators = named[-1]  # the last option wins
+        else:
+            self._separators = _separators_of_mode(console.settings)
         self._failed = 0
         self._loading = Loading(self._table, self._skip, self._reject)
         self._file = ""  # its name in messages
@@ -77,21 +81,25 @@ class DotImport:
             row, column = c_literal(self._separators.row.encode()), c_literal(self._separators.column.encode())
             self._console.line(f"Column separator {column}, row separator {row}")
         if self._separators.row == "\n" or not self._separators.quote:  # without quotes, Python's csv is not needed
-            found = DelimitedRecords(source, self._separators)
+            records = DelimitedRecords(source, self._separators)
         else:
-            found = _OtherRows(source, self._separators)
-        found.keeps_empty = True
+            records = _RecordsWithOtherEnd(source, self._separators)
+        records.keeps_empty = True
         for _ in range(self._skip):
-            next(found, None)
-        columns = None if self._session.is_missing() else self._table.columns()
+            next(records, None)
+        columns = None
+        if not self._session.is_missing():
+            columns = self._table.columns()
         check_number(len(columns or ()))
         if columns is None:
-            columns = self._create(next(found, (0, None))[1])
+            _, header = next(records, (0, None))
+            columns = self._create(header)
         if columns:
             kinds = dict(self._table.ordinary_columns() or ())
-            self._load(_TextRowMaker(found, [(name, kinds.get(name, "")) for name in columns], self._warn), source)
+            self._load(_TextRowMaker(records, [(name, kinds.get(name, "")) for name in columns], self._warn), source)
 
     def _create(self, fields: list[Field] | None) -> list[str]:
+        """Create the table with the columns that the first record names, and return their names."""
         if fields is None:
             raise InterfaceError(f"{self._file}: empty file")
         names, changed = column_names([field and field.partition("\0")[0] for field in fields])
@@ -148,21 +156,23 @@ class DotImport:
         self._failed += 1
         self._warn(rejected.line, f"INSERT failed: {rejected.error}")
 
-    def _warn(self, line: int, what: str) -> None:
-        self._tell(f"{self._file}:{line}: {what}")
+    def _warn(self, line: int, problem: str) -> None:
+        self._tell(f"{self._file}:{line}: {problem}")
 
     def _tell(self, text: str) -> None:
         self._console.tell("warning", text, shown=True)
 
 
-class _OtherRows(DelimitedRecords):
-    """Records that end with another character than a newline. Python's csv cannot read them, so the two characters
-    change places, and back in the fields."""
+class _RecordsWithOtherEnd(DelimitedRecords):
+    """Reads records that end with another character than a newline.
+
+    Python's csv cannot do that. So the two characters change places in its input, and change back in the fields.
+    """
 
     def __init__(self, file: Readable, separators: Separators) -> None:
         self._file = file
         self._swapped = bytes.maketrans(f"\n{separators.row}".encode(), f"{separators.row}\n".encode())
-        self._back = {10: separators.row, ord(separators.row): "\n"}
+        self._back = {ord("\n"): separators.row, ord(separators.row): "\n"}
         super().__init__(self, Separators(separators.column, quote=separators.quote))
 
     def read(self, size: int) -> bytes:
@@ -178,12 +188,12 @@ class _OtherRows(DelimitedRecords):
 
 
 class _TextRowMaker(RowMaker):
-    """Rows as in sqlite3: with one value for each column, and without NULs."""
+    """Makes rows as sqlite3 does: records are padded or cut to the table's width, and texts end at a NUL."""
 
     def __init__(
         self, records: Records, columns: Sequence[tuple[str, str]], warn: Callable[[int, str], object]
     ) -> None:
-        # sqlite3 keeps the texts in all columns but those that would end servers.
+        # sqlite3 inserts texts into every column. So do we, except where the declared type would make servers crash.
         kinds = [(name, kind if needs_fitting(kind) else "TEXT") for name, kind in columns]
         super().__init__(records, kinds, "csv", None)
         self._warn = warn
@@ -197,9 +207,11 @@ class _TextRowMaker(RowMaker):
             if isinstance(fields, OpenFields):
                 self._warn(fields.line, 'unterminated "-quoted field')
             if len(fields) != width:
-                rest = "filling the rest with NULL" if len(fields) < width else "extras ignored"
+                rest = "extras ignored"
+                if len(fields) < width:
+                    rest = "filling the rest with NULL"
                 self._warn(line, f"expected {width} columns but found {len(fields)} - {rest}")
-        return [*fields, *[None] * width][:width]
+        return [*fields, *[None] * width][:width]  # padded with NULL, or cut
 
     def _pack(self, taken: Pack) -> Pack:
         if isinstance(taken, JoinedPack) and not self._converters and b"\0" not in taken.data:
@@ -207,4 +219,4 @@ class _TextRowMaker(RowMaker):
         return Pack(self._values(taken.values), self.width, taken.origin)  # type: ignore[arg-type]  # texts
 
     def _values(self, fields: Sequence[str | None]) -> Sequence[Value]:
-        return self._converted([field and field.partition("\0")[0] for field in fields])
+        return self._apply_converters([field and field.partition("\0")[0] for field in fields])

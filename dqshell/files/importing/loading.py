@@ -29,8 +29,8 @@ from .table import TargetTable
 
 AnyError = TypeVar("AnyError", bound=Error)
 
-# Takes a number of records, and returns them as a chunk. None: there are no more, or we would have to wait, unless
-# it `may_wait`.
+# Returns the next records as a chunk, given their number and whether it may wait for the file. It returns None if there
+# are no more, or if it would have to wait and may not.
 Take = Callable[[int, bool], Chunk | None]
 
 Widen = Callable[[Sequence[str]], None]  # adds columns with these names
@@ -43,20 +43,17 @@ class Loading:
     translates between the two. Such a record is reported only when all rows before it are settled, because until then,
     a resumed import would come to it again.
 
-    skipped    records before the first row: left out, or used as names of columns
-    reject     called for each bad record, in order; without it, the first one is an error
-    read       number of records so far
-    last_line  line of the last one
-    added      called for each column that is added for a new key of JSON; without it, such a key makes a bad record
+    `reject` is called for each bad record, in order. Without it, the first one is an error.
     """
 
     def __init__(self, table: TargetTable, skipped: int, reject: Callable[[Rejected], object] | None) -> None:
         self._table = table
-        self.skipped = skipped
-        self.read = 0
-        self.last_line = 0
+        self.skipped = skipped  # records before the first row: left out, or used as names of columns
+        self.read = 0  # records so far
+        self.last_line = 0  # the line of the last of them
         self.stray_records = StrayRecords()
         self.bulk: Bulk | None = None
+        # Is called for each column that is added for a new key of JSON. Without it, such a key makes a bad record.
         self.added: Callable[[str], object] | None = None
         self._reject = reject
         self._bad: list[int] = []  # numbers of records that were not rows
@@ -84,26 +81,28 @@ class Loading:
             raise
         self.skipped += 1
 
-    def run(self, rows: RowMaker, source: ImportSource, console: Console, batch: int = ROWS, **more: Any) -> None:
-        """Load everything. `more`: arguments of Bulk.
+    def run(
+        self, rows: RowMaker, source: ImportSource, console: Console, batch: int = ROWS, **bulk_options: Any
+    ) -> None:
+        """Load all records.
 
         Raises Error; `bulk` says how far the load came, and `done` where to resume.
         """
         table = self._table
-        chunks = Ahead(rows.take, most_rows(rows.width), batch, source)
-        make = partial(
-            Bulk, table.session, table.sql, rows=batch, reject=self._reject, meanwhile=chunks.read_on, **more
+        chunks = ReadAhead(rows.take, most_rows(rows.width), batch, source)
+        make_bulk = partial(
+            Bulk, table.session, table.sql, rows=batch, reject=self._reject, meanwhile=chunks.read_on, **bulk_options
         )
-        bulk = make()
+        bulk = make_bulk()
         bulk.check()
         self.bulk = bulk
-        columns = list(more.get("columns", ()))
+        columns = list(bulk_options.get("columns", ()))
 
         def widen(names: Sequence[str]) -> None:
             self._add_columns(names, rows)
             columns.extend(map(quoted, names))
             chunks.limit(most_rows(rows.width))
-            self._go_on_with(make(columns=columns))
+            self._go_on_with(make_bulk(columns=columns))
 
         progress = ProgressLine(console, source.name.rpartition("/")[2], "rows", source.total)
         self.read = self.skipped
@@ -144,8 +143,10 @@ class Loading:
             try:
                 return rows.row(record)
             except UnknownKeys as error:
+                # Keys that differ only in case share a column, and an empty one is named "?".
                 names = list({fold(key): key or "?" for key in error.keys}.values())
-                if self.added is None or rows.width + len(names) > MAX_PARAMS or "\0" in "".join(names):
+                are_possible = rows.width + len(names) <= MAX_PARAMS and "\0" not in "".join(names)
+                if self.added is None or not are_possible:
                     return error
             except DataError as error:
                 return error
@@ -188,14 +189,15 @@ class Loading:
 
     def done(self, settled: int) -> int:
         """How many records the next run can skip after this many settled rows."""
-        place = self.skipped
+        # Walk from one bad record to the next, and use up the settled rows that lie between them.
+        position = self.skipped
         for bad in self._bad:
-            rows = bad - place - 1
+            rows = bad - position - 1
             if rows > settled:
                 break
             settled -= rows
-            place = bad
-        return place + settled
+            position = bad
+        return position + settled
 
     def with_progress(self, error: AnyError) -> AnyError:
         """A copy of the error that says how far the loading came, and how to resume it."""
@@ -227,18 +229,23 @@ class Loading:
         return advice.lstrip()
 
 
-class Ahead:
-    """Yields all records in chunks. `some`: the number of records in a chunk, unless they are large, or the chunk ends
-    a `batch`."""
+class ReadAhead:
+    """Yields all records in chunks, and can read some in advance while the servers work.
 
-    def __init__(self, take: Take, some: int, batch: int, source: ImportSource) -> None:
+    A chunk has `chunk_size` records, unless they are large, or it is the last one of a batch.
+    """
+
+    def __init__(self, take: Take, chunk_size: int, batch: int, source: ImportSource) -> None:
         self._take = take
-        self._some = self._number = min(some, batch)
-        self._batch = self._left = batch  # records in a batch, and those still missing
+        self._usual_count = min(chunk_size, batch)  # records in a chunk
+        self._next_count = self._usual_count  # records in the next one
+        self._batch = batch  # records in a batch
+        self._left = batch  # records that the present batch still lacks
         self._source = source
-        self._waiting: deque[Chunk] = deque()
-        self._ahead = 0  # number of waiting records
-        self._taken = self._read = 0  # bytes in the chunks that were taken, and that were read
+        self._waiting: deque[Chunk] = deque()  # read in advance
+        self._ahead = 0  # the number of records in them
+        self._taken = 0  # bytes of the file up to the end of the last chunk that was yielded
+        self._read = 0  # the same for the last chunk that was read
         self._error: Exception | None = None
 
     def __iter__(self) -> Iterator[Chunk]:
@@ -255,21 +262,22 @@ class Ahead:
             self._taken = chunk.size
             yield chunk
 
-    def limit(self, some: int) -> None:
+    def limit(self, chunk_size: int) -> None:
         """Take at most so many records in each further chunk."""
-        self._some = min(self._some, some)
-        self._number = min(self._number, some)
+        self._usual_count = min(self._usual_count, chunk_size)
+        self._next_count = min(self._next_count, chunk_size)
 
     def read_on(self) -> bool:
         """Read one more chunk, unless the batch is complete. Returns whether there may be more.
 
         Never waits, and never raises: errors are raised when their record is reached.
         """
-        if self._error is not None or self._ahead >= min(self._batch, ROWS) or self._read - self._taken > SIZE:
+        has_enough = self._ahead >= min(self._batch, ROWS) or self._read - self._taken > SIZE
+        if self._error is not None or has_enough:
             return False
         self._source.is_ahead = True
         try:
-            chunk = self._next(may_wait=self._source.total > 0)
+            chunk = self._next(may_wait=self._source.total > 0)  # only a pipe, whose size is unknown, can stall
         except Exception as error:
             self._error = error
             return False
@@ -287,11 +295,13 @@ class Ahead:
         return True
 
     def _next(self, may_wait: bool) -> Chunk | None:
-        chunk = self._take(min(self._number, self._left), may_wait)
+        chunk = self._take(min(self._next_count, self._left), may_wait)
         if chunk is not None:
-            self._left = self._left - chunk.count or self._batch
+            self._left -= chunk.count
+            if self._left == 0:
+                self._left = self._batch
             chunk.size = self._source.size
             # After a chunk of large records, take them singly, so that a statement stays small.
-            self._number = self._some if chunk.size - self._read < SIZE else 1
+            self._next_count = self._usual_count if chunk.size - self._read < SIZE else 1
             self._read = chunk.size
         return chunk

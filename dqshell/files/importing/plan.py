@@ -14,18 +14,7 @@ DETECTED = "detected"
 
 
 class ImportPlan:
-    """What to import, and how.
-
-    form     what is known about the file; by default, its name decides
-    columns  the columns for the fields; by default, all columns
-    header   the first record names them
-    skip     records to skip after the header
-    null     the text that means NULL
-    batch    rows that are committed together
-    stops    a bad record ends the import
-    reject   a file for bad records; with `skip`, they are appended to it
-    types    of the columns of a new table, if the file has none: text, numeric, or detected
-    """
+    """What to import, and how. Raises InterfaceError if the options contradict each other."""
 
     def __init__(
         self,
@@ -44,16 +33,16 @@ class ImportPlan:
     ) -> None:
         self.file = file
         self.table = table
-        self.form = form or form_of(file)
-        self.columns = list(columns)
-        self.header = header
-        self.skip = skip
-        self.null = null
+        self.form = form or form_of(file)  # what is known about the file; by default, its name decides
+        self.columns = list(columns)  # the columns for the fields; by default, all columns
+        self.header = header  # the first record names the columns
+        self.skip = skip  # records to skip after the header
+        self.null = null  # the text that means NULL
         self.form.has_nulls = null is None
-        self.batch = batch
-        self.stops = stops
-        self.reject = reject
-        self.types = types
+        self.batch = batch  # rows that are committed together
+        self.stops = stops  # a bad record ends the import
+        self.reject = reject  # a file for bad records; with `skip`, they are appended to it
+        self.types = types  # of the columns of a new table, if the file has none: text, numeric, or detected
         if not table:
             raise InterfaceError("the table has no name")
         if header and columns:

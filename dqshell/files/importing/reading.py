@@ -24,7 +24,7 @@ _PACKED = (".gz", ".bz2", ".xz", ".zip")
 
 
 def form_of(file: str, format: str = "", **known: Any) -> Form:
-    """Derive the format from a file name, in addition to what is `known`; see Form. Raises InterfaceError."""
+    """Return a Form with the `known` attributes. Without `format`, the file's name tells it. Raises InterfaceError."""
     if format:
         return Form(format, **known)
     name = file.lower()
@@ -71,14 +71,16 @@ def open_records(
     delimiter = form.delimiter
     if _is_tsv(text.head, form, width):
         if delimiter or not is_like_csv(text.head, form):
-            return _escaped(text, form, names_columns, delimiter or "\t", tell)
+            return _open_tsv(text, form, names_columns, delimiter or "\t", tell)
         tell("fields may be in quotes, and backslashes are data, as in files from spreadsheets (--quote)")
         delimiter = "\t"
     form.format = "csv"
     separators = dialect.find(text.head, form, delimiter, width, names_columns, tell)
     records = open_delimited(text, separators, form, source.name, tell)
     records.skip_lines(form.skip_lines)
-    return BehindMargin(records, form.margin) if form.margin else records
+    if form.margin:
+        return BehindMargin(records, form.margin)
+    return records
 
 
 def _detect_json(head: bytes, source: ImportSource, form: Form, tell: Tell) -> None:
@@ -103,13 +105,14 @@ def _is_tsv(head: bytes, form: Form, width: int) -> bool:
     return form.delimiter is None and (width == 1 or _has_tabs(head) or not dialect.is_table(head))
 
 
-def _escaped(text: Text, form: Form, names_columns: bool, column: str, tell: Tell) -> Records:
-    """The records of a tsv file. Tells what the user may have meant in another way."""
+def _open_tsv(text: Text, form: Form, names_columns: bool, column: str, tell: Tell) -> Records:
+    """Return the records of a tsv file, and tell what the user may have meant in another way."""
     if names_columns:
-        first = text.head.decode("utf-8", "replace").split("\n")[form.skip_lines :][:20]
-        numbered = enumerate([line.rstrip("\r").split(column) for line in first], form.skip_lines + 1)
+        first_lines = text.head.decode("utf-8", "replace").split("\n")[form.skip_lines :][:20]
+        numbered = enumerate([line.rstrip("\r").split(column) for line in first_lines], form.skip_lines + 1)
         dialect.check_header([(line, fields) for line, fields in numbered if any(map(str.strip, fields))], form, tell)
-    if form.has_nulls and rb"\N" not in text.head and re.search(rb"(?m)\t\t|^\t|\t\r?$", text.head):
+    empty_field = rb"(?m)\t\t|^\t|\t\r?$"
+    if form.has_nulls and rb"\N" not in text.head and re.search(empty_field, text.head):
         tell("empty fields are empty texts, except in numeric columns (to read them as NULL, use --null '')")
     if re.search(rb'(?m)(?:^|\t)"[^"\t\n]*"(?:\t|\r?$)', text.head):
         tell("quotes around fields belong to the texts (to remove them, use --quote '\"')")

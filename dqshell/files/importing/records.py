@@ -46,13 +46,15 @@ class Records:
         raise NotImplementedError
 
     def take(self, most: int, width: int) -> Pack | None:
-        """Take several records together if each has `width` fields and nothing unusual. Their texts are as in the file.
-        Otherwise return None; then read them one by one."""
+        """Take several records together, with their texts as they are in the file.
+
+        Returns None unless each has `width` fields and nothing unusual. Then they must be read one by one.
+        """
         return None
 
 
 class RecordsInLines(Records):
-    """Those of a text file."""
+    """The base of the readers of text files, whose records consist of lines."""
 
     def __init__(self, file: Readable, separator: bytes = b"\n") -> None:
         self._lines = LineReader(file, separator)
@@ -66,7 +68,7 @@ class RecordsInLines(Records):
 
 
 class BehindMargin(Records):
-    """The same records without their first fields, which are empty."""
+    """Reads the records of a table that does not begin in the first column, without the empty fields left of it."""
 
     def __init__(self, records: Records, margin: int) -> None:
         self._records = records
@@ -86,14 +88,13 @@ class BehindMargin(Records):
 
 
 class LineReader:
-    """Iterates over the parts between separators, and whether a separator follows each. `number`: that of the next one,
-    from 1.
+    """Iterates over the lines of a file. Each comes without its separator, and with whether it had one.
 
-    Nothing after the last separator is not a line. Raises InterfaceError if a line is too long.
+    A file that ends with a separator has no empty line after it. Raises InterfaceError if a line is too long.
     """
 
     def __init__(self, file: Readable, separator: bytes) -> None:
-        self.number = 1
+        self.number = 1  # of the next line
         self._blocks = _blocks(file, separator)
         self._separator = separator
         self._lines: list[bytes] = []
@@ -113,6 +114,7 @@ class LineReader:
 
     def at_hand(self) -> int:
         """The number of complete lines in memory."""
+        # A last line without a separator does not count. This is called for each record, so it avoids a branch.
         return len(self._lines) - self._next - (not self._ended)
 
     def peek(self, most: int) -> list[bytes]:
@@ -147,7 +149,7 @@ def _blocks(file: Readable, separator: bytes) -> Iterator[tuple[bytes, bool]]:
     """The file in pieces of whole lines. Each comes without its last separator, and with whether there was one."""
     parts: list[bytes] = []  # of an incomplete line
     size = 0
-    mark = _MARK
+    mark = _MARK  # removed only from the first block
     while data := file.read(_READ):
         block, ends, data = data.rpartition(separator)
         if ends:

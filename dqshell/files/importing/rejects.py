@@ -13,13 +13,13 @@ from .json_records import json_text
 
 
 class RejectFile:
-    """A JSON Lines file with the line, the reason and the original of each bad record. There is none if `path` is "".
+    """A JSON Lines file with the line, the reason and the original of each bad record.
 
-    `first_missing`: the line of the first record that could not be written, or 0. The ones after it are missing, too.
+    It is a context manager. If `path` is "", it writes nothing.
     """
 
     def __init__(self, path: str, appends: bool) -> None:
-        self.first_missing = 0
+        self.first_missing = 0  # the line of the first record that could not be written; later ones are missing, too
         self._path = path
         self._mode = "ab" if appends else "wb"
         self._file: BinaryIO | None = None
@@ -46,7 +46,7 @@ class RejectFile:
         text = json_text({"line": line, "reason": rejected.error.message, "record": content}, dumps).encode() + b"\n"
         size = os.fstat(self._file.fileno()).st_size
         try:
-            while text:
+            while text:  # without a buffer, a write may take only a part
                 text = text[self._file.write(text) :]
         except OSError as failed:
             self.first_missing = line

@@ -1,4 +1,8 @@
-"""Convert records to rows: one value for each column, with the right type."""
+"""Convert records to rows: one value for each column, with the right type.
+
+This runs for every field of a file. So it works on the fields of many rows at once, in one flat list in which
+`values[place::width]` is a column, and tests a whole column with built-in functions before it looks at single values.
+"""
 
 from __future__ import annotations
 
@@ -25,22 +29,21 @@ _QUOTES = "; if some fields are quoted, use --quote '\"'"
 
 @dataclass(eq=False)
 class Chunk:
-    """`count` records, converted to a `pack` of rows if none is bad. `record` returns one, by its position."""
+    """Some consecutive records of a file."""
 
-    pack: Pack | None
+    pack: Pack | None  # the rows for them; None if one of them is bad
     count: int
-    record: Callable[[int], Any]
-    size: int = 0  # size of everything read so far, in bytes
+    record: Callable[[int], Any]  # returns one of the records, by its position
+    size: int = 0  # bytes of the file that were read so far
 
 
 class RowMaker:
-    """Makes rows for `columns` (names and declared types) from records in this `format`.
+    """Makes rows from the records of a file.
 
+    columns   their names and declared types
     null      the text that means NULL
     required  columns that cannot be NULL: an empty field there is an empty text
-    again     records that were already read
-    odd       counts the texts in numeric columns that are not numbers; `example` is the first
-    rounded   counts the integers there that have more than 64 bits
+    again     records that were already read, and come first
     """
 
     def __init__(
@@ -52,20 +55,23 @@ class RowMaker:
         required: Collection[str] = (),
         again: Sequence[Record] = (),
     ) -> None:
-        self.odd = self.rounded = 0
-        self.example = ""
+        self.odd = 0  # texts in numeric columns that are not numbers
+        self.example = ""  # the first of them
+        self.rounded = 0  # integers in numeric columns that have more than 64 bits
         self.records = records
         self._remaining: Iterator[Record] = chain(again, records)
-        self._is_begun = not again
+        self._is_begun = not again  # the records of `again` have been taken
         self.width = len(columns)
         self._null = null
         self._has_nulls = format == "csv"  # an empty field may be NULL; the other formats have a notation for it
         self._is_typed = format not in ("csv", "tsv")  # otherwise, all fields are texts
-        self._objects = Objects([name for name, _ in columns]) if format in ("jsonl", "json") else None
+        self._objects: Objects | None = None
+        if format in ("jsonl", "json"):
+            self._objects = Objects([name for name, _ in columns])
         if not self._is_typed and self.width == 1:  # an empty line is an empty field
             records.keeps_empty = True
-        self._numbers: dict[int, str] = {}  # names of columns, by position
-        self._required: list[int] = []
+        self._numbers: dict[int, str] = {}  # the names of the numeric columns, by position
+        self._required: list[int] = []  # positions
         self._converters: dict[int, Callable[[Value], Value]] = {}
         for place, (name, kind) in enumerate(columns):
             self._prepare_column(place, name, kind, name in required)
@@ -98,8 +104,10 @@ class RowMaker:
         return sum(1 for _ in islice(self._remaining, number))
 
     def take(self, number: int, may_wait: bool) -> Chunk | None:
-        """Take the next records as a chunk. None if there are no more, or if we would have to wait, unless it
-        `may_wait`."""
+        """Take the next records as a chunk.
+
+        Returns None if there are no more. Unless it `may_wait`, it also does if the file would have to be read.
+        """
         if not may_wait and (self._objects is not None or self.records.at_hand() < number):
             return None
         # Taking many records at once is much faster. But it would pass by those that were already read.
@@ -129,8 +137,8 @@ class RowMaker:
         return Pack(self._values(fields), self.width, records.__getitem__)
 
     def _pack(self, taken: Pack) -> Pack:
-        """The same rows, with values of the right types. Raises DataError."""
-        joined = taken if isinstance(taken, JoinedPack) else _joined(taken)
+        """Convert the texts of a pack to values of the right types. Raises DataError."""
+        joined = taken if isinstance(taken, JoinedPack) else _join_again(taken)
         # Texts that need no conversion are sent as they are in the file, and SQLite reads the integers among them.
         needs_conversion = self._null is not None or self._converters
         if joined is not None and not needs_conversion and not (joined.has_nulls and self._required):
@@ -169,22 +177,22 @@ class RowMaker:
 
     def _without_extra_fields(self, fields: Sequence[str | None]) -> Sequence[str | None]:
         """Remove empty fields beyond the last column, which spreadsheets add."""
-        there = len(fields)
-        while there > self.width and not fields[there - 1]:
-            there -= 1
-        if there < self.width and self._is_typed:
-            return [*fields, *[None] * (self.width - there)]
-        if there != self.width:
+        count = len(fields)
+        while count > self.width and not fields[count - 1]:
+            count -= 1
+        if count < self.width and self._is_typed:  # a spreadsheet's row ends with its last value
+            return [*fields, *[None] * (self.width - count)]
+        if count != self.width:
             problem = f"expected {self.width} fields but found {len(fields)}"
             if not self._has_nulls and any(str(field).startswith('"') for field in fields):  # only csv reads quotes
                 problem += _QUOTES
             raise DataError(problem)
-        return fields[:there]
+        return fields[:count]
 
     def _values(self, fields: Sequence[str | None]) -> Sequence[Value]:
         """Convert the fields of one or more rows. Raises DataError."""
         if self._is_typed:
-            return self._converted(list(fields))
+            return self._apply_converters(list(fields))
         try:
             _check_text("".join(fields))  # type: ignore[arg-type]
         except TypeError:  # some are NULL
@@ -200,18 +208,19 @@ class RowMaker:
             column = values[place :: self.width]
             if not _are_integers(column):
                 values[place :: self.width] = [self._number_of(value, name) for value in column]
-        return self._converted(values)
+        return self._apply_converters(values)
 
-    def _converted(self, values: list[Value]) -> list[Value]:
+    def _apply_converters(self, values: list[Value]) -> list[Value]:
         """Convert the columns that accept only some values, and those of blobs. Raises DataError."""
         for place, convert in self._converters.items():
             values[place :: self.width] = map(convert, values[place :: self.width])
         return values
 
     def _number_of(self, value: Value, name: str) -> Value:
-        """The value of a field in a column of numbers. Counts texts that are not numbers.
+        """Return the value of a field in a column of numbers, and count the texts that are not numbers.
 
-        A REAL is read here, because SQLite may store a neighbour of the nearest number."""
+        A REAL is read here, because SQLite may store a neighbour of the nearest number.
+        """
         if not isinstance(value, str):
             return value
         if not value:
@@ -219,6 +228,7 @@ class RowMaker:
         if _is_number(value):
             if any(mark in value for mark in ".eE"):
                 return float(value) if abs(float(value)) < inf else value
+            # Forty characters are enough to see that it is too large, and Python refuses very long integers.
             if len(value) > _DIGITS and not -(1 << 63) <= int(value[:40]) < 1 << 63:
                 self.rounded += 1
             return value
@@ -230,11 +240,12 @@ class RowMaker:
         return value
 
 
-def _joined(pack: Pack) -> JoinedPack | None:
-    """The same texts joined again, because that is encoded much faster; None if they cannot be told apart then."""
+def _join_again(pack: Pack) -> JoinedPack | None:
+    """Join the texts of a pack again, because that is encoded much faster. None if they cannot be told apart then."""
     fields = pack.values
     has_nulls = None in fields
     data = "\x1f".join([field or "" for field in fields]).encode("utf-8", "surrogateescape")  # type: ignore[misc]
+    # A field may contain the separator, and an empty text would look like NULL.
     if data.count(b"\x1f") >= len(fields) or (has_nulls and "" in fields):
         return None
     return JoinedPack(data, b"\x1f", pack.width, pack.count, pack.origin, has_nulls)
@@ -248,6 +259,7 @@ def _are_integers(column: Sequence[Value]) -> bool:
             return False
         if max(map(len, column)) > _DIGITS:  # type: ignore[arg-type]
             return False
+        # The first test is quick. With signs or blanks, `int` decides, by raising ValueError for what is no integer.
         return all(map(str.isdecimal, column)) or len(list(map(int, column))) > 0  # type: ignore[arg-type]
     except (TypeError, ValueError):
         return False
@@ -263,7 +275,7 @@ def _reals_of(column: Sequence[Value]) -> list[float] | None:
     except (TypeError, ValueError):
         return None
     total = sum(numbers)
-    return numbers if total - total == 0 else None  # SQLite does not read inf and nan
+    return numbers if total - total == 0 else None  # not 0 if there is an inf or a nan, which SQLite does not read
 
 
 def _is_for_numbers(kind: str) -> bool:
@@ -279,8 +291,8 @@ def _check_text(text: bytes | str) -> None:
         else:
             text.encode()
     except (UnicodeDecodeError, UnicodeEncodeError) as error:
-        found = text[error.start]
-        byte = found if isinstance(found, int) else ord(found) & 0xFF  # surrogateescape's encoding
+        invalid = text[error.start]
+        byte = invalid if isinstance(invalid, int) else ord(invalid) & 0xFF  # surrogateescape's encoding
         raise DataError(f"the byte 0x{byte:02x} is not valid UTF-8: name the file's encoding with --encoding") from None
 
 
@@ -295,7 +307,7 @@ def _blob_or_text(field: Value) -> Value:
 
 
 def _storable(value: Value) -> Value:
-    """An integer of more than 64 bits becomes a text."""
+    """Return the value in a form that SQLite can store: an integer of more than 64 bits becomes a text."""
     if isinstance(value, int) and not -(1 << 63) <= value < 1 << 63:
         return str(value)
     return value

@@ -37,7 +37,8 @@ class Import:
         self._console = console
         self._plan = plan
         self._table = TargetTable(session, plan.table)
-        self._loading = Loading(self._table, plan.skip, None if plan.stops else self._reject)
+        reject = None if plan.stops else self._reject
+        self._loading = Loading(self._table, plan.skip, reject)
         self._choice = ColumnChoice(plan, self._table, self._loading, console)
         self._rows: RowMaker | None = None
         self._is_in_transaction = session.transaction.is_open  # that of the user, who commits it
@@ -65,22 +66,27 @@ class Import:
 
     def _run(self, source: ImportSource) -> None:
         plan = self._plan
-        known = None if self._session.is_missing() else self._table.ordinary_columns()
+        known = None  # the columns of the table, if it exists
+        if not self._session.is_missing():
+            known = self._table.ordinary_columns()
         has_header = plan.header or (known is None and not plan.columns)
         records = self._open(source, known or [], has_header)
-        choose = self._choice.with_header if has_header else self._choice.without_header
-        columns, already_read = choose(records, known, source)
+        if has_header:
+            columns, already_read = self._choice.with_header(records, known, source)
+        else:
+            columns, already_read = self._choice.without_header(records, known, source)
         if columns is None:
             return
-        empty_means_null = plan.form.format == "csv" and plan.null is None
-        required = self._table.required if empty_means_null else ()
+        required: frozenset[str] = frozenset()
+        if plan.form.format == "csv" and plan.null is None:  # only then does an empty field mean NULL
+            required = self._table.required
         rows = self._rows = RowMaker(records, columns, plan.form.format, plan.null, required, already_read)
         self._skip_records(rows)
         selected = [quoted(name) for name, _ in columns]
         self._loading.run(rows, source, self._console, plan.batch, columns=selected, is_view=self._table.is_view)
 
     def _open(self, source: ImportSource, known: Columns, has_header: bool) -> Records:
-        """The records of the file. `known`: the columns of the table, if it exists."""
+        """Return the records of the file. `known` has the columns of the table, if it exists."""
         plan = self._plan
         if has_header and not plan.header and is_headerless(source.path):
             raise InterfaceError(
@@ -126,7 +132,7 @@ class Import:
     def _report_oddities(self, rows: RowMaker) -> None:
         """Point out what was imported, but may not be what the user wanted."""
         notice = self._console.notice
-        for line in self._loading.stray_records.found(rows.records):
+        for line in self._loading.stray_records.suspicious_lines(rows.records):
             notice(f"line {line} is unlike its neighbours: does it belong to the table?")
         if rows.odd:
             texts = f"{counted(rows.odd, 'text')} {plural(rows.odd, 'is', 'are')}"
@@ -143,7 +149,7 @@ class Import:
         if bulk is not None:
             with suppress(Error):  # a failure to report rejected records must not hide the first error
                 self._loading.settle()
-            error = _of_the_file(error, bulk)
+            error = _error_about_file(error, bulk)
         if self._is_in_transaction:
             if bulk is not None and self._session.transaction.is_open:
                 return error.amended(detail=f"the {bulk.applied:,} rows before it belong to the open transaction")
@@ -154,6 +160,7 @@ class Import:
         if bulk is not None:
             error = self._loading.with_progress(error)
         if isinstance(error, UnknownKeys) and not (self._plan.columns or self._table.is_view):
+            # Only a table that this import has created gets new columns by itself.
             adding = "; ".join(f"ALTER TABLE {self._table.sql} ADD COLUMN {quoted(key)}" for key in error.keys)
             error = error.amended(advice=f"{error.advice} To import that line, first run:\n{adding}".lstrip())
         if line := self._rejects.first_missing:
@@ -177,7 +184,7 @@ class Import:
         return self._loading.with_progress(error)
 
 
-def _of_the_file(error: Error, bulk: Bulk) -> Error:
+def _error_about_file(error: Error, bulk: Bulk) -> Error:
     """Turn the error of one statement into an error about the file, with the line of the record that caused it."""
     if type(error) is Interrupted:  # the number of rows will say what it meant for the batch
         error = Interrupted("interrupted")

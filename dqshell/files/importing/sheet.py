@@ -24,9 +24,9 @@ _GET_IT = (
     "or, from Debian 13 on, apt install python3-openpyxl."
 )
 _MOST_TEXTS = 1 << 28  # bytes of unpacked texts, which are loaded together
-_MOST = 1 << 30  # bytes of an unpacked sheet
-_MUCH = 1 << 26  # bytes that take several seconds
-_LOOK = 20  # rows
+_MOST_DATA = 1 << 30  # bytes of an unpacked sheet
+_SLOW_SIZE = 1 << 26  # bytes that take several seconds
+_SAMPLE_ROWS = 20  # at the beginning of a sheet, in which a header or values are looked for
 _PROPERTIES = "docProps/app.xml"
 _PIECE = 1 << 20  # bytes
 _LONGEST = 1 << 14  # bytes of a formula's cell
@@ -61,8 +61,8 @@ class SheetRecords(Records):
     """
 
     def __init__(self, source: ImportSource, form: Form, width: int, names_columns: bool, tell: Tell) -> None:
-        records = _undamaged(_read(source, form.sheet, form.skip_lines, width, tell), source.name)
-        first = list(islice(records, _LOOK))
+        records = _reporting_damage(_read(source, form.sheet, form.skip_lines, width, tell), source.name)
+        first = list(islice(records, _SAMPLE_ROWS))
         if names_columns:
             check_header(first, form, tell)
         self._records = chain(first, records)
@@ -77,8 +77,8 @@ class SheetRecords(Records):
         return 1 << 20  # it never has to be waited for
 
 
-def _undamaged(records: Iterator[Record], name: str) -> Iterator[Record]:
-    """The same records. Raises InterfaceError for the many kinds of errors that damaged files cause."""
+def _reporting_damage(records: Iterator[Record], name: str) -> Iterator[Record]:
+    """Yield the records, and turn the many kinds of errors that damaged files cause into InterfaceError."""
     try:
         yield from records
     except InterfaceError:
@@ -89,6 +89,7 @@ def _undamaged(records: Iterator[Record], name: str) -> Iterator[Record]:
 
 
 def _read(source: ImportSource, name: str, skip_lines: int, width: int, tell: Tell) -> Iterator[Record]:
+    """Open the workbook, check it, and yield the records of the chosen sheet."""
     if not source.path:
         raise InterfaceError("a spreadsheet must be a file, not a stream")
     try:
@@ -99,8 +100,8 @@ def _read(source: ImportSource, name: str, skip_lines: int, width: int, tell: Te
     # openpyxl warns about parts that it ignores, and about a number that it replaces with the text #VALUE!.
     warnings.filterwarnings("ignore", module="openpyxl")
     warnings.filterwarnings("error", r"Cell \w+ is marked as a date")
-    size, is_ours = _checked(source.path)
-    if size > _MUCH:
+    size, is_ours = _inspect_archive(source.path)
+    if size > _SLOW_SIZE:
         tell(f"{source.name} has {size >> 20} MiB when unpacked, which takes a while to read")
     book = load_workbook(source.again(), read_only=True, data_only=True)
     is_old = [int(part) for part in re.findall(r"\d+", __version__)] < [3, 1, 3]
@@ -110,11 +111,11 @@ def _read(source: ImportSource, name: str, skip_lines: int, width: int, tell: Te
     with ZipFile(source.path) as archive, archive.open(sheet._worksheet_path) as part:
         _check_formulas(part)
     sheet.reset_dimensions()  # some programs write wrong ones, and openpyxl would read no further
-    below = partial(sheet.iter_rows, min_row=skip_lines + 1, values_only=True)
-    margin = 0 if is_ours else _margin(below(), width)
+    read_rows = partial(sheet.iter_rows, min_row=skip_lines + 1, values_only=True)
+    margin = 0 if is_ours else _margin(read_rows(), width)  # our exports have none, but may begin with NULLs
     if margin:
         tell(f"the table begins in column {get_column_letter(margin + 1)}")
-    yield from _records(enumerate((row[margin:] for row in below()), skip_lines + 1), is_ours, tell)
+    yield from _records(enumerate((row[margin:] for row in read_rows()), skip_lines + 1), is_ours, tell)
 
 
 def _chosen_sheet(sheets: Sequence[Any], name: str, tell: Tell) -> Any:
@@ -153,11 +154,13 @@ def _margin(rows: Iterable[Sequence[object]], width: int) -> int:
 def _has_values(sheet: Any) -> bool:
     """Whether there are any at its beginning. New workbooks have an empty sheet, which many programs leave there."""
     sheet.reset_dimensions()
-    return any(value is not None for row in islice(sheet.iter_rows(values_only=True), _LOOK) for value in row)
+    return any(value is not None for row in islice(sheet.iter_rows(values_only=True), _SAMPLE_ROWS) for value in row)
 
 
 def _records(rows: Iterable[tuple[int, Sequence[object]]], is_ours: bool, tell: Tell) -> Iterator[Record]:
-    last = skipped = 0
+    """Yield the rows without their empty cells at the end. Blank rows are skipped, unless we wrote the file."""
+    last = 0  # the number of the last row that was yielded
+    skipped = 0
     for number, row in rows:
         values = list(map(_as_value, row))
         while values and values[-1] is None:
@@ -171,13 +174,15 @@ def _records(rows: Iterable[tuple[int, Sequence[object]]], is_ours: bool, tell: 
         tell(f"blank rows that were skipped between others: {skipped:,}")
 
 
-def _checked(path: str) -> tuple[int, bool]:
-    """The size of the largest part when unpacked, and whether we wrote the file. Raises InterfaceError if there is too
-    much."""
+def _inspect_archive(path: str) -> tuple[int, bool]:
+    """Return the size of the largest part when unpacked, and whether we wrote the file.
+
+    Raises InterfaceError if a part is too large.
+    """
     largest = 0
     with ZipFile(path) as archive:
         for part in archive.infolist():
-            content, limit = "data", _MOST
+            content, limit = "data", _MOST_DATA
             if part.filename == "xl/sharedStrings.xml":
                 content, limit = "texts", _MOST_TEXTS
             if part.file_size > limit:
@@ -195,10 +200,10 @@ def _check_formulas(part: IO[bytes]) -> None:
     text = b""
     while piece := part.read(_PIECE):
         look()
-        text = text[-_LONGEST:] + piece
-        if found := _NO_RESULT.search(text):
+        text = text[-_LONGEST:] + piece  # overlap, because a cell may span two pieces
+        if match := _NO_RESULT.search(text):
             raise InterfaceError(
-                f"the formula in cell {found[1].decode()} has no result",
+                f"the formula in cell {match[1].decode()} has no result",
                 advice="Open the file in a spreadsheet program, which calculates it, and save it there.",
             )
 
@@ -212,11 +217,12 @@ def _as_value(cell: object) -> Value:
     if isinstance(cell, str):
         if "_x" not in cell:
             return cell
-        return _ESCAPE.sub(lambda found: chr(int(found[1], 16)), cell)
+        return _ESCAPE.sub(lambda match: chr(int(match[1], 16)), cell)
     if isinstance(cell, float):
+        # Beyond 2**53, a float does not hold every integer, so its last digits mean nothing.
         return int(cell) if cell.is_integer() and abs(cell) < 1 << 53 else cell
     if isinstance(cell, timedelta):
-        return _clock(cell)
+        return _duration_text(cell)
     if not isinstance(cell, datetime):
         return str(cell)
     if cell.time() == time():  # a spreadsheet stores a date as its midnight
@@ -224,10 +230,12 @@ def _as_value(cell: object) -> Value:
     return cell.isoformat(" ")
 
 
-def _clock(duration: timedelta) -> str:
+def _duration_text(duration: timedelta) -> str:
     """A duration as a spreadsheet shows it: "26:03:00"."""
     size = abs(duration)
     minutes, second = divmod(size.days * 86400 + size.seconds, 60)
-    fraction = f".{size.microseconds:06}".rstrip("0") if size.microseconds else ""
+    fraction = ""
+    if size.microseconds:
+        fraction = f".{size.microseconds:06}".rstrip("0")
     sign = "-" if duration.days < 0 else ""
     return f"{sign}{minutes // 60:02}:{minutes % 60:02}:{second:02}{fraction}"

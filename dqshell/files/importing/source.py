@@ -14,18 +14,17 @@ from ...system.interrupts import look, wait_for_end
 
 
 class ImportSource:
-    """A file that is read once; a context manager. `read` adds the bytes to `size`. `total` is 0 if unknown.
+    """A file that is read once, from its beginning to its end. It is a context manager.
 
-    `name`: its name in messages. `path`: where it can be opened again, or "". `is_ahead`: interrupts are left to the
-    caller, who waits for a server. Raises InterfaceError if there is nothing to read.
+    Raises InterfaceError if there is nothing to read.
     """
 
     def __init__(self, name: str, file: BinaryIO, process: Popen[bytes] | None = None, path: str = "") -> None:
-        self.name = name
-        self.path = path
-        self.size = 0
-        self.is_ahead = False
-        self.total = size_of(file)
+        self.name = name  # for messages
+        self.path = path  # where it can be opened again, or ""
+        self.size = 0  # bytes that were read so far
+        self.is_ahead = False  # it is read in advance: interrupts are left to the caller, who waits for a server
+        self.total = size_of(file)  # 0 if unknown
         self._start = file.tell() if self.total else 0  # another program may have read the beginning
         self._file = file
         self._again: BinaryIO | None = None
@@ -40,8 +39,9 @@ class ImportSource:
             return cls("<pipe>", BufferedReader(Reader(process.stdout.fileno(), closefd=False)), process)
         try:
             file = BufferedReader(Reader(path))  # closed by `__exit__`
-            # Opening a pipe a second time would lose data.
-            return cls(path, file, path=path if os.path.isfile(path) else "")
+            if os.path.isfile(path):
+                return cls(path, file, path=path)
+            return cls(path, file)  # opening a pipe a second time would lose data
         except OSError as error:
             raise InterfaceError(f"cannot open {path}: {reason_of(error)}") from None
 
@@ -61,7 +61,7 @@ class ImportSource:
 
     def again(self) -> BinaryIO:
         """Open the same file again, for a library that needs to seek. It is closed with this one. Raises OSError."""
-        self._again = _Heard(FileIO(self.path))
+        self._again = _InterruptibleReader(FileIO(self.path))
         return self._again
 
     def read(self, size: int) -> bytes:
@@ -72,6 +72,7 @@ class ImportSource:
         except OSError as error:
             raise InterfaceError(f"cannot read {self.name}: {reason_of(error)}") from None
         self.size += len(data)
+        # An early end must not pass for the end of the data.
         if not data and self._start + self.size < self.total and size_of(self._file) < self.total:
             raise InterfaceError(
                 f"{self.name} became shorter while it was read: it had {self.total:,} bytes, and ended after "
@@ -80,8 +81,8 @@ class ImportSource:
         return data
 
 
-class _Heard(BufferedReader):
-    """A file for a library that works for a long time. An interrupt ends that."""
+class _InterruptibleReader(BufferedReader):
+    """A file for a library that works for a long time. Each read checks for an interrupt, which ends that work."""
 
     def read(self, size: int | None = -1, /) -> bytes:
         look()

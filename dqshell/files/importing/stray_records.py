@@ -15,8 +15,11 @@ _LEAST = 3  # with fewer columns, no record is suspicious
 
 
 class StrayRecords:
-    """Looks at all chunks of a file. A record at either end is suspicious if at most half of its columns have a value,
-    while the record next to it has more; the last one also if it begins with a word such as "Total" below a number."""
+    """Keeps both ends of a file, to judge them after the import.
+
+    A record at either end is suspicious if at most half of its columns have a value, while the record next to it has
+    more. The last one is also suspicious if it begins with a word such as "Total" below a number.
+    """
 
     def __init__(self) -> None:
         self._first: list[Record] = []
@@ -24,12 +27,14 @@ class StrayRecords:
 
     def see(self, chunk: Chunk) -> None:
         """Look at the next chunk."""
-        self._first = self._first or _some(chunk, 0, 2)
+        self._first = self._first or _records_between(chunk, 0, 2)
         self._chunks.append(chunk)
 
-    def found(self, records: Records) -> Iterator[int]:
-        """The lines of suspicious records among these."""
-        last = [record for chunk in self._chunks for record in _some(chunk, chunk.count - 2, chunk.count)][-2:]
+    def suspicious_lines(self, records: Records) -> Iterator[int]:
+        """Yield the lines of the suspicious records. `records` is the reader that splits them into fields."""
+        last = [record for chunk in self._chunks for record in _records_between(chunk, chunk.count - 2, chunk.count)][
+            -2:
+        ]
         if len(last) < 2 or len(self._first) < 2 or last[0][0] == self._first[0][0]:
             return
 
@@ -46,12 +51,13 @@ class StrayRecords:
             yield last[1][0]
 
 
-def _some(chunk: Chunk, begin: int, end: int) -> list[Record]:
+def _records_between(chunk: Chunk, begin: int, end: int) -> list[Record]:
     """The records at these positions, as far as there are any."""
     return [chunk.record(place) for place in range(max(begin, 0), min(end, chunk.count))]
 
 
 def _is_odd(fields: Sequence[object], neighbour: Sequence[object]) -> bool:
+    """Whether a record is empty, or mostly empty beside a neighbour that is not."""
     return _is_sparse(fields) and (not any(fields) or not _is_sparse(neighbour))
 
 
@@ -60,6 +66,7 @@ def _is_sparse(fields: Sequence[object]) -> bool:
 
 
 def _is_total(fields: Sequence[object], above: Sequence[object]) -> bool:
+    """Whether the first value of a record is a text without digits, below a number."""
     for field, number in zip(fields, above, strict=False):
         if field not in (None, ""):
             return isinstance(field, str) and not re.search("[0-9]", field) and is_number(number)

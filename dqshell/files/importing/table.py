@@ -19,9 +19,9 @@ from ...sqltext.statement import COMMIT, ROLLBACK
 from ...system.interrupts import look
 from .records import Records
 
-_MOST_ZEROS = 10
+_MOST_ZEROS = 10  # that are tried before the number of a repeated name
 _IN_A_LINE = 4  # columns of a CREATE TABLE
-_SOME = 1000  # records
+_AT_ONCE = 1000  # records that are examined together
 
 
 def check_number(columns: int) -> None:
@@ -50,16 +50,16 @@ def drop_if_empty(session: Session, table: str) -> bool:
 
 
 class TargetTable:
-    """A table of a session's database. `sql`: its name as SQL.
-
-    `ordinary_columns` also sets `is_view`, and `required`: the names of columns that cannot be NULL.
-    """
+    """The table that an import writes to. It need not exist yet."""
 
     def __init__(self, session: Session, name: str, schema: str = "") -> None:
         self.name = name
-        self.sql = f"{quoted(schema)}.{quoted(name)}" if schema else quoted(name)
+        self.sql = quoted(name)  # its name in statements
+        if schema:
+            self.sql = f"{quoted(schema)}.{self.sql}"
+        # `ordinary_columns` sets these two.
         self.is_view = False
-        self.required: frozenset[str] = frozenset()
+        self.required: frozenset[str] = frozenset()  # the names of the columns that cannot be NULL
         self.session = session
 
     def columns(self) -> list[str] | None:
@@ -74,8 +74,10 @@ class TargetTable:
         return result.columns or []
 
     def ordinary_columns(self) -> list[tuple[str, str]] | None:
-        """Name and declared type (in capitals) of each column that is not generated; None if the table does not
-        exist."""
+        """Return the name and declared type, in capitals, of each column that is not generated.
+
+        Returns None if the table does not exist.
+        """
         table = SchemaReader(partial(ask, self.session), MAIN_AND_TEMP).table(self.name)
         if table is None:
             return None
@@ -85,7 +87,7 @@ class TargetTable:
 
 
 def column_names(fields: Iterable[str | None]) -> tuple[list[str], list[tuple[str, str]]]:
-    """The names, and a list of changed ones with old and new name.
+    """Return names for the columns of a new table as sqlite3 makes them, and the old and new name of each changed one.
 
     An empty name becomes "?". If names are equal, ignoring the case of ASCII letters, each gets its number appended,
     with leading zeros if the result would exist already.
@@ -95,14 +97,20 @@ def column_names(fields: Iterable[str | None]) -> tuple[list[str], list[tuple[st
     repeated = {name for name, count in Counter(folded).items() if count > 1}
     digits = len(str(len(raw)))
     for zeros in range(_MOST_ZEROS + 1):
+        # Only this test pads all numbers to one length. The names themselves get just the zeros.
         tried = {
             f"{name}_{'0' * zeros}{place:0{digits}}" if name in repeated else name
             for place, name in enumerate(folded, 1)
         }
         if len(tried) == len(raw):
             break
-    names = [f"{name}_{'0' * zeros}{place}" if fold(name) in repeated else name for place, name in enumerate(raw, 1)]
-    return names, [(before, after) for before, after in zip(raw, names, strict=True) if before != after]
+    names = list(raw)
+    changed = []
+    for place, name in enumerate(raw):
+        if folded[place] in repeated:
+            names[place] = f"{name}_{'0' * zeros}{place + 1}"
+            changed.append((name, names[place]))
+    return names, changed
 
 
 def create_table(table: str, names: Sequence[str], types: Sequence[str] = ()) -> str:
@@ -114,7 +122,7 @@ def create_table(table: str, names: Sequence[str], types: Sequence[str] = ()) ->
     return f"CREATE TABLE {table}(\n{body})"
 
 
-# How the numbers in a column look, and the type that SQLite writes them back with.
+# The notations that the numbers in a column may have, and the type with which SQLite writes them back unchanged.
 _INTEGER, _WHOLE, _FRACTION, _NONE = "1", "1.0", "1.5", "none"
 _TYPES = {
     frozenset((_INTEGER,)): "INTEGER",
@@ -132,56 +140,59 @@ def column_types(records: Records, width: int, null: str | None, seen: Callable[
     do not count. `seen` is called with the number of records so far.
     """
     count = 0
-    looks: list[set[str]] = [set() for _ in range(width)]
+    columns: list[set[str]] = [set() for _ in range(width)]
     for fields in _fields(records, width):
         look()
-        for place, found in enumerate(looks):
-            if _NONE not in found:
-                found |= _looks([field for field in fields[place::width] if field is not None and field != null])
-        if all(_NONE in found for found in looks):
+        for place, notations in enumerate(columns):
+            if _NONE not in notations:
+                notations |= _notations(
+                    [field for field in fields[place::width] if field is not None and field != null]
+                )
+        if all(_NONE in notations for notations in columns):
             break
         count += len(fields) // width
         seen(count)
-    return [_TYPES.get(frozenset(found), "TEXT") for found in looks]
+    return [_TYPES.get(frozenset(notations), "TEXT") for notations in columns]
 
 
 def _fields(records: Records, width: int) -> Iterator[Sequence[str | None]]:
-    """The fields of many records at a time."""
+    """Yield the fields of many records at a time, in one flat list. Bad records are left out."""
     while True:
-        if taken := records.take(_SOME, width):
+        if taken := records.take(_AT_ONCE, width):
             yield taken.values  # type: ignore[misc]  # texts
             continue
-        some = list(islice(records, _SOME))
-        if not some:
+        batch = list(islice(records, _AT_ONCE))
+        if not batch:
             return
-        found: list[str | None] = []
-        for record in some:
+        flat: list[str | None] = []
+        for record in batch:
             try:
                 fields = records.fields(record)
             except DataError:
                 continue
             if len(fields) >= width and not any(fields[width:]):
-                found += fields[:width]
-        yield found
+                flat += fields[:width]
+        yield flat
 
 
-def _looks(texts: Sequence[str]) -> set[str]:
-    """How these texts look as numbers. After the first that is none, the others do not matter."""
+def _notations(texts: Sequence[str]) -> set[str]:
+    """Return the notations of these texts. After the first that is no number, the others do not matter."""
     try:
         # The usual case, without a loop in Python. Up to 18 digits always fit into 64 bits.
         if list(map(str, map(int, texts))) == texts and max(map(len, texts), default=0) < 19:
             return {_INTEGER} if texts else set()
     except ValueError:
         pass
-    found = set()
+    notations = set()
     for text in texts:
-        found.add(_look_of(text))
-        if _NONE in found:
+        notations.add(_notation(text))
+        if _NONE in notations:
             break
-    return found
+    return notations
 
 
-def _look_of(text: str) -> str:
+def _notation(text: str) -> str:
+    """Return the notation of a number, or _NONE if SQLite would not write the same text back."""
     if text.removeprefix("-").isdecimal():
         is_stored = str(int(text[:20])) == text and -(1 << 63) <= int(text) < 1 << 63
         return _INTEGER if is_stored else _NONE

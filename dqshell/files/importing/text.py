@@ -85,9 +85,9 @@ def unpacked(source: ImportSource) -> Peeked:
     name = source.name
     peeked = Peeked(source)
     head = peeked.head
-    for beginning, what, advice in _KINDS:
+    for beginning, kind, advice in _KINDS:
         if head.startswith(beginning):
-            raise InterfaceError(f"{name} is {what}, not a text", advice=advice)
+            raise InterfaceError(f"{name} is {kind}, not a text", advice=advice)
     if head[:1000].lstrip(b"\xef\xbb\xbf \t\r\n").lower().startswith(_WEB_PAGES):
         raise InterfaceError(f"{name} is a web page or XML, not a table", advice="Export the table as csv.")
     for beginning, module in _COMPRESSED:
@@ -99,6 +99,7 @@ def unpacked(source: ImportSource) -> Peeked:
 
 
 def _only_member(source: ImportSource) -> BufferedIOBase:
+    """Open the only file in a zip archive. Raises InterfaceError."""
     name = source.name
     if not source.path:
         raise InterfaceError(f"{name} is a zip archive, which must be a file", advice="Unpack it: unzip -p FILE | ...")
@@ -106,11 +107,17 @@ def _only_member(source: ImportSource) -> BufferedIOBase:
         archive = ZipFile(source.again())
     except (BadZipFile, OSError) as error:
         raise InterfaceError(f"{name} is a damaged zip archive: {error}") from None
-    members = [one for one in archive.infolist() if not (one.is_dir() or one.filename.startswith("__MACOSX/"))]
+    # macOS adds a folder with the attributes of the files.
+    members = [
+        member for member in archive.infolist() if not (member.is_dir() or member.filename.startswith("__MACOSX/"))
+    ]
     if len(members) != 1:
-        what = "a document" if any(one.filename == "mimetype" for one in members) else "a zip archive"
+        kind = "a zip archive"
+        # OpenDocument files, such as .ods, are zip archives with a member of this name.
+        if any(member.filename == "mimetype" for member in members):
+            kind = "a document"
         raise InterfaceError(
-            f"{name} is {what} with {len(members)} files in it",
+            f"{name} is {kind} with {len(members)} files in it",
             advice="Unpack it, and import one of them. Save a spreadsheet as .xlsx or csv.",
         )
     try:
@@ -120,17 +127,17 @@ def _only_member(source: ImportSource) -> BufferedIOBase:
 
 
 class Text(Peeked):
-    """A file whose `head`, and everything that is `read`, are in UTF-8 with newlines. `tell` is called with what was
-    detected.
+    """A file that reads as UTF-8 with newlines, whatever its compression, its encoding and its line ends are.
 
-    `encoding`: the file's encoding, if the user has named it. Raises InterfaceError if it is wrong or cannot be
-    detected.
+    `encoding` is the one that the user has named, or "". `tell` is called with what was detected. Raises InterfaceError
+    if the encoding is wrong or cannot be detected.
     """
 
     def __init__(self, source: ImportSource, encoding: str, tell: Tell) -> None:
         file = unpacked(source)
-        encoding = _checked(encoding) or _found(file.head, source.name, tell)
-        super().__init__(file if encoding == "utf-8" else _Converted(file, encoding), least=1)
+        encoding = _codec_name(encoding) or _detect_encoding(file.head, source.name, tell)
+        in_utf_8 = file if encoding == "utf-8" else _Converted(file, encoding)
+        super().__init__(in_utf_8, least=1)
         self.head = self._rest = self.head.removeprefix(BOM_UTF8)
         self._has_only_returns = b"\r" in self.head and b"\n" not in self.head
         if self._has_only_returns:
@@ -169,47 +176,49 @@ class _Converted:
                 return text.encode("utf-8", "surrogatepass")
 
 
-def _found(head: bytes, name: str, tell: Tell) -> str:
+def _detect_encoding(head: bytes, name: str, tell: Tell) -> str:
     """The encoding of a file that begins like this. Raises InterfaceError if there are several."""
     if encoding := wide_encoding(head):
         return encoding
     try:
-        getincrementaldecoder("utf-8")().decode(head)
+        getincrementaldecoder("utf-8")().decode(head)  # unlike bytes.decode, it allows a cut in the last character
         return "utf-8"
     except UnicodeDecodeError:
         pass
-    at = next((found.start() for found in _HIGH.finditer(head) if not _is_certain(head, found.start())), None)
-    if at is None:
+    offset = next((match.start() for match in _HIGH.finditer(head) if not _is_certain(head, match.start())), None)
+    if offset is None:
         tell(f"{name} is not UTF-8, and was read as Windows-1252 (--encoding cp1252)")
         return "cp1252"
-    line = head.count(b"\n", 0, at) + 1
-    begin = max(head.rfind(b"\n", 0, at) + 1, at - 15)
-    shown = re.split(rb"[\r\n]", head[begin : at + 15])[0].decode("cp1252", "replace")
+    line = head.count(b"\n", 0, offset) + 1
+    begin = max(head.rfind(b"\n", 0, offset) + 1, offset - 15)
+    shown = re.split(rb"[\r\n]", head[begin : offset + 15])[0].decode("cp1252", "replace")
     raise InterfaceError(
-        f"{name} is not UTF-8 (line {line}, byte 0x{head[at]:02x}), and several encodings are possible",
+        f"{name} is not UTF-8 (line {line}, byte 0x{head[offset]:02x}), and several encodings are possible",
         advice=f"Name one with --encoding: with cp1252, it reads {shown!r}.",
     )
 
 
-def _checked(encoding: str) -> str:
+def _codec_name(encoding: str) -> str:
     """Python's name for the encoding. Raises InterfaceError."""
     if not encoding:
         return ""
     try:
-        found = lookup(encoding)
+        codec = lookup(encoding)
         "".encode(encoding)  # some codecs convert only bytes or only texts
     except LookupError:
         raise InterfaceError(
             f"--encoding {encoding}: unknown encoding", advice="Common ones are utf-8, utf-16 and cp1252."
         ) from None
-    return "utf-8" if found.name in ("utf-8", "utf-8-sig", "ascii") else found.name
+    if codec.name in ("utf-8", "utf-8-sig", "ascii"):  # these need no conversion
+        return "utf-8"
+    return codec.name
 
 
-def _is_certain(data: bytes, at: int) -> bool:
+def _is_certain(data: bytes, offset: int) -> bool:
     """Whether the byte has the same meaning in all common encodings, in this context."""
-    before = data[max(at - 1, 0) : at]
-    after = data[at + 1 : at + 2]
-    byte = data[at]
+    before = data[max(offset - 1, 0) : offset]
+    after = data[offset + 1 : offset + 2]
+    byte = data[offset]
     if byte in _LETTERS:
         # Such a letter is plausible beside ASCII letters, but not as a capital after a small one.
         is_capital = bytes((byte,)).decode("cp1252").isupper()

@@ -13,12 +13,15 @@ _AT_MOST = 0.5  # seconds for each cleanup step after an interrupt
 
 
 class Tokens:
-    """A context manager: enables tokens for the session, and removes their table afterwards, unless an outcome is still
-    unknown."""
+    """A context manager that turns commit tokens on for the session.
+
+    Afterwards it turns them off and removes their table, unless an outcome is still unknown.
+    """
 
     def __init__(self, session: Session) -> None:
         self._session = session
-        self._are_ours = self._table_is_ours = False
+        self._are_ours = False  # we have turned them on, not the user
+        self._table_is_ours = False  # their table did not exist before
 
     def __enter__(self) -> None:
         if not self._session.exactly_once:

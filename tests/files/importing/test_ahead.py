@@ -10,7 +10,7 @@ import pytest
 
 from dqshell.errors import Error, InterfaceError
 from dqshell.files.importing.delimited import CSV, DelimitedRecords
-from dqshell.files.importing.loading import Ahead
+from dqshell.files.importing.loading import ReadAhead
 from dqshell.files.importing.rows import Chunk, RowMaker
 from dqshell.files.importing.source import ImportSource
 
@@ -30,12 +30,12 @@ def opened(tmp_path: Path) -> Iterator[Callable[[str], ImportSource]]:
         yield from_file
 
 
-def ahead(source: ImportSource, some: int = 100, batch: int = 10_000) -> Ahead:
+def ahead(source: ImportSource, some: int = 100, batch: int = 10_000) -> ReadAhead:
     records = DelimitedRecords(source, CSV)
-    return Ahead(RowMaker(records, [("a", "")], "csv", None).take, some, batch, source)
+    return ReadAhead(RowMaker(records, [("a", "")], "csv", None).take, some, batch, source)
 
 
-def rows(chunks: Ahead) -> list[object]:
+def rows(chunks: ReadAhead) -> list[object]:
     return [value for chunk in chunks if chunk.pack for value in chunk.pack.values]
 
 
@@ -93,7 +93,7 @@ def test_what_cannot_be_read_is_an_error_behind_what_could(opened: Callable[[str
             return fine.pop()
         raise InterfaceError("cannot read on")
 
-    chunks = Ahead(take, 100, 10_000, opened("whatever"))
+    chunks = ReadAhead(take, 100, 10_000, opened("whatever"))
     while chunks.read_on():
         pass
     taken = iter(chunks)
