@@ -15,43 +15,44 @@ _UNLIMITED = 1_000_000
 
 _RUN = re.compile(rb"[\x20-\xff]+")
 _CHARACTER = re.compile(rb"[\x20-\xff][\x80-\xbf]*")
-_FOLLOWING = bytes(range(0x80, 0xC0))
+_CONTINUATION_BYTES = bytes(range(0x80, 0xC0))  # in UTF-8, they begin no character
 _SPACES = b"\t\n\v\f\r "
 
 
 def lines(text: str, width: int, word_wrap: bool) -> list[str]:
     """All lines of a cell: at least one. A width of 0 sets no limit."""
     data = text.partition("\0")[0].encode("utf-8", "surrogateescape")
-    found = []
+    result = []
     start = 0
     while start >= 0:
         line, start = _line(data, start, width or _UNLIMITED, word_wrap)
-        found.append(line)
-    return found
+        result.append(line)
+    return result
 
 
 def _line(data: bytes, start: int, width: int, word_wrap: bool) -> tuple[str, int]:
-    """One line, and the start of the next one, or -1 at the end."""
-    shown, full = _fill(data, start, width)
-    after = shown
-    if full and word_wrap and (place := _word_end(data, start, shown)):
-        shown = after = place
-        while data[after : after + 1] == b" ":
-            after += 1
-    follows = data[after : after + 3]
-    if full and follows and follows[0] >= 0x20:
+    """Return the line that begins at `start`, and the start of the next one, or -1 at the end."""
+    end, is_full = _fill(data, start, width)
+    next_start = end
+    if is_full and word_wrap and (place := _word_end(data, start, end)):
+        end = next_start = place
+        while data[next_start : next_start + 1] == b" ":
+            next_start += 1
+    follows = data[next_start : next_start + 3]
+    if is_full and follows and follows[0] >= 0x20:
         pass  # the line ends only because it is full, so there is no control character to skip
     elif follows[:2] == b"\r\n":
-        after = after + 2 if len(follows) > 2 else -1
+        next_start = next_start + 2 if len(follows) > 2 else -1
     elif len(follows) < 2:  # a control character at the very end begins no further line
-        after = -1
+        next_start = -1
     else:
-        after += 1
-    return _expanded(data[start:shown], width).decode("utf-8", "surrogateescape"), after
+        next_start += 1
+    return _expand_tabs(data[start:end], width).decode("utf-8", "surrogateescape"), next_start
 
 
 def _fill(data: bytes, start: int, width: int) -> tuple[int, bool]:
-    """The end of a line that may break anywhere, and whether the line is full."""
+    """Return the end of a line that may break anywhere, and whether the line is full."""
+    # It advances by whole runs of printable bytes, which is much faster than byte by byte.
     end, column = start, 0
     while column < width:
         room = width - column
@@ -76,7 +77,7 @@ def _fill(data: bytes, start: int, width: int) -> tuple[int, bool]:
 
 def _length(run: bytes) -> int:
     """The number of characters in printable text. The first byte always begins one."""
-    return 1 + len(run[1:].translate(None, _FOLLOWING))
+    return 1 + len(run[1:].translate(None, _CONTINUATION_BYTES))
 
 
 def _word_end(data: bytes, start: int, end: int) -> int:
@@ -87,12 +88,13 @@ def _word_end(data: bytes, start: int, end: int) -> int:
             return place
     for place in range(end, half, -1):
         next_byte = data[place : place + 1]
+        # A word begins or ends here, and this is not the middle of a character in UTF-8.
         if data[place - 1 : place].isalnum() != next_byte.isalnum() and (not next_byte or next_byte[0] & 0xC0 != 0x80):
             return place
     return 0
 
 
-def _expanded(line: bytes, width: int) -> bytes:
+def _expand_tabs(line: bytes, width: int) -> bytes:
     """The line with tabs expanded to blanks."""
     first, *pieces = line.split(b"\t")
     expanded = [first]

@@ -1,5 +1,7 @@
-"""Write json (one array of objects, as in sqlite3) and jsonl (one object per line). The output is always valid
-UTF-8."""
+"""Write json (one array of objects, as in sqlite3) and jsonl (one object per line).
+
+The output is always valid UTF-8.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +15,7 @@ from .values import Value, sanitize
 
 Nested = Value | dict[str, Value] | tuple[Value, ...]
 
-_EXACT = 2**53
+_EXACT = 2**53  # beyond this, readers that keep numbers as doubles round integers
 
 
 class Json(Renderer):
@@ -37,16 +39,18 @@ class Json(Renderer):
 
     def _prepare(self) -> None:
         self._keys = list(map(_string, self._names))
+        # The keys are the same in each row, so they become a template for the % operator.
         self._row = "{" + ",".join([key.replace("%", "%%") + ":%s" for key in self._keys]) + self._end
 
     def form(self) -> Form | None:
-        if self._settings.for_terminal or self._settings.big_integers_as_text:
+        if self._settings.for_terminal or self._settings.big_integers_as_text:  # the compiled module does neither
             return None
-        keys = [_valid(key).encode() + b":" for key in self._keys]
+        keys = [_without_surrogates(key).encode() + b":" for key in self._keys]
         ends = (b"{" + keys[0], *[b"," + key for key in keys[1:]], self._end.encode())
         return self._format, ends, self._between.encode(), b"null", 0, lambda blob: self._blobs([blob])[0]
 
     def finish(self) -> None:
+        # sqlite3 writes nothing for no rows. With `lossless`, the base class writes the brackets; jsonl has none.
         if self._settings.always_json and not (self._started or self._settings.lossless) and self._last:
             self._write("[]\n")
         super().finish()
@@ -54,7 +58,7 @@ class Json(Renderer):
     def _page(self, page: Page) -> str:
         text = super()._page(page)
         if not text.isascii():
-            text = _valid(text)
+            text = _without_surrogates(text)
         if self._settings.for_terminal and not text.isprintable():
             text = sanitize(text, keep="\n", form="\\u%04x")  # it still means the same
         return text
@@ -62,7 +66,7 @@ class Json(Renderer):
     def nested(self, cell: Nested) -> str:
         """One cell as text."""
         if isinstance(cell, dict):
-            return "{" + ",".join([f"{_string(key)}:{self.nested(one)}" for key, one in cell.items()]) + "}"
+            return "{" + ",".join([f"{_string(key)}:{self.nested(value)}" for key, value in cell.items()]) + "}"
         if isinstance(cell, tuple):
             return "[" + ",".join(map(self.nested, cell)) + "]"
         return self._convert[type(cell)]((cell,))[0]
@@ -85,16 +89,18 @@ class JsonLines(Json):
     _end = "}\n"
 
     def _blob(self, blob: bytes) -> str:
-        return super()._blob(blob) if self._settings.blobs or self._settings.lossless else blob.hex()
+        if self._settings.blobs or self._settings.lossless:
+            return super()._blob(blob)
+        return blob.hex()
 
 
 def json_of(cell: dict[str, Value] | tuple[Value, ...]) -> str:
     """A nested object or list as text, for formats that have none."""
-    return _valid(Json(Settings(), str).nested(cell))
+    return _without_surrogates(Json(Settings(), str).nested(cell))
 
 
-def _valid(text: str) -> str:
-    """The text without surrogates."""
+def _without_surrogates(text: str) -> str:
+    """Replace lone surrogates, which stand for invalid UTF-8, by U+FFFD."""
     try:
         text.encode()
     except UnicodeEncodeError:

@@ -1,5 +1,8 @@
-"""Write one value per line: line (as in sqlite3), vertical (like \\x in psql and \\G in mysql), and auto, which does so
-only if a table would be too wide."""
+"""Write one value per line.
+
+The modes are line (as in sqlite3), vertical (like \\x in psql and \\G in mysql), and auto, which is vertical only if a
+table would be too wide.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,7 @@ from .table import TableRenderer
 
 
 def _template(names: Sequence[str], sizes: Sequence[int], width: int, rest: str) -> str:
-    """A row with a line for each column: its name, right-aligned in `width`, and the `rest`."""
+    """Return a row's template for the % operator. Each line has a name, right-aligned in `width`, and `rest`."""
     lines = [" " * (width - size) + name.replace("%", "%%") + rest for name, size in zip(names, sizes, strict=True)]
     return "".join(lines)
 
@@ -68,8 +71,8 @@ class Auto(TableRenderer):
         super().rows(page)
 
     def _release(self, rows: Sequence[Sequence[str]], ends: list[bool]) -> None:
-        most = self._settings.max_width
-        if most is None or not rows or sum(map(abs, self._widths)) + self._borders <= most:
+        max_width = self._settings.max_width
+        if max_width is None or not rows or sum(map(abs, self._widths)) + self._borders <= max_width:
             super()._release(rows, ends)
         else:
             self._vertical = Vertical(self._settings, self._write)
@@ -81,5 +84,5 @@ class Auto(TableRenderer):
     def finish(self) -> None:
         if self._vertical is None:
             super().finish()
-        if self._vertical is not None:  # perhaps only now
+        if self._vertical is not None:  # finishing the table may have chosen this form just now
             self._vertical.finish()

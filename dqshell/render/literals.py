@@ -34,11 +34,12 @@ class Quote(List):
         return list(map(_real_literal, column))
 
     def _texts(self, column: Sequence[str]) -> Sequence[str]:
+        # One search in all texts together tells whether any of them needs more than a pair of quotes.
         together = "".join(column)
         is_literal = self.keeps_line_breaks or ("\n" not in together and "\r" not in together)
         literal = text_literal if is_literal else _text_on_one_line
         if self._settings.lossless and ("\0" in together or _SURROGATES.search(together)):
-            return [_exactly(cell, literal) for cell in column]
+            return [_exact_text(cell, literal) for cell in column]
         if is_literal and "'" not in together:
             return [f"'{cell}'" for cell in column]
         return list(map(literal, column))
@@ -54,7 +55,9 @@ class Insert(Quote):
     keeps_line_breaks = False
 
     def _prepare(self) -> None:
-        columns = f"({','.join(map(identifier, self._names))})" if self._settings.headers else ""
+        columns = ""
+        if self._settings.headers:
+            columns = f"({','.join(map(identifier, self._names))})"
         self._start = f"INSERT INTO {identifier(self._settings.table)}{columns} VALUES("
 
     def form(self) -> Form | None:
@@ -64,7 +67,10 @@ class Insert(Quote):
         return "insert", ends, b"", b"NULL", 0, self._cell
 
     def _cell(self, value: str | float) -> str:
-        return self._texts([value])[0] if isinstance(value, str) else _real_expression(value)
+        """Write a value for which the compiled module calls back."""
+        if isinstance(value, str):
+            return self._texts([value])[0]
+        return _real_expression(value)
 
     def _reals(self, column: Sequence[float]) -> Sequence[str]:
         return list(map(_real_expression, column))
@@ -80,7 +86,7 @@ class Insert(Quote):
 def expression(value: Value) -> str:
     """A value as an SQL expression on one line, which reads back exactly."""
     if isinstance(value, str):
-        return _exactly(value, _text_on_one_line)
+        return _exact_text(value, _text_on_one_line)
     if isinstance(value, bytes):
         return blob_literal(value)
     if isinstance(value, float):
@@ -97,10 +103,13 @@ def _real_literal(x: float) -> str:
     text = real_text(x)
     if not isfinite(x) or (abs(x) < 1e12 and "." in text[-4:]):
         return text
+    # Halfway to a neighbour would be 0.5 units in the last place.
     is_near = abs(float(Decimal(text) - Decimal(x))) <= 0.485 * ulp(x)
     if is_near:
         return text
-    return format(x, ".16e" if "e" in text else "#.17g")
+    if "e" in text:
+        return format(x, ".16e")
+    return format(x, "#.17g")
 
 
 def _real_expression(x: float) -> str:
@@ -110,7 +119,7 @@ def _real_expression(x: float) -> str:
     return _real_literal(x)
 
 
-def _exactly(text: str, literal: Callable[[str], str]) -> str:
+def _exact_text(text: str, literal: Callable[[str], str]) -> str:
     """A text as an expression, because no literal can contain a NUL, and a script must be UTF-8."""
     if _SURROGATES.search(text) or text.count("\0") > _MOST_NULS:
         return f"CAST({blob_literal(text.encode('utf-8', 'surrogateescape'))} AS TEXT)"

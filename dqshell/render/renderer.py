@@ -66,7 +66,7 @@ class Renderer:
     def columns(self, names: Sequence[str]) -> None:
         """Set the names of the columns, before the first rows."""
         self._started = False
-        if self._names and tuple(names) == self._names:
+        if self._names and tuple(names) == self._names:  # the last result had the same columns, so it is prepared
             return
         if self._settings.for_terminal and self._sanitizes:
             names = [sanitize(name) for name in names]
@@ -90,7 +90,10 @@ class Renderer:
 
     def text(self, text: str) -> None:
         """Add rows that the compiled module has written with `form`."""
-        self._write((self._between if self._started else self._head()) + text)
+        if self._started:
+            self._write(self._between + text)
+        else:
+            self._write(self._head() + text)
         self._started = True
 
     def finish(self) -> None:
@@ -124,7 +127,7 @@ class Renderer:
     # Values as texts.
 
     def _cells(self, page: Page) -> list[Sequence[str]]:
-        if len(page) == 1:
+        if len(page) == 1:  # a single row gains nothing from being sorted into columns
             convert = self._convert
             return [convert[type(cell)]((cell,)) for cell in page[0]]
         return [self._column(column) for column in zip(*page, strict=True)]
@@ -134,7 +137,7 @@ class Renderer:
         if len(kinds) == 1:
             return self._convert[kinds.pop()](column)
         # Convert the values of each type together, and then put the texts back into the order of the rows.
-        converted = {kind: iter(self._convert[kind]([one for one in column if type(one) is kind])) for kind in kinds}
+        converted = {kind: iter(self._convert[kind]([cell for cell in column if type(cell) is kind])) for kind in kinds}
         return [next(converted[type(value)]) for value in column]
 
     def _integers(self, column: Sequence[int]) -> Sequence[str]:
@@ -144,6 +147,7 @@ class Renderer:
         return reals(column)
 
     def _texts(self, column: Sequence[str]) -> Sequence[str]:
+        # On a terminal, the text NULL must not look like the value.
         if self._settings.for_terminal and self._settings.nullvalue == "NULL" and "NULL" in column:
             return ["'NULL'" if text == "NULL" else text for text in column]
         return column
@@ -163,23 +167,26 @@ class Renderer:
         return text
 
     def _nulls(self, column: Sequence[None]) -> Sequence[str]:
-        return [self._settings.nullvalue if self._null is None else self._null] * len(column)
+        null = self._settings.nullvalue if self._null is None else self._null
+        return [null] * len(column)
 
 
 def open_renderer(settings: Settings, write: Write) -> Renderer:
-    """A renderer for one result set in the selected mode, which is imported on first use. It passes its text to
-    `write`."""
-    renderer = _found.get(settings.mode)
+    """Return a renderer for one result set in the selected mode. It passes its text to `write`."""
+    # The module of a mode is imported on first use, so that a short run does not pay for all of them.
+    renderer = _imported.get(settings.mode)
     if renderer is None:
         module, name = _class_of(settings.mode).split(".")
-        renderer = _found[settings.mode] = getattr(import_module(f"{__package__}.{module}"), name)
+        renderer = _imported[settings.mode] = getattr(import_module(f"{__package__}.{module}"), name)
     return renderer(settings, write)
 
 
 def _class_of(mode: str) -> str:
     if mode in MODES:
         return MODES[mode][0]
-    return "sheet.Sheet" if mode == "xlsx" else "tabulated.Tabulated"
+    if mode == "xlsx":
+        return "sheet.Sheet"
+    return "tabulated.Tabulated"
 
 
-_found: dict[str, type[Renderer]] = {}
+_imported: dict[str, type[Renderer]] = {}

@@ -90,8 +90,8 @@ class Settings:
     def set_mode(self, name: str, table: str = "table", options: Mapping[str, Any] = {}) -> None:
         """Change the mode, and the settings that depend on it, as `.mode` does in sqlite3.
 
-        The name may be abbreviated. `options`: those of `.mode`, by name; the last one wins. Raises InterfaceError
-        without changing anything.
+        The name may be abbreviated. `options` has those of `.mode` by name, and the last one wins. Raises
+        InterfaceError without changing anything.
         """
         name = mode_named(name)
         blobs = options.get("blobs", "")
@@ -139,8 +139,9 @@ class Settings:
         """The mode, the options that sqlite3's `.mode` shows, and other options that differ from their defaults."""
         words = [self.mode]
         if self.mode in _TABLES:
-            words += ["--wrap", str(self.wrap), "--wordwrap", "on" if self.word_wrap else "off"]
-            words += ["--quote" if self.quote else "--noquote"]
+            word_wrap = "on" if self.word_wrap else "off"
+            quoting = "--quote" if self.quote else "--noquote"
+            words += ["--wrap", str(self.wrap), "--wordwrap", word_wrap, quoting]
             if self.exact_widths:
                 words += ["--exact-widths"]
             if self.numbers_right:

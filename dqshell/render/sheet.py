@@ -25,7 +25,7 @@ _ENTITIES = (("&", "&amp;"), ("<", "&lt;"), (">", "&gt;"), ("\r", "&#13;"))
 
 
 class Sheet(Renderer):
-    """Raises InterfaceError for what does not fit into a spreadsheet."""
+    """xlsx: a <row> for each row. Raises InterfaceError for what does not fit into a spreadsheet."""
 
     _null = "<c/>"
     _last = "</sheetData></worksheet>"
@@ -38,7 +38,9 @@ class Sheet(Renderer):
             raise InterfaceError(f"a spreadsheet has at most {_MOST_COLUMNS:,} columns", advice="Write csv.")
 
     def _head(self) -> str:
-        names = f"<row>{''.join(self._texts(self._names))}</row>" if self._settings.headers else ""
+        names = ""
+        if self._settings.headers:
+            names = f"<row>{''.join(self._texts(self._names))}</row>"
         return (
             '<?xml version="1.0" encoding="UTF-8" standalone="yes"?>\n<worksheet '
             f'xmlns="http://schemas.openxmlformats.org/spreadsheetml/2006/main"><sheetData>{names}'
@@ -53,10 +55,11 @@ class Sheet(Renderer):
 
     def _integers(self, column: Sequence[int]) -> Sequence[str]:
         if max(column) >= ROUNDED or min(column) <= -ROUNDED:
-            return [f"<c><v>{one}</v></c>" if -ROUNDED < one < ROUNDED else _TEXT % one for one in column]
-        return [f"<c><v>{one}</v></c>" for one in column]
+            return [f"<c><v>{value}</v></c>" if -ROUNDED < value < ROUNDED else _TEXT % value for value in column]
+        return [f"<c><v>{value}</v></c>" for value in column]
 
     def _reals(self, column: Sequence[float]) -> Sequence[str]:
+        # A spreadsheet has no infinity, so that becomes a text.
         return [_TEXT % text if text.endswith("e999") else f"<c><v>{text}</v></c>" for text in super()._reals(column)]
 
     def _texts(self, column: Sequence[str]) -> Sequence[str]:
@@ -69,5 +72,5 @@ class Sheet(Renderer):
                 advice="Write csv.",
             )
         if _ESCAPED.search(together):
-            column = [_ESCAPED.sub(lambda found: f"_x{ord(found[0]):04X}_", text) for text in column]
+            column = [_ESCAPED.sub(lambda match: f"_x{ord(match[0]):04X}_", text) for text in column]
         return [_TEXT % text for text in escaped(column, _ENTITIES)]

@@ -63,7 +63,7 @@ class ColumnRenderer(Renderer):
                 kinds.update(map(type, column))
         rows: Sequence[Row] = list(zip(*self._cells(self._safe(page)), strict=True))
         if self._settings.exact_widths:
-            self._put_away(rows)
+            self._add_to_spool(rows)
             return
         sample = self._sample
         if sample is not None:
@@ -72,20 +72,21 @@ class ColumnRenderer(Renderer):
             room = SAMPLE_ROWS - len(sample)
             sample.extend(rows[:room])
             if len(sample) == SAMPLE_ROWS or (sample and self._clock() - self._since >= SAMPLE_SECONDS):
-                self._release(*self._measured(sample))
+                self._release(*self._measure(sample))
             rows = rows[room:]
         if rows and self._sample is None:
-            self._write(self._lines(*self._broken(rows)))
+            self._write(self._lines(*self._break_into_lines(rows)))
 
     @property
     def _borders(self) -> int:
+        """The width that a line takes besides its cells: the frame and the separators, without the line end."""
         return len(self._start + self._separator * (len(self._names) - 1) + self._end) - 1
 
     def finish(self) -> None:
         if self._spool is not None:
-            self._release_all(self._spool)
+            self._release_spool(self._spool)
         elif self._sample or (self._sample is not None and self._settings.lossless):
-            self._release(*self._measured(self._sample))
+            self._release(*self._measure(self._sample))
         if self._sample is None and (tail := self._tail()):
             self._write(tail)
 
@@ -98,11 +99,11 @@ class ColumnRenderer(Renderer):
             lines(name, wrap, self._settings.word_wrap)[0] for name, wrap in zip(self._names, self._wraps, strict=True)
         ]
 
-    def _measured(self, rows: Sequence[Row]) -> tuple[Sequence[Row], list[bool]]:
-        """The same as `_broken`, for rows that determine the widths."""
-        rows, ends = self._broken(rows)
+    def _measure(self, rows: Sequence[Row]) -> tuple[Sequence[Row], list[bool]]:
+        """Break rows into lines as `_break_into_lines` does, and widen the columns for them."""
+        rows, ends = self._break_into_lines(rows)
         self._ruled = self._ruled or not all(ends)
-        self._widths = self._widened([self._heading, *rows])
+        self._widths = self._widths_for([self._heading, *rows])
         return rows, ends
 
     def _release(self, rows: Sequence[Row], ends: list[bool]) -> None:
@@ -110,7 +111,7 @@ class ColumnRenderer(Renderer):
         self._lay_out()
         self._write(self._head() + self._lines(rows, ends))
 
-    def _put_away(self, rows: Sequence[Row]) -> None:
+    def _add_to_spool(self, rows: Sequence[Row]) -> None:
         """Measure these rows, and store them until the end."""
         if not rows:
             return
@@ -118,9 +119,9 @@ class ColumnRenderer(Renderer):
             from tempfile import TemporaryFile
 
             self._spool = TemporaryFile()  # noqa: SIM115  # it disappears with this object
-        marshal.dump(self._measured(rows), self._spool)  # type: ignore[arg-type]  # lists of tuples
+        marshal.dump(self._measure(rows), self._spool)  # type: ignore[arg-type]  # lists of tuples
 
-    def _release_all(self, spool: IO[bytes]) -> None:
+    def _release_spool(self, spool: IO[bytes]) -> None:
         self._lay_out()
         self._write(self._head())
         size = spool.tell()
@@ -129,14 +130,15 @@ class ColumnRenderer(Renderer):
             while spool.tell() < size:
                 self._write(self._lines(*marshal.load(spool)))
 
-    def _widened(self, rows: Sequence[Row]) -> list[int]:
+    def _widths_for(self, rows: Sequence[Row]) -> list[int]:
         """The column widths needed for all rows so far, including these; negative for right-aligned columns."""
         return [
+            # The sign of a width is its alignment, and must survive.
             max(abs(width), *map(self._width, column)) * (-1 if width < 0 else 1)
             for width, column in zip(self._widths, zip(*rows, strict=True), strict=True)
         ]
 
-    def _fitted(self, widths: list[int]) -> list[int]:
+    def _fit_to_screen(self, widths: list[int]) -> list[int]:
         """Reduce the largest widths until all fit the screen, or until none can be reduced any further."""
         if self._settings.max_width is None:
             return widths
@@ -149,8 +151,9 @@ class ColumnRenderer(Renderer):
         return [max(min(width, limit), -limit) for width in widths]
 
     def _lay_out(self) -> None:
+        """End the sampling: fix the widths, and make the template for a line."""
         self._sample = None
-        self._widths = self._fitted(self._widths)
+        self._widths = self._fit_to_screen(self._widths)
         for place, kinds in enumerate(self._kinds):
             if are_numbers(kinds):
                 self._widths[place] = -abs(self._widths[place])
@@ -158,8 +161,8 @@ class ColumnRenderer(Renderer):
         cells = [f"%{-width}s" for width in self._widths]
         self._template = self._start + self._separator.join(cells) + self._end
 
-    def _broken(self, rows: Sequence[Row]) -> tuple[Sequence[Row], list[bool]]:
-        """The rows as lines of the screen, and for each line whether it is the last of its row."""
+    def _break_into_lines(self, rows: Sequence[Row]) -> tuple[Sequence[Row], list[bool]]:
+        """Return the rows as lines of the screen, and for each line whether it is the last of its row."""
         if not self._must_break(rows):
             return rows, [True] * len(rows)
         broken: list[Row] = []
@@ -186,7 +189,7 @@ class ColumnRenderer(Renderer):
 
     def _lines(self, rows: Sequence[Row], ends: list[bool]) -> str:
         """The lines of the screen as text, with the rules between rows."""
-        texts = self._formatted(rows)
+        texts = self._format_lines(rows)
         if self._ruled:
             rule = self._rule()
             for place, end in enumerate(ends):
@@ -195,38 +198,42 @@ class ColumnRenderer(Renderer):
                 self._rule_due = end
         return "".join(texts)
 
-    def _formatted(self, rows: Sequence[Row]) -> list[str]:
+    def _format_lines(self, rows: Sequence[Row]) -> list[str]:
+        """Return the text of each line. The template is much faster than `_line`, and is used wherever it is right."""
         text = "".join(map("".join, rows))
         if not is_narrow(text):  # the template pads by characters, not by cells of the screen
             return [self._line(row) for row in rows]
-        found = list(map(self._template.__mod__, map(tuple, rows)))
-        most = self._settings.max_width
-        if most is None:
-            return found
-        return [line if len(line) - 1 <= most else self._line(row) for line, row in zip(found, rows, strict=True)]
+        texts = list(map(self._template.__mod__, map(tuple, rows)))
+        max_width = self._settings.max_width
+        if max_width is None:
+            return texts
+        return [line if len(line) - 1 <= max_width else self._line(row) for line, row in zip(texts, rows, strict=True)]
 
     def _line(self, row: Row) -> str:
         """One line. Wider cells get more than their column, as far as the screen has room."""
-        widths = self._fitted(self._widened([row]))
-        return self._start + self._separator.join(map(self._padded, row, widths)) + self._end
+        widths = self._fit_to_screen(self._widths_for([row]))
+        return self._start + self._separator.join(map(self._pad, row, widths)) + self._end
 
-    def _padded(self, cell: str, width: int) -> str:
+    def _pad(self, cell: str, width: int) -> str:
         missing = abs(width) - self._width(cell)
         if missing < 0 and self._settings.max_width is not None:
             cell = self._cut(cell, abs(width))
             missing = abs(width) - self._width(cell)
-        return cell + " " * missing if width >= 0 else " " * missing + cell
+        if width < 0:
+            return " " * missing + cell
+        return cell + " " * missing
 
     def _cut(self, text: str, width: int) -> str:
         """The beginning of a text that is too wide, followed by an ellipsis."""
         while text and self._width(text) > width - 1:
+            # No more than so many characters can fit. Some take two cells, so after that they go one by one.
             text = text[: max(width - 1, 0)] if len(text) >= width else text[:-1]
         return text + "…"
 
     def _head(self) -> str:
         if not self._settings.headers:
             return ""
-        names = self._separator.join(map(self._padded, self._heading, self._widths))
+        names = self._separator.join(map(self._pad, self._heading, self._widths))
         return f"{names}\n{'  '.join(['-' * abs(width) for width in self._widths])}\n"
 
     def _rule(self) -> str:
@@ -246,7 +253,9 @@ class ColumnRenderer(Renderer):
         return super()._blobs(column)
 
     def _nulls(self, column: Sequence[None]) -> Sequence[str]:
-        return ["NULL"] * len(column) if self._settings.quote else super()._nulls(column)
+        if self._settings.quote:
+            return ["NULL"] * len(column)
+        return super()._nulls(column)
 
 
 class TableRenderer(ColumnRenderer):
@@ -257,27 +266,28 @@ class TableRenderer(ColumnRenderer):
     _top = _middle = _bottom = "+-++"
 
     def _head(self) -> str:
-        names = self._separator.join(map(self._centred, self._heading, self._widths))
-        return self._drawn(self._top) + self._start + names + self._end + self._drawn(self._middle)
+        names = self._separator.join(map(self._centre, self._heading, self._widths))
+        return self._horizontal_line(self._top) + self._start + names + self._end + self._horizontal_line(self._middle)
 
-    def _centred(self, cell: str, width: int) -> str:
+    def _centre(self, cell: str, width: int) -> str:
         width = abs(width)
         if self._width(cell) > width:
             cell = self._cut(cell, width)
         missing = width - self._width(cell)
         return " " * (missing // 2) + cell + " " * (missing - missing // 2)
 
-    def _drawn(self, signs: str) -> str:
+    def _horizontal_line(self, signs: str) -> str:
+        """Return a horizontal line that is drawn with these four signs, or "" without signs."""
         if not signs:
             return ""
         lines = [signs[1] * (abs(width) + 2) for width in self._widths]
         return signs[0] + signs[2].join(lines) + signs[3] + "\n"
 
     def _rule(self) -> str:
-        return self._drawn(self._middle)
+        return self._horizontal_line(self._middle)
 
     def _tail(self) -> str:
-        return self._drawn(self._bottom)
+        return self._horizontal_line(self._bottom)
 
 
 class BoxRenderer(TableRenderer):

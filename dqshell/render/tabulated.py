@@ -66,12 +66,13 @@ class Tabulated(Renderer):
         names = self._names
         if self._settings.mode in _OF_MARKDOWN:
             names = tuple(map(markdown_cell, names))
+        alignments = ["right" if are_numbers(kinds) else "left" for kinds in self._kinds]
         text = tabulate.tabulate(
             self._rows,
             headers=names,
             tablefmt=self._settings.mode,
             disable_numparse=True,
-            colalign=["right" if are_numbers(kinds) else "left" for kinds in self._kinds],
+            colalign=alignments,
             **keeps_blanks,
         )
         self._write(text + "\n")

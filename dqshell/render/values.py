@@ -19,13 +19,18 @@ def real_text(x: float) -> str:
     text = repr(x)
     if "n" in text:  # "nan", "inf" or "-inf"
         return "null" if text == "nan" else text.replace("inf", "1e999")
-    return text.replace("e", ".0e") if "e" in text and "." not in text else text
+    if "e" in text and "." not in text:
+        return text.replace("e", ".0e")
+    return text
 
 
 def reals(column: Sequence[float]) -> list[str]:
+    """Return `real_text` of each number. It differs from `repr` only for exponents, inf and nan, which are rare."""
     texts = list(map(repr, column))
     together = "".join(texts)
-    return list(map(real_text, column)) if "e" in together or "n" in together else texts
+    if "e" in together or "n" in together:
+        return list(map(real_text, column))
+    return texts
 
 
 def are_numbers(kinds: set[type]) -> bool:
@@ -77,19 +82,22 @@ def markdown_cell(text: str) -> str:
 
     What begins a link, a tag or an entity is escaped, too: a link or a tag may run something.
     """
-    return re.sub(_MARKDOWN, _in_markdown, text)
+    return re.sub(_MARKDOWN, _escape_for_markdown, text)
 
 
+# Group 2 is a sign to escape, and group 1 the backslashes before it. The rest matches line ends and control characters.
 _MARKDOWN = r"(\\*)([|\[]|<(?=[A-Za-z/!?])|&(?=#?\w+;))|\r\n?|\n|[\x00-\x1f]"
 
 
-def _in_markdown(match: re.Match[str]) -> str:
-    found = match.group()
+def _escape_for_markdown(match: re.Match[str]) -> str:
+    text = match.group()
     if match[2]:
         return f"{match[1] * 2}\\{match[2]}"  # otherwise a backslash before it would escape ours
-    if found[0] in "\r\n":
+    if text[0] in "\r\n":
         return "<br>"
-    return " " if found == "\t" else f"\\x{ord(found):02x}"
+    if text == "\t":
+        return " "
+    return f"\\x{ord(text):02x}"
 
 
 # What could control a terminal, or change the order of what it shows: control characters (C0, DEL, C1), the marks,
@@ -101,8 +109,10 @@ _BLOB_SHOWN = 32
 
 
 def sanitize(text: str, keep: str = "", form: str = "") -> str:
-    """Replace unsafe characters by a visible form, except those in `keep`. `form`: one for all, instead of the shortest
-    one."""
+    """Replace unsafe characters, except those in `keep`, by a visible form.
+
+    `form` is a %-format for their codes. By default, each gets its shortest escape.
+    """
     if text.isprintable():
         return text
 
@@ -147,4 +157,6 @@ def cell_width(text: str) -> int:
     from wcwidth import wcswidth, wcwidth  # takes longer to import than most tables to write
 
     width = wcswidth(text)
-    return width if width >= 0 else sum([max(wcwidth(char), 0) for char in text])
+    if width >= 0:
+        return width
+    return sum([max(wcwidth(char), 0) for char in text])  # wcswidth gives up at a control character
