@@ -57,31 +57,38 @@ def compare(
     with find_data(directory) as places:  # none without --directory
         if len(places) == 1:
             raise InterfaceError(f"{directory[0]} is the data of one node", advice="Name another one, too.")
-        results = compare_directories(places, database, console.progress) if places else _compare_nodes(call, database)
-        found = []
-        for one in results:
-            found.append(one)
-            if format is None and not (quiet and one.state == SAME):
-                for line in _lines(one):
+        if places:
+            comparisons = compare_directories(places, database, console.progress)
+        else:
+            comparisons = _compare_nodes(call, database)
+        results = []
+        for result in comparisons:
+            results.append(result)
+            is_worth_a_line = not quiet or result.state != SAME
+            if format is None and is_worth_a_line:
+                for line in _lines(result):
                     console.line(line)
                 console.shown()
     console.progress("")  # with --quiet, nothing else may follow
     if format is not None:
         columns = ("database", "node", "compared_with", "state", "pages", "places", "rows", "problem")
-        console.show(columns, [_row(one) for one in found])
-    states = {one.state for one in found}
+        console.show(columns, [_row(result) for result in results])
+    states = {result.state for result in results}
     if DIFFERS in states:
-        console.notice(_advice(found, bool(directory)))
+        console.notice(_advice(results, bool(directory)))
         return ExitCode.NOT_HEALTHY
-    return ExitCode.FAILED if states & {BEHIND, UNKNOWN} else ExitCode.OK
+    if states & {BEHIND, UNKNOWN}:
+        return ExitCode.FAILED
+    return ExitCode.OK
 
 
 def _compare_nodes(call: Call, database: str | None) -> Iterator[Compared]:
     """Compare a database, or all known ones, on all nodes, one after another, with the leader. Raises Error."""
     console, target = call.console, call.target
     leader = partial(connect_to_leader, console, target)
-    databases = [database] if database else []
-    if not databases:
+    if database:
+        databases = [database]
+    else:
         with leader() as connection:
             databases = call.known_databases().names(connection.cluster())
     if not databases:
@@ -95,34 +102,46 @@ def _compare_nodes(call: Call, database: str | None) -> Iterator[Compared]:
                 yield comparison.compare(address)
 
 
-def _row(one: Compared) -> tuple[str | int | list[str] | None, ...]:
-    rows = lines_of(one.changes[:_MOST_ROWS])
-    return one.database, one.node, one.other, one.state, one.pages, list(one.places), rows, one.problem or None
+def _row(result: Compared) -> tuple[str | int | list[str] | None, ...]:
+    rows = lines_of(result.changes[:_MOST_ROWS])
+    return (
+        result.database,
+        result.node,
+        result.other,
+        result.state,
+        result.pages,
+        list(result.places),
+        rows,
+        result.problem or None,
+    )
 
 
-def _lines(one: Compared) -> Iterator[str]:
-    about = f"{one.database}: {one.node}"
-    if one.state == SAME:
-        yield f"{about} has the same data as {one.other}"
-    elif one.state == DIFFERS:
-        where = f"in {counted(one.pages, 'page')} of {', '.join(one.places)}" if one.pages else one.problem
-        yield f"{about} DIFFERS from {one.other}: {where}"
-        yield from [f"  {line}" for line in lines_of(one.changes[:_MOST_ROWS])]
-        if len(one.changes) > _MOST_ROWS:
-            yield f"  and {counted(len(one.changes) - _MOST_ROWS, 'more row')}"
-    elif one.state == BEHIND:
-        yield f"{about} lags behind, so it was not compared: {one.problem}"
+def _lines(result: Compared) -> Iterator[str]:
+    about = f"{result.database}: {result.node}"
+    if result.state == SAME:
+        yield f"{about} has the same data as {result.other}"
+    elif result.state == DIFFERS:
+        where = result.problem
+        if result.pages:
+            where = f"in {counted(result.pages, 'page')} of {', '.join(result.places)}"
+        yield f"{about} DIFFERS from {result.other}: {where}"
+        yield from [f"  {line}" for line in lines_of(result.changes[:_MOST_ROWS])]
+        if len(result.changes) > _MOST_ROWS:
+            yield f"  and {counted(len(result.changes) - _MOST_ROWS, 'more row')}"
+    elif result.state == BEHIND:
+        yield f"{about} lags behind, so it was not compared: {result.problem}"
     else:
-        yield f"{about} was not compared: {one.problem}"
+        yield f"{about} was not compared: {result.problem}"
 
 
-def _advice(found: Sequence[Compared], are_stopped: bool) -> str:
-    """What to do about differences. Blame a node only if two others agree."""
-    first = next(one for one in found if one.state == DIFFERS)
-    alike = [one for one in found if one.database == first.database and one.state in (SAME, DIFFERS)]
-    if len(alike) > 1 and all((one.pages, one.changes) == (first.pages, first.changes) for one in alike):
+def _advice(results: Sequence[Compared], are_stopped: bool) -> str:
+    """Say what to do about differences. A node is blamed only if two others agree."""
+    first = next(result for result in results if result.state == DIFFERS)
+    compared = [result for result in results if result.database == first.database and result.state in (SAME, DIFFERS)]
+    # If all nodes differ from the reference in the same way, the reference is the odd one out.
+    if len(compared) > 1 and all((result.pages, result.changes) == (first.pages, first.changes) for result in compared):
         return f"the others agree with each other, so {first.other} may be the wrong one: do not copy its data to them"
-    if not any(one.state == SAME for one in alike):
+    if not any(result.state == SAME for result in compared):
         return "no two nodes agree, so dqshell cannot tell which is right: keep the data of all, and check the rows"
     if are_stopped:  # then `node` is a directory, not an address
         address, culprit = "ADDRESS", f"the node of {first.node}"

@@ -48,7 +48,8 @@ def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> No
       dqshell dump 10.0.0.2:9001 library -o copies
       dqshell dump --leader library
     """
-    if len(words) != (1 if leader else 2):
+    expected_words = 1 if leader else 2
+    if len(words) != expected_words:
         raise InterfaceError("name a node, or use --leader; then name the database")
     if os.path.lexists(output) and not os.path.isdir(output):
         raise InterfaceError(f"--output: {output!r} is not a directory")
@@ -91,7 +92,7 @@ def backup(
     if verify:
         if len(words) != 1:
             raise InterfaceError("--verify takes one file")
-        console.line(f"{words[0]}: unchanged and undamaged: {_described(backup.verify(words[0], console.progress))}")
+        console.line(f"{words[0]}: unchanged and undamaged: {_describe(backup.verify(words[0], console.progress))}")
         return None
     if len(words) != 2:
         raise InterfaceError("name the database, and the file to make")
@@ -101,7 +102,7 @@ def backup(
         raise InterfaceError("--at needs --directory")
     database, path = words
     if directory is None:
-        console.line(f"{path}: {_described(_back_up(call, database, path, node))}")
+        console.line(f"{path}: {_describe(_back_up(call, database, path, node))}")
         return None
     if at is None:
         return _extract(console, directory, database, path)
@@ -115,11 +116,11 @@ def _back_up(call: Call, database: str, path: str, node: str | None) -> Manifest
     console, target = call.console, call.target
     copy = partial(back_up, database=database, path=path, progress=console.progress)
     if node is not None:
-        found = find_node(console, target, node, lenient=True)
-        role = "leader" if found.is_leader else found.role_name
+        member = find_node(console, target, node, lenient=True)
+        role = "leader" if member.is_leader else member.role_name
         followers = Followers(target, console, call.readonly)
         try:
-            with target.network.connect(found.address) as connection:
+            with target.network.connect(member.address) as connection:
                 return copy(connection, role=role or "unknown", followers=followers)
         except NeedsMark as error:
             console.notice(f"{error.message}; the backup is taken from the leader instead")
@@ -135,13 +136,15 @@ def _extract(console: Console, directory: str, database: str, path: str) -> Exit
 
     with find_data([directory]) as places:
         place = only_one(places, directory)
-        manifest, found = extract(place, database, path, console.progress)
-    console.line(f"{path}: {_described(manifest)}")
-    if has_several_voters(found):
-        console.notice(f"it has all up to entry {found.last.index}; a majority may not have confirmed the last ones")
-    for line in unused_files(found, database):
+        manifest, inspection = extract(place, database, path, console.progress)
+    console.line(f"{path}: {_describe(manifest)}")
+    if has_several_voters(inspection):
+        console.notice(
+            f"it has all up to entry {inspection.last.index}; a majority may not have confirmed the last ones"
+        )
+    for line in unused_files(inspection, database):
         console.notice(line)
-    lacks = lacks_of_a_backup(found, database)
+    lacks = lacks_of_a_backup(inspection, database)
     for lack in lacks:
         console.say(f"warning: lost because of damage: {lack}")
     return ExitCode.FAILED if lacks else ExitCode.OK
@@ -168,13 +171,13 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
         check(main.partial, console.progress)
         written = log.bounds(index)[1]
         manifest = publish(main, note, console.progress, database, log.place.shown, f"entry {index}", written)
-    console.line(f"{path}: {_described(manifest)}")
+    console.line(f"{path}: {_describe(manifest)}")
     if not moment.isdecimal():
         console.notice(ESTIMATE)
     return ExitCode.OK
 
 
-def _described(manifest: Manifest) -> str:
+def _describe(manifest: Manifest) -> str:
     return (
         f"{manifest.size} bytes of {manifest.database} from {manifest.node} ({manifest.role}) at {manifest.time}, "
         f"sha256 {manifest.sha256}"
@@ -238,7 +241,8 @@ def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool)
             console.confirm(str(plan))
         begun = console.clock()
         # Batches need commit tokens, so that each one is applied exactly once even if the leader changes.
-        with Tokens(session) if plan.in_batches else nullcontext():
+        tokens = Tokens(session) if plan.in_batches else nullcontext()
+        with tokens:
             rows = plan.carry_out(console.progress)
         count = f"{rows} {plural(rows, 'row')}"
         console.line(f"{file} was restored into {database}: {count} in {console.clock() - begun:.1f} s")

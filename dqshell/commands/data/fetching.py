@@ -31,7 +31,7 @@ def dump_files(
     *,
     readonly: bool,
 ) -> list[str]:
-    """Copy a database's main file and WAL from `node` (None: the leader) into a directory. Returns paths and sizes.
+    """Copy a database's main file and WAL from `node`, or else the leader, to a directory. Returns paths and sizes.
 
     `node` is an address, which need not belong to the cluster any more, an id, or a unique prefix of either. Raises as
     `copies.dump.dump` does.
@@ -42,7 +42,9 @@ def dump_files(
     if node is None:
         files = from_leader(console, target, partial(copy, leader_of=target))
     else:
-        address = node if is_node_address(node) else find_node(console, target, node, lenient=True).address
+        address = node
+        if not is_node_address(node):
+            address = find_node(console, target, node, lenient=True).address
         with target.network.connect(address) as connection:
             files = copy(connection, followers=Followers(target, console, readonly))
     return [f"{path} {size}" for path, size in files]
@@ -57,7 +59,8 @@ def from_leader(console: Console, target: Target, copy: Callable[[Connection], C
             except (NotLeader, ReadCutOff) as error:
                 # Unless the network is to blame, the request may have crashed the node, and may crash the next one.
                 is_first_drop = attempt == 1 and isinstance(error.__cause__, ConnectionDropped)
-                if attempt == _ATTEMPTS or not (isinstance(error, NotLeader) or is_first_drop):
+                may_try_again = isinstance(error, NotLeader) or is_first_drop
+                if attempt == _ATTEMPTS or not may_try_again:
                     raise
                 console.notice(f"{error.node}: {error.message}; copying again")
     raise AssertionError("the last attempt ends")

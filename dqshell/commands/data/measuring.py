@@ -30,11 +30,11 @@ def show_size(session: Session, console: Console) -> None:
 
     console.progress("reading all pages")
     [(version, pages, free)] = ask("SELECT * FROM pragma_schema_version, pragma_page_count, pragma_freelist_count")
-    if not version:
+    if not version:  # the schema's version is 0 until something is created
         name = session.database
         raise ProgrammingError(f"there is no database {name!r}", advice=console.no_such_database(name))
     if not can_measure(ask):
-        sizes = _of_copy(session, console, pages, free)
+        sizes = _measure_copy(session, console, pages, free)
     elif frozen := session.freeze(lambda: plan(ask)):
         with frozen:
             sizes = sizes_from([frozen.run(sql).fetchall() for sql in frozen.queries])
@@ -42,7 +42,10 @@ def show_size(session: Session, console: Console) -> None:
         with one_moment(session):
             sizes = measure(ask)
     console.progress("")
+    _show_sizes(console, sizes)
 
+
+def _show_sizes(console: Console, sizes: Sizes) -> None:
     lines: list[tuple[str, str, str | None, int | None, int]] = [
         *[(part.name, part.type, part.table, part.rows, part.pages) for part in sizes.parts],
         ("(free pages)", "free", None, None, sizes.free),
@@ -50,15 +53,17 @@ def show_size(session: Session, console: Console) -> None:
         ("(VACUUM frees)", "estimate", None, None, sizes.gain),
     ]
     if console.is_for_a_person and console.settings.mode in ("auto", "table", "box"):  # fewer columns, to fit
-        short = [(name, kind, rows, n, readable_size(n * sizes.page_size)) for name, kind, _, rows, n in lines]
+        short = [
+            (name, kind, rows, pages, readable_size(pages * sizes.page_size)) for name, kind, _, rows, pages in lines
+        ]
         console.show(("name", "type", "rows", "pages", "size"), short)
     else:
         full = [(*line, line[-1] * sizes.page_size) for line in lines]
         console.show(("name", "type", "table", "rows", "pages", "bytes"), full)
 
 
-def _of_copy(session: Session, console: Console, pages: int, free: int) -> Sizes:
-    """Measure a copy, if the server cannot. `pages`, `free`: as the server has them."""
+def _measure_copy(session: Session, console: Console, pages: int, free: int) -> Sizes:
+    """Measure a copy, because the server cannot measure itself. `pages` and `free` are the server's own numbers."""
     target, database = Target.of(session), session.database
     with (
         TemporaryDirectory(prefix="dqshell-", dir=scratch_directory()) as directory,
@@ -71,12 +76,13 @@ def _of_copy(session: Session, console: Console, pages: int, free: int) -> Sizes
             path = os.path.join(directory, "rows")
             with target.network.connect(leader.address) as again:
                 back_up(again, database, path, role="leader", progress=console.progress)
-            sizes = _of_file(path)
+            sizes = _measure_file(path)
+            # A copy of the rows is packed tightly. So what the server has beyond it is what VACUUM would free.
             return replace(sizes, pages=pages, free=free, gain=max(pages - sizes.pages + sizes.gain, free))
-        return _of_file(path)
+        return _measure_file(path)
 
 
-def _of_file(path: str) -> Sizes:
+def _measure_file(path: str) -> Sizes:
     try:
         with closing(open_database(path, "mode=rw")) as file:
             file.execute("CREATE VIRTUAL TABLE temp.dbstat USING dbstat(main)")

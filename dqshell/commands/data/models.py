@@ -38,25 +38,33 @@ def models(call: Call, *, query: str | None) -> ExitCode:
     chosen = call.target.network.product
     product = keeper(chosen, [call.database or ""])
     if product is None:
-        names = " or ".join(f"-C {one.name}" for one in products.ALL if one.model_tables)
-        own = " or ".join(one.database for one in products.ALL if one.model_tables)
-        raise InterfaceError("this cluster is not known to have models", advice=f"Use {names}, or the database {own}.")
-    found = of_cluster(product, call.target, call.console)
-    if not found:
+        keepers = [known for known in products.ALL if known.model_tables]
+        names = " or ".join(f"-C {known.name}" for known in keepers)
+        databases = " or ".join(known.database for known in keepers)
+        advice = f"Use {names}, or the database {databases}."
+        raise InterfaceError("this cluster is not known to have models", advice=advice)
+    all_models = of_cluster(product, call.target, call.console)
+    if not all_models:
         raise Error(f"{product.database} has no models, or lists them in a way that dqshell does not know")
     if query is None:
-        call.console.show(("name", "owner", "database"), [(one.name, one.owner, one.database) for one in found])
+        call.console.show(
+            ("name", "owner", "database"), [(model.name, model.owner, model.database) for model in all_models]
+        )
         return ExitCode.OK
-    return _query_all(call, found, query)
+    return _query_all(call, all_models, query)
 
 
-def _query_all(call: Call, found: Sequence[Model], query: str) -> ExitCode:
-    console, names = call.console, [model.name for model in found]
+def _query_all(call: Call, all_models: Sequence[Model], query: str) -> ExitCode:
+    """Show the rows of a query on each model as one table. Raises Error at the end if it has failed in some."""
+    console = call.console
+    names = [model.name for model in all_models]
     table = _Table(console.renderer())
     failures: list[str] = []
     try:
-        for model in found:
-            label = model.name if names.count(model.name) == 1 else model.full_name
+        for model in all_models:
+            label = model.name
+            if names.count(model.name) > 1:  # models of different owners may have the same name
+                label = model.full_name
             known = call.known_databases()
             with call.target.session(model.database, console, readonly=True, databases=known) as session:
                 try:
@@ -69,7 +77,7 @@ def _query_all(call: Call, found: Sequence[Model], query: str) -> ExitCode:
         table.finish()
     if failures:
         lines = "".join(f"\n  {text}" for text in failures)
-        raise Error(f"the query failed in {len(failures)} of {counted(len(found), 'model')}:{lines}")
+        raise Error(f"the query failed in {len(failures)} of {counted(len(all_models), 'model')}:{lines}")
     return ExitCode.OK
 
 
@@ -81,7 +89,7 @@ class _Table:
         self._columns: list[str] | None = None
 
     def add(self, label: str, session: Session, query: str) -> None:
-        """Raises as `Session.run` does, and ProgrammingError for other columns."""
+        """Show the rows of one model. Raises as `Session.run` does, and ProgrammingError if it has other columns."""
         result = session.run(query)
         if self._columns is None:
             self._columns = result.columns or []

@@ -44,22 +44,22 @@ def sessions(call: Call, database: str, *, expire: float | None, remove: str | N
     """
     if expire is not None and remove is not None:
         raise InterfaceError("--expire and --remove exclude each other")
-    which = ""
+    where = ""
     if expire is not None:
-        which = f"WHERE used < CAST(strftime('%s', 'now') AS INTEGER) - {round(expire * 86400)}"
+        where = f"WHERE used < CAST(strftime('%s', 'now') AS INTEGER) - {round(expire * 86400)}"
     elif remove is not None:
-        if not remove or set(remove) - set("0123456789abcdef"):
+        if not remove or set(remove) - set("0123456789abcdef"):  # this also makes it safe inside the SQL
             raise ConfigurationError(f"{remove!r} is not the beginning of a session's id")
-        which = f"WHERE id GLOB '{remove}*'"
-    if which:
+        where = f"WHERE id GLOB '{remove}*'"
+    if where:  # only removing is a change; listing is not
         call.changes = "sessions"
     console = call.console
     with call.target.session(database, console, readonly=call.readonly, databases=call.known_databases()) as session:
         rows = []
         if session.run(TABLE_EXISTS).fetchall():
-            sql = f"SELECT {', '.join(_COLUMNS)} FROM main.{TABLE} {which} ORDER BY used DESC, id"
+            sql = f"SELECT {', '.join(_COLUMNS)} FROM main.{TABLE} {where} ORDER BY used DESC, id"
             rows = session.run(sql).fetchall()
-        if not which:
+        if not where:
             console.show(_COLUMNS, [_row(*row) for row in rows])
             return
         if remove is not None and len(rows) != 1:
@@ -69,16 +69,16 @@ def sessions(call: Call, database: str, *, expire: float | None, remove: str | N
                 f"this removes {counted(len(rows), 'session')} from {TABLE}; a transaction in doubt cannot be settled "
                 "without its session"
             )
-            session.run(f"DELETE FROM main.{TABLE} {which}")
+            session.run(f"DELETE FROM main.{TABLE} {where}")
         console.line(f"{len(rows)} removed")
 
 
 def _row(id: object, client: object, sequence: object, applied: object, begun: object, used: object) -> list[Cell]:
     was_applied = None if applied is None else bool(applied)
-    return [str(id), str(client), int(str(sequence)), was_applied, _time(begun), _time(used)]
+    return [str(id), str(client), int(str(sequence)), was_applied, _local_time(begun), _local_time(used)]
 
 
-def _time(seconds: object) -> str:
+def _local_time(seconds: object) -> str:
     assert isinstance(seconds, (int, float))
     return strftime("%Y-%m-%d %H:%M:%S", localtime(seconds))
 
@@ -95,9 +95,10 @@ def settle(call: Call) -> ExitCode:
     Examples:
       dqshell settle
     """
-    console, kept = call.console, journal()
+    console = call.console
+    kept = journal()
     chosen = call.target if call.names_cluster else None
-    found: dict[str, Target] = {}
+    targets: dict[str, Target] = {}
     rows: list[list[Cell]] = []
     worst = ExitCode.OK
     doubts, flaws = kept.doubts()
@@ -107,7 +108,7 @@ def settle(call: Call) -> ExitCode:
                 continue
             outcome, problem = "unknown", None
             try:
-                target = chosen or _original(call, doubt, found)
+                target = chosen or _recorded_target(call, doubt, targets)
                 fate = settle_later(doubt, target.addresses, target.limits, target.network, console)
             except Interrupted:
                 raise
@@ -123,7 +124,7 @@ def settle(call: Call) -> ExitCode:
                 worst = max(worst, _EXIT_CODES[fate])
             token = doubt.token
             rows.append(
-                [token.session, token.number, doubt.database, _time(doubt.at), doubt.statement, outcome, problem]
+                [token.session, token.number, doubt.database, _local_time(doubt.at), doubt.statement, outcome, problem]
             )
     finally:  # report settled transactions even after an interrupt
         if rows:
@@ -136,16 +137,19 @@ def settle(call: Call) -> ExitCode:
     return worst
 
 
-def _original(call: Call, doubt: Doubt, found: dict[str, Target]) -> Target:
-    """The cluster of this transaction, reached as it was recorded. `found`: those that were needed before."""
+def _recorded_target(call: Call, doubt: Doubt, targets: dict[str, Target]) -> Target:
+    """Return the cluster of this transaction, reached as it was recorded. `targets` caches the results."""
     key = repr((doubt.addresses, doubt.way))
-    if key not in found:
-        given = {} if "cluster" in doubt.way else {"servers": ",".join(doubt.addresses)}
+    if key not in targets:
+        given: dict[str, str] = {}
+        if "cluster" not in doubt.way:  # it has no name, so its addresses must do
+            given["servers"] = ",".join(doubt.addresses)
         given.update(doubt.way)
         left_out = given.pop("left_out", "").split()
         again = Call(call.environment, {**call.values, **given}, changes=call.changes)
-        if not all(again.chosen[key] for key in left_out):
+        # Some settings were not recorded, such as keys that were not files. The user must give those again.
+        if not all(again.chosen[name] for name in left_out):
             command = shell_command("dqshell", *words_of(given, left_out), "settle")
             raise ConfigurationError(f"some settings for reaching the cluster are not stored; type: {command}")
-        found[key] = again.target
-    return found[key]
+        targets[key] = again.target
+    return targets[key]

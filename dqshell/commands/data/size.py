@@ -31,8 +31,9 @@ def size(call: Call, database: str | None = None, *, directory: str | None) -> N
       dqshell size library -f json | jq '.[] | select(.type == "free") | .bytes'
     """
     console = call.console
-    if not database:
-        database = call.database if directory is None else None
+    database = database or None
+    if database is None and directory is None:  # the configured database is one of the cluster, not of a directory
+        database = call.database
     # An SQLite file holds only one database, so that needs no name.
     if database is None and not (directory is not None and is_sqlite_file(directory)):
         raise InterfaceError("name the database", advice="dqshell size DATABASE")

@@ -34,15 +34,15 @@ from ..framework.parsing import Command, Kind
 from ..sql.kubernetes import warn_of_import
 from .arguments import check_order
 
-# Names that results must not get, because the files would be something else. A format can be chosen for the last ones.
+# Endings that an export must not get, because the file would not be what its name says.
 _OTHERS = frozenset(
     """
     7z arrow avro db doc docx duckdb feather lz4 mdb numbers odb ods odt orc parquet pdf pptx rar sqlite sqlite3 tar tgz
     xls xlsb xlsm zst
     """.split()
 )
-_WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # if it is asked for
-_OTHER_TEXTS = ("toml", "xml", "yaml", "yml")
+_OTHER_TEXTS = ("toml", "xml", "yaml", "yml")  # the same, but these are allowed if -f chooses a format
+_WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a header only if it is asked for
 
 
 @click.command("import", cls=Command, changes=True)
@@ -152,7 +152,10 @@ def import_(
         types=types,
     )
     call.values.update(format=None, headers=None)  # they are about the file, not about results
-    source = ImportSource("standard input", call.environment.stdin) if file == "-" else ImportSource.open(file)
+    if file == "-":
+        source = ImportSource("standard input", call.environment.stdin)
+    else:
+        source = ImportSource.open(file)
     with source, call.session(database, asks=False) as session:
         warn_of_import(call.console, session, table)
         with Tokens(session):
@@ -160,10 +163,13 @@ def import_(
 
 
 def settings_for(path: str, mode: str = "") -> Settings:
-    """The settings for a file: its mode, or the one that its name says. Raises InterfaceError if they contradict each
-    other, or if a result cannot be such a file."""
+    """Return the settings for writing a file in this mode, or else in the one that its name says.
+
+    Raises InterfaceError if mode and name contradict each other, or if a result cannot be such a file.
+    """
     ending, packed = kind_of(path)
-    if ending in _OTHERS or (ending == "xlsx" and packed != "xlsx") or (ending in _OTHER_TEXTS and not mode):
+    is_packed_spreadsheet = ending == "xlsx" and packed != "xlsx"  # as in .xlsx.gz
+    if ending in _OTHERS or is_packed_spreadsheet or (ending in _OTHER_TEXTS and not mode):
         raise InterfaceError(
             f"{path}: results cannot be written as .{ending}",
             advice="Use .csv, .tsv, .json, .jsonl, .sql, .md, .html or .xlsx. Text can be packed, as in .csv.gz.",
@@ -225,11 +231,14 @@ def export(
     if table is not None and settings.table == Settings().table:  # otherwise, -f 'insert NAME' has named one
         settings.table = table
     with call.session(database) as session:
-        text = str(query) if table is None else exporting.all_rows(session, table)
+        if table is None:
+            sql = str(query)
+        else:
+            sql = exporting.all_rows(session, table)
         is_table = table is not None  # do not run a query twice, because it may take long
         may_freeze = table is not None and not exporting.is_view(session, table)
         export = partial(
-            exporting.export, session, text, settings, tell=console.notice, is_table=is_table, may_freeze=may_freeze
+            exporting.export, session, sql, settings, tell=console.notice, is_table=is_table, may_freeze=may_freeze
         )
         check = partial(check_reads, session, console)
         if path is None:
