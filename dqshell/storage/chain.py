@@ -22,22 +22,18 @@ from .segments import read_command
 
 @dataclass(frozen=True)
 class Chain:
-    """The segments of a log. The closed ones in `used` are read, in this order, and then those in `opened`.
+    """The segments that form a log, and those that were passed over.
 
-    covered  the index up to which a snapshot contains everything, or 0
-    older    come before a gap that does not matter, because the snapshot has their entries
-    cut_off  follow missing entries
-    strays   overlap others, and are left out, or used only in part
-    adrift   open segments that do not follow the closed ones. Nothing tells where they belong
+    The closed segments in `used` are read in their order, and then the open ones in `opened`.
     """
 
-    covered: int
+    covered: int  # the index up to which a snapshot contains everything, or 0
     used: Sequence[ClosedSegment] = ()
-    older: Sequence[ClosedSegment] = ()
-    cut_off: Sequence[ClosedSegment] = ()
+    older: Sequence[ClosedSegment] = ()  # before a gap that does not matter: the snapshot has their entries
+    cut_off: Sequence[ClosedSegment] = ()  # after a gap that no snapshot covers
     opened: Sequence[str] = ()
-    strays: Sequence[ClosedSegment] = ()
-    adrift: Sequence[str] = ()
+    strays: Sequence[ClosedSegment] = ()  # they overlap others, and are left out, or used only in part
+    adrift: Sequence[str] = ()  # open segments that do not follow the closed ones, so their indexes are unknown
 
     @property
     def first(self) -> int:
@@ -49,7 +45,7 @@ def chain(files: Folder, snapshot: int) -> Chain:
     """Choose the segments of the log among the files. `snapshot`: its index, or 0. Raises OSError."""
     names = files.names()
     segments = closed_segments(names)
-    chosen = _disjoint(files, [one for one in segments if _is_segment(files, one)], snapshot)
+    chosen = _disjoint(files, [segment for segment in segments if _is_segment(files, segment)], snapshot)
     strays = sorted(set(segments) - set(chosen))
     older: list[ClosedSegment] = []
     used: list[ClosedSegment] = []
@@ -78,8 +74,8 @@ def _is_segment(files: Folder, segment: ClosedSegment) -> bool:
 
 
 def _disjoint(files: Folder, segments: Sequence[ClosedSegment], covered: int) -> list[ClosedSegment]:
-    """Segments, or parts of them, that do not overlap."""
-    groups: list[list[ClosedSegment]] = []
+    """Choose segments, or parts of them, so that none overlaps another."""
+    groups: list[list[ClosedSegment]] = []  # segments overlap only within a group
     end = 0
     for segment in segments:
         if segment.first > end:
@@ -97,21 +93,24 @@ def _disjoint(files: Folder, segments: Sequence[ClosedSegment], covered: int) ->
 
 @dataclass(eq=False)
 class _Path:
-    """A series of segments whose entries agree where they overlap, from the entry `first` to `last`.
+    """A series of segments whose entries agree where they overlap: one candidate for the log.
 
-    It ends with sound entries of `segment`, after the path `before`. `items`: all entries of that segment.
+    It is a linked list that is read backwards. Each link adds a run of sound entries from one segment.
     """
 
-    segment: ClosedSegment
-    items: Sequence[Item | None]
-    is_sound: bool
-    first: int
-    last: int
-    before: _Path | None = None
+    segment: ClosedSegment  # the last segment of the series
+    items: Sequence[Item | None]  # all entries of that segment; None for a damaged one
+    is_sound: bool  # that segment has no damage
+    first: int  # the index of the first entry of the whole series
+    last: int  # the index of its last entry
+    before: _Path | None = None  # the series without this segment
 
     def item(self, index: int) -> Item | None:
-        at = index - self.segment.first
-        return self.items[at] if 0 <= at < len(self.items) else None
+        """The entry with this index in the last segment; None if it is damaged, or not there."""
+        position = index - self.segment.first
+        if 0 <= position < len(self.items):
+            return self.items[position]
+        return None
 
     def agrees_with(self, other: _Path) -> bool:
         """Whether the last segments of both have the same entries where they overlap."""
@@ -131,7 +130,10 @@ class _Path:
         return self.before.last + 1 if self.before else self.first
 
     def committed(self) -> int:
-        """The last transaction that was certainly committed: a leader writes no other one to its database before."""
+        """The index of the last transaction that was certainly committed, or 0.
+
+        A leader writes the next transaction of a database only after the one before is committed.
+        """
         changed = set()
         for path in self.steps():
             for index in range(path.last, path.own_first - 1, -1):
@@ -143,13 +145,19 @@ class _Path:
 
 
 def _paths_in(files: Folder, segment: ClosedSegment, covered: int) -> Iterator[_Path]:
-    """Yield a path for each run of sound entries; the first one may be empty. Damage that a snapshot covers is none."""
+    """Yield a path for each run of sound entries in a segment. The first one may be empty.
+
+    Damage to entries that the snapshot covers does not end a run, because nobody needs them.
+    """
     contents = read_contents(files, segment.file)
     count = segment.last - segment.first + 1
-    items, is_sound = contents.items[:count], not contents.error and len(contents.items) == count
+    items = contents.items[:count]
+    is_sound = not contents.error and len(contents.items) == count
     first = segment.first
+    end = segment.first + len(items)
+    # A damaged entry ends a run. The None that is added ends the last one.
     for index, item in enumerate([*items, None], segment.first):
-        if item is None and (index > covered or index == segment.first + len(items)):
+        if item is None and (index > covered or index == end):
             if index > first or first == segment.first:
                 yield _Path(segment, items, is_sound, first, index - 1)
             first = index + 1
@@ -162,7 +170,8 @@ def _link(paths: Sequence[_Path]) -> None:
     ends = [path.last for path in by_end]
     for path in by_end:
         near = by_end[bisect_left(ends, path.first - 1) : bisect_left(ends, path.last)]
-        earlier = sorted((one for one in near if one.first < path.first), key=lambda one: (one.first, not one.is_sound))
+        earlier = [other for other in near if other.first < path.first]
+        earlier.sort(key=lambda other: (other.first, not other.is_sound))
         path.before = next(filter(path.agrees_with, earlier), None)
         if path.before:
             path.first = path.before.first
@@ -210,22 +219,25 @@ def _lead_to_snapshot(files: Folder, opened: Sequence[str], last: int, snapshot:
             with files.source(name) as source:
                 frames = read_command(source, item.entry)
                 assert frames
-                pages = {number: frames.page(source, at) for at, number in enumerate(frames.numbers)}
+                pages = {number: frames.page(source, position) for position, number in enumerate(frames.numbers)}
             return _has_pages(files, snapshot, item.database, pages)
     return True
 
 
 def _has_pages(files: Folder, snapshot: int, database: str, pages: dict[int, bytes]) -> bool:
     """Whether the snapshot of this index has these pages, as far as it can be read."""
-    found = _SomePages(database, set(pages))
-    for name in [one.file for one in complete_snapshots(files.names()) if one.index == snapshot][-1:]:
+    collector = _SomePages(database, set(pages))
+    for name in [complete.file for complete in complete_snapshots(files.names()) if complete.index == snapshot][-1:]:
         with suppress(Damaged, OSError), files.source(name) as source:
-            read_snapshot(source, found)
-    header = {1: 100}  # bytes with counters, which a copy of the same database may have anew
-    return all(pages[at].endswith(page[header.get(at, 0) :]) for at, page in found.pages.items())
+            read_snapshot(source, collector)
+    # The first 100 bytes of page 1 have counters, which may differ between copies of the same database.
+    ignored = {1: 100}
+    return all(pages[number].endswith(page[ignored.get(number, 0) :]) for number, page in collector.pages.items())
 
 
 class _SomePages(Collector):
+    """Collects the pages with these numbers of one database."""
+
     def __init__(self, database: str, numbers: set[int]) -> None:
         self.database = database
         self.numbers = numbers

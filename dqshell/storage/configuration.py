@@ -28,19 +28,19 @@ spare), in either direction."""
 
 @dataclass(frozen=True)
 class StoredMember:
-    """`role`: 0 voter, 1 stand-by, 2 spare, as in the client protocol."""
+    """A member of the cluster, as the log or a snapshot records it."""
 
     id: int
     address: str
-    role: int
+    role: int  # 0 voter, 1 stand-by, 2 spare, as in the client protocol
 
 
 @dataclass(frozen=True)
 class Configuration:
-    """`index`: the entry that contains it; 0 if there is none."""
+    """The members of the cluster at one point of the log."""
 
     members: tuple[StoredMember, ...]
-    index: int = 0
+    index: int = 0  # of the entry that contains them; 0 if there is none
 
 
 def decode_configuration(data: bytes, index: int = 0) -> Configuration:
@@ -51,17 +51,17 @@ def decode_configuration(data: bytes, index: int = 0) -> Configuration:
         raise Damaged(f"a list of members of format {data[0]}", 0, "format")
     count = int.from_bytes(data[1:9], "little")
     members: dict[int, StoredMember] = {}  # by id
-    at = 9
+    offset = 9  # after the format and the count
     for _ in range(count):  # a wrong count reaches the end of the data
-        nul = data.find(0, at + 8)
+        nul = data.find(0, offset + 8)
         if nul < 0 or nul + 1 >= len(data):
-            raise CutOff("the list of members is cut off", at)
-        number = int.from_bytes(data[at : at + 8], "little")
+            raise CutOff("the list of members is cut off", offset)
+        id = int.from_bytes(data[offset : offset + 8], "little")
         role = data[nul + 1]
-        if role >= len(_ROLES) or number in members or not number:
-            raise Damaged("the list of members makes no sense", at)
-        members[number] = StoredMember(number, data[at + 8 : nul].decode("utf-8", "surrogateescape"), _ROLES[role])
-        at = nul + 2
+        if role >= len(_ROLES) or id in members or not id:
+            raise Damaged("the list of members makes no sense", offset)
+        members[id] = StoredMember(id, data[offset + 8 : nul].decode("utf-8", "surrogateescape"), _ROLES[role])
+        offset = nul + 2
     return Configuration(tuple(members.values()), index)
 
 

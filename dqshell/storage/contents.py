@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import dataclass, field
+from itertools import takewhile
 from typing import NamedTuple
 
 from .damage import Damaged
@@ -24,34 +25,30 @@ class Fingerprint(NamedTuple):
 
 @dataclass(frozen=True)
 class Item:
-    """A sound entry of a file. `database`: the one that it changes, if it is a transaction."""
+    """A sound entry of a file, with what is needed to compare it with others."""
 
     entry: Entry
     fingerprint: Fingerprint
-    database: str | None
+    database: str | None  # the one that it changes; None if it is no transaction
 
 
 @dataclass
 class Contents:
-    """The entries of a file in their order, with None for each damaged one.
+    """What can be read of one file if it is taken for a segment."""
 
-    `error`: the first one. The zeros that follow the entries of an open segment are an error here, too.
-    `is_blank`: the file has only zeros, or nothing.
-    """
-
-    items: list[Item | None] = field(default_factory=list)
-    error: Damaged | OSError | None = None
-    size: int = 0
-    is_blank: bool = False
+    items: list[Item | None] = field(default_factory=list)  # its entries in order; None for each damaged one
+    error: Damaged | OSError | None = None  # the first one; the zeros that end an open segment count, too
+    size: int = 0  # in bytes
+    is_blank: bool = False  # the file has only zeros, or nothing
 
     @property
     def sound(self) -> list[Item]:
         """The entries before the first damaged one."""
-        end = self.items.index(None) if None in self.items else len(self.items)
-        return [item for item in self.items[:end] if item]
+        return [item for item in takewhile(bool, self.items) if item]
 
 
 def fingerprint(source: ByteSource, entry: Entry) -> Fingerprint:
+    """Compute the fingerprint of an entry in this file."""
     return Fingerprint(entry.term, source.quick_sum(entry.at, entry.at + entry.size))
 
 
@@ -64,7 +61,7 @@ def read_contents(files: Folder, name: str) -> Contents:
             contents.is_blank = source.only_zeros(0)
             read_format(source)
             _read_batches(source, contents)
-    except PermissionError:
+    except PermissionError:  # it says nothing about the file
         raise
     except (Damaged, OSError) as error:
         contents.error = contents.error or error
@@ -72,25 +69,27 @@ def read_contents(files: Folder, name: str) -> Contents:
 
 
 def _read_batches(source: ByteSource, contents: Contents) -> None:
-    at, damaged = FIRST_BATCH, 0
+    offset = FIRST_BATCH
+    damaged = 0
     while damaged <= MOST_DAMAGED:
         try:
-            batch = read_batch(source, at)
-            contents.items += [_item(source, entry) for entry in batch.entries(0)]
+            batch = read_batch(source, offset)
+            contents.items += [_read_item(source, entry) for entry in batch.entries(0)]
         except DamagedBatch as error:
+            # Its header is sound, and tells how many entries are lost and where the next batch begins.
             batch = error.batch
             contents.items += [None] * batch.count
             contents.error = contents.error or error
             damaged += 1
-        at = batch.end
-        if at == source.size:
+        offset = batch.end
+        if offset == source.size:
             break
 
 
-def _item(source: ByteSource, entry: Entry) -> Item:
+def _read_item(source: ByteSource, entry: Entry) -> Item:
     database = None
     if entry.type == COMMAND:
         with suppress(Damaged):
-            frames = read_command(source, entry)
-            database = frames.database if frames else None
+            if frames := read_command(source, entry):
+                database = frames.database
     return Item(entry, fingerprint(source, entry), database)

@@ -9,13 +9,13 @@ from ..wording import plural
 
 
 class Damaged(Exception):
-    """These bytes were not written by a node. `at`: the offset in the file. `kind`: one of those of Finding."""
+    """These bytes are not as a node wrote them."""
 
     def __init__(self, what: str, at: int, kind: str = "corrupt") -> None:
         super().__init__(what)
-        self.what = what
-        self.at = at
-        self.kind = kind
+        self.what = what  # the problem, in words
+        self.at = at  # its offset in the file
+        self.kind = kind  # one of the kinds of Finding
 
     def shifted(self, offset: int) -> Damaged:
         """The same damage, which was found in a part of a file that begins at this offset."""
@@ -68,49 +68,53 @@ class Finding:
 
 @dataclass(frozen=True)
 class Loss:
-    """The entries from `first` to `last` exist, but cannot be read, or come after one that cannot.
+    """A range of entries that exist, but cannot be read, or come after one that cannot."""
 
-    `transactions`: how many of them change a database, by its name. `unknown`: how many may be anything.
-    """
-
-    first: int
-    last: int
-    transactions: Mapping[str, int]
-    unknown: int
+    first: int  # the index of the first one
+    last: int  # the index of the last one
+    transactions: Mapping[str, int]  # how many of them change a database, by its name
+    unknown: int  # how many are so damaged that they may be anything
 
     def described(self, database: str | None = None) -> str:
-        """In words, with the number of transactions in all databases or in one."""
+        """Describe the loss, with the number of transactions in all databases or in one."""
         most = _count(self.transactions, database) + self.unknown
-        count = _in_words(most, is_certain=not self.unknown) if most else "no transactions"
+        count = "no transactions"
+        if most:
+            count = _in_words(most, is_certain=not self.unknown)
         return f"{entries(self.first, self.last)} ({count})"
 
 
 @dataclass(frozen=True)
 class LeftOut:
-    """The `transactions` of a file that the log lacks, by database. Unless it `is_certain`, the snapshot may have
-    them."""
+    """The transactions that a file has and the log lacks."""
 
     file: str
-    transactions: Mapping[str, int]
-    is_certain: bool
+    transactions: Mapping[str, int]  # how many there are, by database
+    is_certain: bool  # if False, the snapshot may have them
 
     def described(self, database: str | None = None) -> str:
-        """In words, with the number of transactions in all databases or in one."""
+        """Say how many transactions they are, in all databases or in one."""
         return _in_words(_count(self.transactions, database), self.is_certain)
 
 
 def _count(transactions: Mapping[str, int], database: str | None) -> int:
-    return sum(transactions.values()) if database is None else transactions.get(database, 0)
+    if database is None:
+        return sum(transactions.values())
+    return transactions.get(database, 0)
 
 
 def _in_words(count: int, is_certain: bool) -> str:
     words = f"{count} {plural(count, 'transaction')}"
-    return words if is_certain else f"up to {words}"
+    if is_certain:
+        return words
+    return f"up to {words}"
 
 
 def entries(first: int, last: int) -> str:
     """A range of entries in words."""
-    return f"entries {first} to {last}" if last > first else f"entry {first}"
+    if last > first:
+        return f"entries {first} to {last}"
+    return f"entry {first}"
 
 
 def finding(file: str, error: Damaged | OSError, first: int = 0, last: int = 0) -> Finding:

@@ -26,52 +26,38 @@ NOTHING = Position(0, 0)
 
 @dataclass(frozen=True)
 class Snapshot:
-    """A snapshot. `file` contains the data, `file`.meta the `configuration`, which is None if it cannot be read.
+    """A snapshot: all databases as they were after the entry `index`. It consists of two files."""
 
-    `compressed`: with LZ4. `wal`: a database in it has a WAL, as before dqlite 1.17. `sound`: nothing is damaged.
-    Nodes ignore it unless it `has_meta`.
-    """
-
-    file: str
-    size: int
+    file: str  # has the data; the same name with .meta has the members
+    size: int  # of `file`, in bytes
     term: int
     index: int
-    configuration: Configuration | None = None
-    compressed: bool = False
-    wal: bool = False
-    sound: bool = False
-    has_meta: bool = True
+    configuration: Configuration | None = None  # the members; None if they cannot be read
+    compressed: bool = False  # with LZ4
+    wal: bool = False  # a database in it has a WAL, as before dqlite 1.17
+    sound: bool = False  # neither file is damaged
+    has_meta: bool = True  # nodes ignore a snapshot without its second file
 
 
 @dataclass
 class DataDirectory:
-    """The readable content of a data directory. A damaged log ends before the damage.
-
-    snapshots  the newest last
-    terms      the index at which each term begins
-    entries    the term and a checksum of each entry, by its index
-    lost       the entries that damage makes unreadable, and all after them
-    left_out   files with transactions that the log lacks, apart from those that are `lost`
-    foreign    the files that are not dqlite's
-    damage     problems that lose data, keep the node from starting, or show that the disk fails
-    notes      other facts
-    is_whole   the log has everything from the first entry on, so that a damaged snapshot is not needed
-    """
+    """The readable content of a data directory. A damaged log ends before the damage."""
 
     files: Folder
     metadata: RaftMetadata | None = None
-    snapshots: list[Snapshot] = field(default_factory=list)
+    snapshots: list[Snapshot] = field(default_factory=list)  # the newest last
     segments: list[Segment] = field(default_factory=list)
-    terms: list[Position] = field(default_factory=list)
-    entries: dict[int, Fingerprint] = field(default_factory=dict)
+    terms: list[Position] = field(default_factory=list)  # the index at which each term begins
+    entries: dict[int, Fingerprint] = field(default_factory=dict)  # the term and a checksum of each, by index
     configuration: Configuration | None = None
-    last: Position = NOTHING
-    lost: Loss | None = None
-    left_out: list[LeftOut] = field(default_factory=list)
-    foreign: list[str] = field(default_factory=list)
+    last: Position = NOTHING  # the last entry that can be read
+    lost: Loss | None = None  # the entries that damage makes unreadable, and all after them
+    left_out: list[LeftOut] = field(default_factory=list)  # transactions that the log lacks, apart from `lost`
+    foreign: list[str] = field(default_factory=list)  # the files that are not dqlite's
+    # Problems that lose data, keep the node from starting, or show that the disk fails.
     damage: list[Finding] = field(default_factory=list)
-    notes: list[Finding] = field(default_factory=list)
-    is_whole: bool = False
+    notes: list[Finding] = field(default_factory=list)  # facts that are no damage
+    is_whole: bool = False  # the log has everything from the first entry on, so a damaged snapshot is not needed
 
     @property
     def path(self) -> str:
@@ -102,7 +88,7 @@ class DataDirectory:
     @property
     def first(self) -> int:
         """The index of the first entry in a segment; if there is none, one more than the last index."""
-        return next((one.first for one in self.segments if one.last >= one.first), self.last.index + 1)
+        return next((segment.first for segment in self.segments if segment.last >= segment.first), self.last.index + 1)
 
     @property
     def end(self) -> int:
@@ -112,8 +98,8 @@ class DataDirectory:
     @property
     def dropped(self) -> list[LeftOut]:
         """The transactions that are left out because of damage. The others are in files that were put aside."""
-        damaged = {one.file for one in self.damage}
-        return [one for one in self.left_out if one.file in damaged]
+        damaged = {finding.file for finding in self.damage}
+        return [left_out for left_out in self.left_out if left_out.file in damaged]
 
     def term_at(self, index: int) -> int | None:
         """The term of an entry; None if neither a segment nor the snapshot's name has it."""
@@ -121,4 +107,4 @@ class DataDirectory:
             return self.snapshot.term
         if not self.first <= index <= self.last.index:
             return None
-        return next((one.term for one in reversed(self.terms) if one.index <= index), None)
+        return next((start.term for start in reversed(self.terms) if start.index <= index), None)

@@ -42,9 +42,11 @@ def read_directory(files: Folder | str, collector: Collector | None = None) -> D
     `files`: the path of a stopped node's directory, or see files.py. Uses little memory, whatever they contain. Raises
     OSError if the directory itself cannot be read, and PermissionError if one of dqlite's files may not be read.
     """
-    files = Folder(files) if isinstance(files, str) else files
+    if isinstance(files, str):
+        files = Folder(files)
     collector = collector or Collector()
     stale: dict[str, str] = {}
+    # A stale segment is noticed only after some of its pages were passed on. So read everything again without it.
     while True:
         try:
             return _DirectoryReader(files, _FirstPages(collector), stale).read()
@@ -62,15 +64,16 @@ class _Stale(Exception):
 
 
 class _FirstPages(Collector):
-    """Passes pages on, and keeps the first page of each database.
+    """Passes pages on to another collector, and notices if a database goes back in time.
 
-    `went_back`: while it `is_watching`, one was older than the one before.
+    The header in page 1 shows that, so it reads this page even if the other collector does not want it.
     """
 
     def __init__(self, collector: Collector) -> None:
         self.collector = collector
-        self.pages: dict[str, bytes] = {}
-        self.is_watching = self.went_back = False
+        self.pages: dict[str, bytes] = {}  # the latest header of each database
+        self.is_watching = False  # the pages come from an open segment, which may be stale
+        self.went_back = False  # while it was watching, a header was older than the one before
         self.is_wanted = False  # by the collector: the first page that comes next
 
     def restart(self) -> None:
@@ -88,7 +91,8 @@ class _FirstPages(Collector):
 
     def take(self, database: str, number: int, page: bytes) -> None:
         if number == 1:
-            self.went_back |= self.is_watching and database in self.pages and is_older(page, self.pages[database])
+            if self.is_watching and database in self.pages:
+                self.went_back |= is_older(page, self.pages[database])
             self.pages[database] = page[:100]
             if not self.is_wanted:
                 return
@@ -96,13 +100,13 @@ class _FirstPages(Collector):
 
 
 class _DirectoryReader:
-    """`stale`: the open segments to leave out, and why."""
+    """One attempt to read a directory. Its steps fill in `directory`."""
 
     def __init__(self, files: Folder, collector: _FirstPages, stale: dict[str, str]) -> None:
         self.files = files
-        self.found = DataDirectory(files)
+        self.directory = DataDirectory(files)
         self.collector = collector
-        self.stale = stale
+        self.stale = stale  # the open segments to leave out, each with the reason
         self.names = files.names()
         self.covered = 0  # the index up to which a snapshot contains everything
 
@@ -113,59 +117,65 @@ class _DirectoryReader:
         self.check_term()
         self.check_incomplete_snapshots()
         self.compare_other_files(strays)
-        return self.found
+        return self.directory
 
     def damaged(self, file: str, error: Damaged | OSError) -> None:
-        self.found.damage.append(finding(file, error))
+        self.directory.damage.append(finding(file, error))
 
     def note(self, file: str, kind: str, what: str, at: int | None = None) -> None:
-        self.found.notes.append(Finding(file, kind, what, at))
+        self.directory.notes.append(Finding(file, kind, what, at))
 
     def read_metadata(self) -> None:
-        both = []
+        copies = []
         for name in METADATA:
             if name not in self.names:
                 continue
             try:
                 with self.files.open(name) as file:
-                    both.append(decode_metadata(file.read(64)))
+                    copies.append(decode_metadata(file.read(64)))
             except CutOff as error:
+                # This is no damage: a node removes such a file, and uses the other one.
                 self.note(name, error.kind, error.what, error.at)
             except (Damaged, OSError) as error:
                 self.damaged(name, error)
-        if len(both) == 2 and both[0].version == both[1].version:
-            self.damaged("metadata2", Damaged(f"version {both[0].version}, as in metadata1", 8))
-        self.found.metadata = max(both, key=lambda one: one.version, default=None)
+        if len(copies) == 2 and copies[0].version == copies[1].version:
+            self.damaged("metadata2", Damaged(f"version {copies[0].version}, as in metadata1", 8))
+        self.directory.metadata = max(copies, key=lambda metadata: metadata.version, default=None)
 
     def check_term(self) -> None:
         """Check the term, which a node writes before the first entry of that term."""
-        term = self.found.metadata.term if self.found.metadata else 0
-        if term < self.found.last.term and not any(one.file.startswith("metadata") for one in self.found.damage):
-            what = f"the term is {term}, but the log has entries of term {self.found.last.term}"
-            self.damaged(self.found.metadata.file if self.found.metadata else "metadata1", Damaged(what, 16, "behind"))
+        term, file = 0, "metadata1"
+        if metadata := self.directory.metadata:
+            term, file = metadata.term, metadata.file
+        is_reported = any(damage.file.startswith("metadata") for damage in self.directory.damage)
+        if term < self.directory.last.term and not is_reported:
+            what = f"the term is {term}, but the log has entries of term {self.directory.last.term}"
+            self.damaged(file, Damaged(what, 16, "behind"))
 
     def read_snapshots(self) -> None:
         """Read the snapshots, newest first, and take the pages of the first undamaged one."""
-        found = self.found.snapshots
-        there = snapshot_names(self.names)
-        complete = [name for name in there if name.file + META in self.names]
-        if there and not complete and not self.has_whole_log(0):
-            complete = there[-1:]  # no node starts from it, but it has the data
-        for name in reversed(there):
+        snapshots = self.directory.snapshots
+        names = snapshot_names(self.names)
+        complete = [name for name in names if name.file + META in self.names]
+        if names and not complete and not self.has_whole_log(0):
+            complete = names[-1:]  # no node starts from it, but it has the data
+        for name in reversed(names):
             if name not in complete:
                 self.note(name.file, "unused", f"without its {META}")
                 continue
-            # An older snapshot is still checked, but nobody needs its pages.
-            collector = Collector() if any(one.sound for one in found) else self.collector
+            collector: Collector = self.collector
+            if any(newer.sound for newer in snapshots):
+                collector = Collector()  # an older snapshot is still checked, but nobody needs its pages
             collector.restart()
             if snapshot := self.read_snapshot(name, collector):
-                found.insert(0, snapshot)
-        if not found or any(one.sound for one in found):
+                snapshots.insert(0, snapshot)
+        if not snapshots or any(snapshot.sound for snapshot in snapshots):
             return
+        # All are damaged, and the collector has a part of the oldest one.
         self.collector.restart()
-        self.found.is_whole = self.has_whole_log(found[-1].index)
-        if not self.found.is_whole:  # a part of the newest one is better than nothing
-            with suppress(Damaged, OSError), self.files.source(found[-1].file) as source:
+        self.directory.is_whole = self.has_whole_log(snapshots[-1].index)
+        if not self.directory.is_whole:  # a part of the newest one is better than nothing
+            with suppress(Damaged, OSError), self.files.source(snapshots[-1].file) as source:
                 read_snapshot(source, self.collector)
 
     def has_whole_log(self, index: int) -> bool:
@@ -173,11 +183,16 @@ class _DirectoryReader:
         chosen = replace(chain(self.files, 0), opened=())
         problems: list[Finding] = []
         LogReader(self.files, chosen, problems.append, lambda _source, _entry: None).read()
-        return not problems and bool(chosen.used) and chosen.used[0].first == 1 and chosen.used[-1].last >= index
+        if problems or not chosen.used:
+            return False
+        return chosen.used[0].first == 1 and chosen.used[-1].last >= index
 
     def read_snapshot(self, name: SnapshotName, collector: Collector) -> Snapshot | None:
+        """Read both files of a snapshot, and record their damage. Returns None if its data file is empty."""
         configuration = None
-        size, compressed, wal, sound = 0, False, False, True
+        size = 0
+        compressed = wal = False
+        sound = True
         has_meta = name.file + META in self.names
         try:
             if not has_meta:
@@ -202,42 +217,43 @@ class _DirectoryReader:
 
     def read_log(self) -> Sequence[ClosedSegment]:
         """Read the log. Returns the segments that overlap it."""
-        snapshot = self.found.snapshot
+        snapshot = self.directory.snapshot
         if snapshot:
             self.covered = snapshot.index
-            self.found.last = Position(snapshot.term, snapshot.index)
-            self.found.configuration = snapshot.configuration
+            self.directory.last = Position(snapshot.term, snapshot.index)
+            self.directory.configuration = snapshot.configuration
         chosen = chain(self.files, self.covered)
         chosen = replace(chosen, opened=[name for name in chosen.opened if name not in self.stale])
-        self.reader = LogReader(self.files, chosen, self.found.damage.append, self.take)
+        self.reader = LogReader(self.files, chosen, self.directory.damage.append, self.take)
         self.reader.read()
-        self.found.damage += [Finding(name, "misplaced", why) for name, why in self.stale.items()]
-        self.found.segments = self.reader.segments
+        self.directory.damage += [Finding(name, "misplaced", why) for name, why in self.stale.items()]
+        self.directory.segments = self.reader.segments
         return chosen.strays
 
     def check_incomplete_snapshots(self) -> None:
         """Count what is lost. Even a part of a snapshot shows up to which entry the log once went."""
-        found = self.found
-        end = max([one.index for one in found.snapshots], default=0)
+        directory = self.directory
+        end = max([snapshot.index for snapshot in directory.snapshots], default=0)
         newest = None
         if not isinstance(self.files, HeldFolder):  # a running node may be receiving a snapshot
             parts = [part for name in self.names if (part := snapshot_in(name))]
-            newest = max(parts, key=lambda one: one.index, default=None)
+            newest = max(parts, key=lambda part: part.index, default=None)
         if newest and newest.index > max(end, self.reader.next - 1):
             what = f"the snapshot is incomplete, and the log does not reach its entry {newest.index}"
-            found.damage.append(Finding(newest.file, "missing", what))
-            found.notes = [one for one in found.notes if one.file != newest.file]
+            directory.damage.append(Finding(newest.file, "missing", what))
+            directory.notes = [note for note in directory.notes if note.file != newest.file]
             end = newest.index
-        found.lost = self.reader.loss(found.last.index, end)
+        directory.lost = self.reader.loss(directory.last.index, end)
 
     def compare_other_files(self, strays: Sequence[ClosedSegment]) -> None:
         """Name the files that are no part of the log, and find the transactions that only they have."""
-        found = self.found
-        comparison = LogComparison(found.entries, self.covered)
-        suspects = [one.file for one in found.damage if not one.last and _is_segment(one.file)]
+        directory = self.directory
+        comparison = LogComparison(directory.entries, self.covered)
+        # Damage that names a range of entries is counted in `lost` already.
+        suspects = [damage.file for damage in directory.damage if not damage.last and _is_segment(damage.file)]
         suspects += self.classify_names()
-        closed = max([self.covered, *(one.last for one in found.segments if one.closed)])
-        for name in dict.fromkeys([*suspects, *(one.file for one in strays), *found.foreign]):
+        next_index = 1 + max([self.covered, *(part.last for part in directory.segments if part.closed)])
+        for name in dict.fromkeys([*suspects, *(stray.file for stray in strays), *directory.foreign]):
             segment = segment_in(name)
             try:
                 left_out = comparison.left_out(self.files, name, segment.first if segment else None)
@@ -246,14 +262,19 @@ class _DirectoryReader:
                     raise
                 continue  # a key, for example
             if left_out:
-                found.left_out.append(left_out)
-                if segment and name in found.foreign and segment.first <= closed + 1 <= segment.last:  # the next one
-                    what = f"it has {entries(segment.first, segment.last)}, but no node reads it under this name"
-                    found.damage.append(Finding(name, "renamed", what))
-            elif segment and name.endswith(_PACKED) and segment.last > found.last.index:
+                directory.left_out.append(left_out)
+                if segment and name in directory.foreign:
+                    self.check_renamed(segment, next_index)
+            elif segment and name.endswith(_PACKED) and segment.last > directory.last.index:
                 self.lose_packed(segment)
-        differing = {one.file for one in found.left_out}
-        found.damage += [_stray(one, found, differs=one.file in differing) for one in strays]
+        differing = {left_out.file for left_out in directory.left_out}
+        directory.damage += [_stray_finding(stray, directory, differs=stray.file in differing) for stray in strays]
+
+    def check_renamed(self, segment: ClosedSegment, next_index: int) -> None:
+        """Report a segment under another name as damage, if it has the entry that follows the closed segments."""
+        if segment.first <= next_index <= segment.last:
+            what = f"it has {entries(segment.first, segment.last)}, but no node reads it under this name"
+            self.directory.damage.append(Finding(segment.file, "renamed", what))
 
     def classify_names(self) -> list[str]:
         """Note the files that no node reads. Returns those that a node has put aside."""
@@ -265,43 +286,47 @@ class _DirectoryReader:
             elif name.startswith(INCOMPLETE):
                 self.note(name, "unused", "it was never completed")
             elif name != LOCK and not is_read_by_nodes(name):
-                self.found.foreign.append(name)
+                self.directory.foreign.append(name)
         return put_aside
 
     def lose_packed(self, segment: ClosedSegment) -> None:
         """Count the entries of a segment that was compressed, for example to make room on a full disk."""
-        found = self.found
+        directory = self.directory
         what = f"it has {entries(segment.first, segment.last)}, but no node reads a compressed segment"
-        found.damage.append(Finding(segment.file, "packed", what))
-        found.lost = self.reader.loss(found.last.index, max(segment.last, found.end))
+        directory.damage.append(Finding(segment.file, "packed", what))
+        directory.lost = self.reader.loss(directory.last.index, max(segment.last, directory.end))
 
     def take(self, source: ByteSource, entry: Entry) -> None:
-        found = self.found
+        """Take in the next entry of the log: its members, its pages, and its position. Raises _Stale, Damaged."""
+        directory = self.directory
         is_open = self.reader.file.startswith("open-") and entry.index > self.covered
         # Terms only go down if the node forgot its own, or in dqlite's own recovery, which writes a closed segment.
-        if is_open and found.metadata and entry.term < found.last.term <= found.metadata.term:
-            raise _Stale(self.reader.file, f"it has entries of term {entry.term}, after some of term {found.last.term}")
-        if entry.type == CONFIGURATION and (not found.configuration or entry.index > found.configuration.index):
+        if is_open and directory.metadata and entry.term < directory.last.term <= directory.metadata.term:
+            raise _Stale(
+                self.reader.file, f"it has entries of term {entry.term}, after some of term {directory.last.term}"
+            )
+        if entry.type == CONFIGURATION and (not directory.configuration or entry.index > directory.configuration.index):
             try:
-                found.configuration = decode_configuration(source.read(entry.at, entry.size), entry.index)
+                directory.configuration = decode_configuration(source.read(entry.at, entry.size), entry.index)
             except Damaged as error:
                 raise Damaged(error.what, entry.at + error.at, error.kind) from None
+        # The pages of earlier entries are in the snapshot, or were replaced by newer ones there.
         if entry.index > self.covered:
             self.collector.is_watching = is_open
             read_entry(source, entry, self.collector)
-            if self.collector.went_back and found.has_all_pages:
+            if self.collector.went_back and directory.has_all_pages:
                 raise _Stale(self.reader.file, "it has older pages than the entries before it")
-        found.entries[entry.index] = fingerprint(source, entry)
-        if not found.terms or found.terms[-1].term != entry.term:
-            found.terms.append(Position(entry.term, entry.index))
+        directory.entries[entry.index] = fingerprint(source, entry)
+        if not directory.terms or directory.terms[-1].term != entry.term:
+            directory.terms.append(Position(entry.term, entry.index))
         if entry.index >= self.covered:
-            found.last = Position(entry.term, entry.index)
+            directory.last = Position(entry.term, entry.index)
 
 
-def _stray(segment: ClosedSegment, found: DataDirectory, *, differs: bool) -> Finding:
+def _stray_finding(segment: ClosedSegment, directory: DataDirectory, *, differs: bool) -> Finding:
     """The finding for a file that is named like a segment, but is no part of the log, or not as a whole."""
-    others = (one for one in found.segments if one.file != segment.file)
-    other = next((one.file for one in others if one.first <= segment.last and segment.first <= one.last), "")
+    others = (part for part in directory.segments if part.file != segment.file)
+    other = next((part.file for part in others if part.first <= segment.last and segment.first <= part.last), "")
     if not other and not differs:
         return Finding(segment.file, "overlap", "it is named like a segment, but the log does not need it")
     which = f"the segment {other}" if other else "another segment"

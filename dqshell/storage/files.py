@@ -47,7 +47,7 @@ class Folder:
 
     def open(self, name: str) -> BinaryIO:
         """Open a file for reading. `name` may also be a neighbour: "../local.db". Raises OSError."""
-        return open(os.path.join(self.path, name), "rb", opener=_regular)
+        return open(os.path.join(self.path, name), "rb", opener=_open_regular)
 
     @contextmanager
     def source(self, name: str) -> Iterator[ByteSource]:
@@ -73,8 +73,8 @@ class HeldFolder(Folder):
 
     def __init__(self, path: str) -> None:
         super().__init__(path)
-        self._held: dict[str, int] = {}
-        self._ends: dict[str, int] = {}
+        self._held: dict[str, int] = {}  # the descriptor of each file, by name
+        self._ends: dict[str, int] = {}  # where the complete batches of each open segment end
         self._names: list[str] = []
         _allow_many_files()
         try:
@@ -87,14 +87,15 @@ class HeldFolder(Folder):
             raise
 
     def _hold(self) -> None:
+        """Open all files of the node. Begin again if it has renamed, added or deleted one in the meantime."""
         for _ in range(_TRIES):
             look()
-            there = super().names()
+            names = super().names()
             with suppress(FileNotFoundError):
-                for name in filter(is_read_by_nodes, there):
-                    self._held[name] = _regular(os.path.join(self.path, name), os.O_RDONLY | os.O_CLOEXEC)
-                if super().names() == there:
-                    self._names = there
+                for name in filter(is_read_by_nodes, names):
+                    self._held[name] = _open_regular(os.path.join(self.path, name), os.O_RDONLY | os.O_CLOEXEC)
+                if super().names() == names:
+                    self._names = names
                     return
             self.close()
         raise OSError(errno.EBUSY, "its files change too fast", self.path)
@@ -113,7 +114,9 @@ class HeldFolder(Folder):
         return open_part(descriptor, 0, self._ends.get(name, os.fstat(descriptor).st_size))
 
     def modified(self, name: str) -> float:
-        return os.fstat(self._held[name]).st_mtime if name in self._held else super().modified(name)
+        if name not in self._held:
+            return super().modified(name)
+        return os.fstat(self._held[name]).st_mtime
 
 
 class _Part(io.RawIOBase):
@@ -123,7 +126,7 @@ class _Part(io.RawIOBase):
         self._descriptor = descriptor
         self._start = start
         self._size = size
-        self._at = 0
+        self._position = 0
 
     def readable(self) -> bool:
         return True
@@ -132,13 +135,13 @@ class _Part(io.RawIOBase):
         return True
 
     def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
-        self._at = offset + (0, self._at, self._size)[whence]
-        return self._at
+        self._position = offset + (0, self._position, self._size)[whence]
+        return self._position
 
     def readinto(self, buffer: WriteableBuffer) -> int:
-        room = memoryview(buffer)[: max(self._size - self._at, 0)]
-        count = os.preadv(self._descriptor, [room], self._start + self._at) if room else 0
-        self._at += count
+        room = memoryview(buffer)[: max(self._size - self._position, 0)]
+        count = os.preadv(self._descriptor, [room], self._start + self._position) if room else 0
+        self._position += count
         return count
 
 
@@ -147,8 +150,9 @@ def open_part(descriptor: int, start: int, size: int) -> BinaryIO:
     return io.BufferedReader(_Part(descriptor, start, size), 1 << 16)
 
 
-def _regular(path: str, flags: int) -> int:
+def _open_regular(path: str, flags: int) -> int:
     """Open a file, but no pipe or device, which may never end. Raises OSError."""
+    # Without O_NONBLOCK, opening a pipe would wait for its writer.
     descriptor = os.open(path, flags | os.O_NONBLOCK)
     if stat.S_ISREG(os.fstat(descriptor).st_mode):
         return descriptor
@@ -164,6 +168,7 @@ def _may_be_file(entry: os.DirEntry[str]) -> bool:
 
 
 def _allow_many_files() -> None:
+    """Raise the limit of open files, because a long log has many segments, and all are open at once."""
     usual, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     if usual != most:
         resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))

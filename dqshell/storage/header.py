@@ -14,7 +14,7 @@ ENCODING = 59  # 1 byte
 def page_size(first_page: bytes) -> int:
     """The size of a database's pages."""
     size = int.from_bytes(first_page[16:18], "big")
-    return 1 << 16 if size == 1 else size
+    return 1 << 16 if size == 1 else size  # 65536 does not fit into two bytes
 
 
 def page_count(first_page: bytes) -> int:
@@ -26,9 +26,10 @@ def is_older(first_page: bytes, other: bytes) -> bool:
     """Whether a first page cannot have followed the other one: the database is smaller, and no VACUUM explains it."""
     if not 0 < page_count(first_page) < page_count(other) or any(other[AUTO_VACUUM : AUTO_VACUUM + 4]):
         return False
+    # A VACUUM increases the version of the schema. The numbers are big-endian, so their bytes can be compared.
     return first_page[SCHEMA_VERSION : SCHEMA_VERSION + 4] <= other[SCHEMA_VERSION : SCHEMA_VERSION + 4]
 
 
 def database_size(first_page: bytes) -> int:
-    """The same in bytes."""
+    """The size of the database in bytes."""
     return len(first_page) * page_count(first_page)

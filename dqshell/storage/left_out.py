@@ -11,21 +11,29 @@ from .files import Folder
 
 
 class LogComparison:
-    """Compares files with a log: its `entries` by index, and the index up to which its snapshot has `covered` all."""
+    """Compares files with a log, to find the transactions that it lacks."""
 
     def __init__(self, entries: Mapping[int, Fingerprint], covered: int) -> None:
-        self._entries = entries
-        self._covered = covered
-        self._anywhere: set[Fingerprint] | None = None
+        self._entries = entries  # those of the log, by index
+        self._covered = covered  # the index up to which its snapshot contains everything
+        self._anywhere: set[Fingerprint] | None = None  # the same entries without indexes; made on first use
 
     def left_out(self, files: Folder, name: str, first: int | None) -> LeftOut | None:
-        """The file's transactions that the log lacks. `first`: the index of its first entry, if that is known. Raises
-        PermissionError."""
+        """The transactions of a file that the log lacks; None if there are none. Raises PermissionError.
+
+        `first` is the index of the file's first entry, if that is known.
+        """
         lacking: Counter[str] = Counter()
-        for at, item in enumerate(read_contents(files, name).items):
-            if item and item.database is not None and not self._has(item.fingerprint, first + at if first else None):
+        for position, item in enumerate(read_contents(files, name).items):
+            if item is None or item.database is None:
+                continue
+            index = first + position if first else None
+            if not self._has(item.fingerprint, index):
                 lacking[item.database] += 1
-        return LeftOut(name, lacking, is_certain=bool(first) or not self._covered) if lacking else None
+        if not lacking:
+            return None
+        # Without their indexes, nothing tells whether these entries are among those of the snapshot.
+        return LeftOut(name, lacking, is_certain=bool(first) or not self._covered)
 
     def _has(self, fingerprint: Fingerprint, index: int | None) -> bool:
         if index is not None:

@@ -33,18 +33,14 @@ Take = Callable[[ByteSource, Entry], None]
 
 @dataclass(frozen=True)
 class Segment:
-    """A segment whose entries from `first` to `last` (inclusive) are readable. If `last` is less than `first`, there
-    are none.
-
-    They end at byte `end` of the file. `skipped` entries come before them there, which an earlier segment has, too.
-    """
+    """The readable part of a segment's file."""
 
     file: str
     closed: bool
-    first: int
-    last: int
-    end: int
-    skipped: int = 0
+    first: int  # the index of its first entry
+    last: int  # the index of its last one; less than `first` if there is none
+    end: int  # the offset in the file at which they end
+    skipped: int = 0  # entries before them in the file, which an earlier segment has, too
 
 
 class LogReader:
@@ -70,11 +66,17 @@ class LogReader:
         self.recognised = 0  # entries there of which we know what they are
 
     def loss(self, last: int, end: int) -> Loss | None:
-        """What follows the entry `last`, up to which all can be read. `end`: the last one known from elsewhere."""
+        """The entries after `last`, the last readable one; None if there are none.
+
+        `end` is the last index that is known from elsewhere, such as the name of a snapshot.
+        """
         end = max(end, self.next - 1)
-        return Loss(last + 1, end, self.lost, end - last - self.recognised) if end > last else None
+        if end <= last:
+            return None
+        return Loss(last + 1, end, self.lost, unknown=end - last - self.recognised)
 
     def read(self) -> None:
+        """Read all segments of the chain in their order, and report their damage."""
         chain = self.chain
         self.ended = True  # do not take older entries
         for segment in chain.older:
@@ -105,28 +107,29 @@ class LogReader:
         """Read a closed segment. It has no free space, and as many entries as its name says."""
         self.file, self.next = segment.file, segment.first - segment.skipped
         # If the last one has more entries than its name says, open segments follow those.
-        last = sys.maxsize if segment in self.chain.used[-1:] and not self.chain.cut_off else segment.last
-        at = 0
+        is_last_closed = segment in self.chain.used[-1:] and not self.chain.cut_off
+        last = sys.maxsize if is_last_closed else segment.last
+        offset = 0
         try:
             with self.files.source(segment.file) as source:
                 size = source.size
                 if not size:
                     raise Damaged("the file is empty", 0, "empty")
                 read_format(source)
-                at = FIRST_BATCH
+                offset = FIRST_BATCH
                 damaged = 0
-                while at < size and not (segment.is_cut and self.next > segment.last):
+                while offset < size and not (segment.is_cut and self.next > segment.last):
                     try:
-                        batch = read_batch(source, at)
+                        batch = read_batch(source, offset)
                     except DamagedBatch as error:
                         damaged += 1
                         if damaged > MOST_DAMAGED:
-                            raise Damaged("so much is damaged that the rest was not read", at) from None
+                            raise Damaged("so much is damaged that the rest was not read", offset) from None
                         batch = error.batch
-                        if self.next + batch.count > segment.first:
+                        if self.next + batch.count > segment.first:  # damage to skipped entries does not matter
                             self.damaged(segment.file, error, self.next, self.next + batch.count - 1)
                     self.take_all(source, batch, segment.first, last)
-                    at = batch.end
+                    offset = batch.end
                 if self.next != segment.last + 1 and not segment.is_cut:
                     first = segment.first - segment.skipped
                     raise Damaged(f"{self.next - first} entries instead of {segment.last - first + 1}", size)
@@ -136,7 +139,7 @@ class LogReader:
             else:
                 self.damaged(segment.file, error, max(self.next, segment.first), segment.last)
         last = min(self.next - 1, last)
-        self.segments.append(Segment(segment.file, True, segment.first, last, at, segment.skipped))
+        self.segments.append(Segment(segment.file, True, segment.first, last, offset, segment.skipped))
         self.next = max(last, segment.last) + 1
 
     def take_all(self, source: ByteSource, batch: Batch, first: int = 0, last: int = sys.maxsize) -> None:
@@ -174,13 +177,16 @@ class LogReader:
         it. A node that was merely killed leaves neither.
         """
         self.file = file
-        first, at, skipped = self.next, 0, 0
+        first = self.next
+        offset = 0
+        skipped = 0
         try:
             with self.files.source(file) as source:
-                if not source.size or (source.size >= FIRST_BATCH and source.only_zeros(0)):
+                is_unused = source.size >= FIRST_BATCH and source.only_zeros(0)
+                if is_unused or not source.size:
                     return
                 read_format(source)
-                log = [one.file for one in (*self.before, *self.segments) if one.last >= one.first]
+                log = [segment.file for segment in (*self.before, *self.segments) if segment.last >= segment.first]
                 if repeat := self.repeats.find(file, source, log):
                     what = f"it repeats {repeat.count} of the entries from {repeat.file} on"
                     self.report(Finding(file, "overlap", what, FIRST_BATCH))
@@ -188,15 +194,17 @@ class LogReader:
                         return
                     skipped = repeat.count
                     self.next -= skipped
-                at = FIRST_BATCH
+                offset = FIRST_BATCH
                 for batch in read_batches(source):
                     self.take_all(source, batch, first)
-                    at = batch.end
-                if not source.only_zeros(at):
-                    raise Damaged("something follows the last entry", at)
+                    offset = batch.end
+                if not source.only_zeros(offset):
+                    raise Damaged("something follows the last entry", offset)
         except (Damaged, OSError) as error:
-            self.segments.append(Segment(file, False, first, self.next - 1, at, skipped))
-            begin, has_ended, self.ended = self.next, self.ended, True
+            self.segments.append(Segment(file, False, first, self.next - 1, offset, skipped))
+            begin = self.next
+            has_ended = self.ended
+            self.ended = True  # so that the remaining entries are counted, and not taken
             if isinstance(error, (OSError, CutOff)):
                 self.next += 1
             else:
@@ -204,16 +212,17 @@ class LogReader:
             self.ended = has_ended
             self.damaged(file, error, begin, self.next - 1)
             return
-        self.segments.append(Segment(file, False, first, self.next - 1, at, skipped))
+        self.segments.append(Segment(file, False, first, self.next - 1, offset, skipped))
 
     def count_rest(self, file: str, error: Damaged) -> None:
         """Count the entries of an open segment from the first damaged one on."""
         with suppress(Damaged, OSError), self.files.source(file) as source:
             if isinstance(error, DamagedBatch):
                 self.take_all(source, error.batch)
-                at = error.batch.end
+                offset = error.batch.end
             else:
                 self.next += 1
-                at = find_batch(source, error.at + 8, self.term)
-            for batch in read_batches(source, at):
+                # Without a sound header, the length of the batch is unknown. So search for the next one.
+                offset = find_batch(source, error.at + 8, self.term)
+            for batch in read_batches(source, offset):
                 self.take_all(source, batch)

@@ -39,12 +39,17 @@ class FrameHeader:
     def __init__(self, source: ByteSource) -> None:
         flags, size = source.read(4, 2)
         self.flags = flags
-        self.blocks_at = 7 + (8 if flags & _CONTENT_SIZE else 0)
+        self.blocks_at = 15 if flags & _CONTENT_SIZE else 7  # the offset of the first block
         self.header = source.read(0, self.blocks_at)
-        self.content_size = int.from_bytes(self.header[6:14], "little") if flags & _CONTENT_SIZE else None
+        self.content_size: int | None = None
+        if flags & _CONTENT_SIZE:
+            self.content_size = int.from_bytes(self.header[6:14], "little")
         # The format has version 1, and blocks of 64 KiB (code 4) to 4 MiB (code 7). The other bits are reserved.
-        if flags >> 6 != 1 or flags & (_RESERVED | _DICTIONARY) or not 4 <= size >> 4 <= 7 or size & 0x8F:
+        has_known_flags = flags >> 6 == 1 and not flags & (_RESERVED | _DICTIONARY)
+        has_known_size = 4 <= size >> 4 <= 7 and not size & 0x8F
+        if not (has_known_flags and has_known_size):
             raise Damaged("this is not the header of a compressed snapshot", 4)
+        # The checksum of the header is the second byte of its XXH32.
         if (digest(self.header[4:-1]) >> 8 & 0xFF) != self.header[-1]:
             raise Damaged("the checksum of the header is wrong", 4)
         self.block_size = 1 << 8 + 2 * (size >> 4)
@@ -54,25 +59,30 @@ def decompress(source: ByteSource) -> Iterator[bytes]:
     """Yield the content of a file with one frame, block by block. Raises Damaged."""
     frame = FrameHeader(source)
     library = _load(LIBRARY)
-    decode = _library_decoder(library, frame) if library else _plain_decoder(frame)
-    checksum = 4 if frame.flags & _BLOCK_CHECKSUM else 0
+    if library:
+        decode = _library_decoder(library, frame)
+    else:
+        decode = _plain_decoder(frame)
+    checksum_size = 4 if frame.flags & _BLOCK_CHECKSUM else 0
     size = 0
-    at = frame.blocks_at
-    while length := int.from_bytes(source.read(at, 4), "little") & 0x7FFFFFFF:
+    offset = frame.blocks_at
+    while length := int.from_bytes(source.read(offset, 4), "little") & 0x7FFFFFFF:
         if length > frame.block_size:
-            raise Damaged(f"a block of {length} bytes", at)
+            raise Damaged(f"a block of {length} bytes", offset)
         try:
-            content = decode(source.read(at, 4 + length + checksum))
+            content = decode(source.read(offset, 4 + length + checksum_size))
         except ValueError as error:
-            raise Damaged(f"the block that begins here cannot be decompressed: {error}", at) from None
+            raise Damaged(f"the block that begins here cannot be decompressed: {error}", offset) from None
         yield content
         size += len(content)
-        at += 4 + length + checksum
-    end = at + (8 if frame.flags & _CONTENT_CHECKSUM else 4)
+        offset += 4 + length + checksum_size
+    end = offset + 4  # after the length 0, which ends the blocks
+    if frame.flags & _CONTENT_CHECKSUM:
+        end += 4
     if frame.content_size not in (None, size):
-        raise CutOff(f"{size} bytes of content instead of {frame.content_size}", at)
+        raise CutOff(f"{size} bytes of content instead of {frame.content_size}", offset)
     try:
-        decode(source.read(at, end - at))
+        decode(source.read(offset, end - offset))
     except ValueError:
         raise Damaged("the checksum is wrong: a byte after this one was changed", frame.blocks_at) from None
     if end != source.size:
@@ -81,6 +91,7 @@ def decompress(source: ByteSource) -> Iterator[bytes]:
 
 @cache
 def _load(name: str) -> ctypes.CDLL | None:
+    """Load liblz4, and declare its functions. Returns None if it is missing, or lacks one of them."""
     size, pointer, text = ctypes.c_size_t, ctypes.c_void_p, ctypes.c_char_p
     signatures: dict[str, tuple[Any, list[Any]]] = {
         "LZ4F_createDecompressionContext": (size, [ctypes.POINTER(pointer), ctypes.c_uint]),
@@ -100,6 +111,7 @@ def _load(name: str) -> ctypes.CDLL | None:
 
 
 def _library_decoder(library: ctypes.CDLL, frame: FrameHeader) -> Decode:
+    """Make a decoder for one frame that uses liblz4."""
     context = ctypes.c_void_p()
     if library.LZ4F_isError(library.LZ4F_createDecompressionContext(ctypes.byref(context), _VERSION)):
         raise MemoryError
@@ -107,6 +119,7 @@ def _library_decoder(library: ctypes.CDLL, frame: FrameHeader) -> Decode:
 
     def decode(piece: bytes) -> bytes:
         content = b""
+        # One call may take only a part of the piece. It replaces both sizes by what it has written and read.
         while piece:
             room, taken = ctypes.c_size_t(len(buffer)), ctypes.c_size_t(len(piece))
             result = library.LZ4F_decompress(context, buffer, ctypes.byref(room), piece, ctypes.byref(taken), None)
@@ -124,12 +137,13 @@ def _library_decoder(library: ctypes.CDLL, frame: FrameHeader) -> Decode:
 
 
 def _plain_decoder(frame: FrameHeader) -> Decode:
+    """Make a decoder for one frame in plain Python."""
     window = bytearray()
     hasher = XXH32()
 
     def decode(piece: bytes) -> bytes:
         length = int.from_bytes(piece[:4], "little")
-        if not length:
+        if not length:  # the end of the frame
             if len(piece) > 4 and int.from_bytes(piece[4:], "little") != hasher.digest():
                 raise ValueError("wrong checksum")
             return b""
@@ -139,7 +153,7 @@ def _plain_decoder(frame: FrameHeader) -> Decode:
             raise ValueError("wrong checksum")
         del window[:-_WINDOW]
         before = len(window)
-        if length >> 31:
+        if length >> 31:  # the block is not compressed
             window.extend(data)
         else:
             try:
@@ -170,30 +184,30 @@ def _append_sequences(data: bytes, window: bytearray, most: int) -> int:
     A token holds both lengths in 4 bits each. If that is too little, more bytes are added to the length, up to one that
     is not 255. The last sequence has only literals. Raises ValueError or IndexError.
     """
-    at, end = 0, len(data)
+    offset, end = 0, len(data)
     while True:
-        token = data[at]
-        at += 1
+        token = data[offset]
+        offset += 1
         if literals := token >> 4:
             if literals == 15:
                 more = 255
                 while more == 255:
-                    more = data[at]
-                    at += 1
+                    more = data[offset]
+                    offset += 1
                     literals += more
-            stop = at + literals
-            window += data[at:stop]
-            at = stop
-        if at >= end:
-            return at
-        back = data[at] | data[at + 1] << 8
-        at += 2
+            stop = offset + literals
+            window += data[offset:stop]
+            offset = stop
+        if offset >= end:
+            return offset
+        back = data[offset] | data[offset + 1] << 8
+        offset += 2
         length = token & 15
         if length == 15:
             more = 255
             while more == 255:
-                more = data[at]
-                at += 1
+                more = data[offset]
+                offset += 1
                 length += more
         length += 4  # no match is shorter
         start = len(window) - back
@@ -236,11 +250,11 @@ class XXH32:
         self._length += len(data)
         data = self._rest + data
         whole = len(data) - len(data) % _STRIPE
-        for at in range(0, whole, _MOST):
-            self._stripes(data[at : min(at + _MOST, whole)])
+        for offset in range(0, whole, _MOST):
+            self._add_stripes(data[offset : min(offset + _MOST, whole)])
         self._rest = data[whole:]
 
-    def _stripes(self, data: bytes) -> None:
+    def _add_stripes(self, data: bytes) -> None:
         spread = bytearray(2 * len(data))  # each u32 becomes a u64
         for byte in range(4):
             spread[byte::8] = data[byte::4]
@@ -258,25 +272,26 @@ class XXH32:
             result = _P5
         else:
             lanes = [(self._registers >> 64 * lane) * _P1 & _32 for lane in range(4)]
-            result = sum(_rotated(lane, by) for lane, by in zip(lanes, (1, 7, 12, 18), strict=True))
+            result = sum(_rotate_left(lane, by) for lane, by in zip(lanes, (1, 7, 12, 18), strict=True))
         result += self._length
         rest = self._rest
         words = len(rest) - len(rest) % 4
-        for at in range(0, words, 4):
-            result = _rotated(result + int.from_bytes(rest[at : at + 4], "little") * _P3 & _32, 17) * _P4
+        for offset in range(0, words, 4):
+            result = _rotate_left(result + int.from_bytes(rest[offset : offset + 4], "little") * _P3 & _32, 17) * _P4
         for byte in rest[words:]:
-            result = _rotated(result + byte * _P5 & _32, 11) * _P1
+            result = _rotate_left(result + byte * _P5 & _32, 11) * _P1
         result &= _32
         result = (result ^ result >> 15) * _P2 & _32
         result = (result ^ result >> 13) * _P3 & _32
         return result ^ result >> 16
 
 
-def _rotated(word: int, by: int) -> int:
+def _rotate_left(word: int, by: int) -> int:
     return (word << by | word >> 32 - by) & _32
 
 
 def digest(data: bytes) -> int:
+    """The XXH32 of these bytes."""
     hasher = XXH32()
     hasher.update(data)
     return hasher.digest()

@@ -18,11 +18,11 @@ _NEVER = 1 << 40  # both numbers count elections, of which there are only a few 
 
 @dataclass(frozen=True)
 class RaftMetadata:
-    """`vote`: the id of the node that got the vote in this `term`; 0 for none."""
+    """The state that a node must remember across restarts, so that it never votes twice in a term."""
 
-    version: int
+    version: int  # increases with each write
     term: int
-    vote: int
+    vote: int  # the id of the node that got the vote in this term; 0 for none
 
     @property
     def file(self) -> str:
@@ -49,4 +49,5 @@ def decode_metadata(data: bytes) -> RaftMetadata:
 
 
 def encode_metadata(metadata: RaftMetadata) -> bytes:
+    """Encode the content of `metadata.file`."""
     return _LAYOUT.pack(FORMAT, metadata.version, metadata.term, metadata.vote)

@@ -29,18 +29,16 @@ _SNAPSHOT = re.compile(r"snapshot-([0-9]{1,19})-([0-9]{1,19})-([0-9]{1,19})", re
 
 @dataclass(frozen=True, order=True)
 class ClosedSegment:
-    """A closed segment with the entries from `first` to `last`, inclusive.
+    """A closed segment as its name describes it, or a part of one."""
 
-    If only a part of the file is meant, `skipped` entries come before these, and `is_cut` says that others follow.
-    """
-
-    first: int
-    last: int
+    first: int  # the index of the first entry
+    last: int  # the index of the last one
     file: str
-    skipped: int = 0
-    is_cut: bool = False
+    skipped: int = 0  # for a part: how many entries of the file come before it
+    is_cut: bool = False  # for a part: other entries of the file follow it
 
     def part(self, first: int, last: int) -> ClosedSegment:
+        """The part of this segment with the entries from `first` to `last`."""
         return ClosedSegment(first, last, self.file, first - self.first, last < self.last)
 
 
@@ -67,45 +65,52 @@ def is_read_by_nodes(name: str) -> bool:
 
 def segment_in(name: str) -> ClosedSegment | None:
     """The closed segment that a file is, or was before something was added to its name."""
-    match = _CLOSED.fullmatch(name) or _PADDED.search(name.split("-", 2)[-1] if name.startswith(PUT_ASIDE) else name)
-    return ClosedSegment(int(match[1]), int(match[2]), name) if match else None
+    original = name
+    if name.startswith(PUT_ASIDE):  # the time in corrupt-TIME-NAME could pass for an index
+        original = name.split("-", 2)[-1]
+    match = _CLOSED.fullmatch(name) or _PADDED.search(original)
+    if not match:
+        return None
+    return ClosedSegment(int(match[1]), int(match[2]), name)
 
 
 def snapshot_in(name: str) -> SnapshotName | None:
     """The snapshot that a file belongs to, also if something was added to its name."""
     match = _SNAPSHOT.match(name)
-    return SnapshotName(int(match[1]), int(match[2]), int(match[3]), name) if match else None
+    if not match:
+        return None
+    return SnapshotName(int(match[1]), int(match[2]), int(match[3]), name)
 
 
 def closed_segments(names: Iterable[str]) -> list[ClosedSegment]:
     """The closed segments, in the order of their entries."""
-    found = [(match, name) for name in names if (match := _CLOSED.fullmatch(name))]
-    return sorted(ClosedSegment(int(match[1]), int(match[2]), name) for match, name in found)
+    matches = [(match, name) for name in names if (match := _CLOSED.fullmatch(name))]
+    return sorted(ClosedSegment(int(match[1]), int(match[2]), name) for match, name in matches)
 
 
 def open_segments(names: Iterable[str]) -> list[str]:
     """The open segments, in the order of their entries."""
-    found = [(int(match[1]), name) for name in names if (match := _OPEN.fullmatch(name))]
-    return [name for _, name in sorted(found)]
+    numbered = [(int(match[1]), name) for name in names if (match := _OPEN.fullmatch(name))]
+    return [name for _, name in sorted(numbered)]
 
 
 def snapshot_names(names: Iterable[str]) -> list[SnapshotName]:
     """The snapshots, oldest first."""
-    found = [(match, name) for name in names if (match := _SNAPSHOT.fullmatch(name))]
-    return sorted(SnapshotName(int(match[1]), int(match[2]), int(match[3]), name) for match, name in found)
+    matches = [(match, name) for name in names if (match := _SNAPSHOT.fullmatch(name))]
+    return sorted(SnapshotName(int(match[1]), int(match[2]), int(match[3]), name) for match, name in matches)
 
 
 def complete_snapshots(names: Collection[str]) -> list[SnapshotName]:
-    """Those that have both files."""
-    return [one for one in snapshot_names(names) if one.file + META in names]
+    """The snapshots that have both of their files, oldest first."""
+    return [snapshot for snapshot in snapshot_names(names) if snapshot.file + META in names]
 
 
 def runs(segments: Iterable[ClosedSegment]) -> list[list[ClosedSegment]]:
-    """The segments, without missing entries between those of each run."""
-    found: list[list[ClosedSegment]] = []
+    """Split segments into runs, at each place where entries are missing between two of them."""
+    groups: list[list[ClosedSegment]] = []
     for segment in segments:
-        if found and found[-1][-1].last + 1 == segment.first:
-            found[-1].append(segment)
+        if groups and groups[-1][-1].last + 1 == segment.first:
+            groups[-1].append(segment)
         else:
-            found.append([segment])
-    return found
+            groups.append([segment])
+    return groups

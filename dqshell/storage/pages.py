@@ -68,12 +68,13 @@ def read_entry(source: ByteSource, entry: Entry, collector: Collector) -> None:
     """Pass the pages in a log entry to the collector. Raises Damaged."""
     if entry.type != COMMAND or not (frames := read_command(source, entry)):
         return
-    for at, number in enumerate(frames.numbers):
+    for position, number in enumerate(frames.numbers):
         if collector.wants(frames.database, number):
-            collector.take(frames.database, number, frames.page(source, at))
+            collector.take(frames.database, number, frames.page(source, position))
 
 
 def is_compressed(source: ByteSource) -> bool:
+    """Whether a snapshot is an LZ4 frame."""
     return source.size >= len(lz4.MAGIC) and source.read(0, len(lz4.MAGIC)) == lz4.MAGIC
 
 
@@ -93,19 +94,21 @@ def read_snapshot(source: ByteSource, collector: Collector, together: int = 1) -
 
 
 def read_content(pieces: Iterator[bytes], collector: Collector, together: int = 1) -> bool:
-    """The same for the content of a snapshot, in pieces."""
+    """Read the uncompressed content of a snapshot, which comes in pieces. Returns and raises as `read_snapshot`."""
     stream = _Stream(pieces)
     if (form := stream.number()) != FORMAT:
         raise Damaged(f"a snapshot of format {form} instead of {FORMAT}", 0, "format")
     has_wal = False
     for _ in range(stream.number()):
-        at = stream.position
-        database, main, wal = stream.text(), stream.number(), stream.number()
+        offset = stream.position
+        database = stream.text()
+        main_size = stream.number()
+        wal_size = stream.number()
         collector.begin(database)
-        for number, page in _pages(stream, main, wal, at, together):
+        for number, page in _database_pages(stream, main_size, wal_size, offset, together):
             if collector.wants(database, number):
                 collector.take(database, number, page)
-        has_wal = has_wal or wal > 0
+        has_wal = has_wal or wal_size > 0
     if next(stream.pieces, b"") or stream.piece.read(1):
         raise Damaged("something follows the last database", stream.position)
     return has_wal
@@ -113,16 +116,18 @@ def read_content(pieces: Iterator[bytes], collector: Collector, together: int = 
 
 def read_wal(pieces: Iterator[bytes], size: int) -> Iterator[tuple[int, bytes]]:
     """Yield the number and content of each page in a WAL of this size. Raises Damaged."""
-    return _wal(_Stream(pieces), size) if size else iter(())
+    if not size:
+        return iter(())
+    return _wal_pages(_Stream(pieces), size)
 
 
 class _Stream:
-    """Regroups pieces of bytes. `position`: the offset of the next one."""
+    """Reads fields of a given size from bytes that come in pieces of any size."""
 
     def __init__(self, pieces: Iterator[bytes]) -> None:
         self.pieces = pieces
         self.piece = BytesIO()
-        self.position = 0
+        self.position = 0  # the offset of the next byte in the whole stream
 
     def take(self, size: int) -> bytes:
         """Exactly `size` bytes, which must be few. Raises CutOff."""
@@ -142,6 +147,7 @@ class _Stream:
         return int.from_bytes(self.take(8), "little")
 
     def text(self) -> str:
+        """Read a text that ends with a NUL, and is padded to a multiple of 8 bytes."""
         data = b""
         while 0 not in data:
             if len(data) > MOST_NAME:
@@ -150,32 +156,36 @@ class _Stream:
         return data[: data.index(0)].decode("utf-8", "surrogateescape")
 
 
-def _pages(stream: _Stream, main: int, wal: int, at: int, together: int) -> Iterator[tuple[int, bytes]]:
+def _database_pages(
+    stream: _Stream, main_size: int, wal_size: int, offset: int, together: int
+) -> Iterator[tuple[int, bytes]]:
     """Yield the pages of a database with these sizes, in order. A later page replaces one with the same number."""
-    if main:
+    if main_size:
+        # The size of the pages is in the first one. No page has less than 512 bytes, and each size is a power of two.
         head = stream.take(512)
         size = page_size(head)
         if not head.startswith(MAGIC) or size < 512 or size & (size - 1):
-            raise Damaged("this is not an SQLite database", at)
-        if main % size:
-            raise Damaged(f"a database of {main} bytes, with pages of {size}", at)
+            raise Damaged("this is not an SQLite database", offset)
+        if main_size % size:
+            raise Damaged(f"a database of {main_size} bytes, with pages of {size}", offset)
         yield 1, head + stream.take(size - 512)
-        end = main // size + 1
+        end = main_size // size + 1
         for number in range(2, end, together):
             yield number, stream.take(size * min(together, end - number))
-    if wal:
-        yield from _wal(stream, wal)
+    if wal_size:
+        yield from _wal_pages(stream, wal_size)
 
 
-def _wal(stream: _Stream, length: int) -> Iterator[tuple[int, bytes]]:
-    at = stream.position
+def _wal_pages(stream: _Stream, length: int) -> Iterator[tuple[int, bytes]]:
+    """Yield the number and content of each page in a WAL of `length` bytes."""
+    offset = stream.position
     if length < _WAL_HEADER:
-        raise Damaged(f"a WAL of {length} bytes", at)
+        raise Damaged(f"a WAL of {length} bytes", offset)
     size = int.from_bytes(stream.take(_WAL_HEADER)[8:12], "big")
     if length == _WAL_HEADER:
         return
     if not 512 <= size <= 1 << 16 or (length - _WAL_HEADER) % (_FRAME_HEADER + size):
-        raise Damaged(f"a WAL of {length} bytes, with pages of {size}", at)
+        raise Damaged(f"a WAL of {length} bytes, with pages of {size}", offset)
     for _ in range((length - _WAL_HEADER) // (_FRAME_HEADER + size)):
         frame = stream.take(_FRAME_HEADER + size)
         yield int.from_bytes(frame[:4], "big"), frame[_FRAME_HEADER:]

@@ -28,31 +28,25 @@ MOST_BYTES = 4096 - 40
 
 @dataclass(frozen=True)
 class Kept:
-    """A file `name` of the new log that is copied from the old file `source`.
+    """A file of the new log that is copied from the old directory."""
 
-    Either the whole file is copied, or only its first `size` bytes.
-    """
-
-    name: str
-    source: str
-    size: int | None = None
+    name: str  # in the new directory
+    source: str  # its name in the old one
+    size: int | None = None  # how many of its bytes are copied; None for all
 
 
 @dataclass(frozen=True)
 class RecoveredLog:
-    """All files of the new log: those that are `kept`, and the content of those that are `written`.
+    """The plan for all files of the new log."""
 
-    `last`: the position of the new entry. `members`: those in it. `old`: the directory that it is made of.
-    """
-
-    kept: tuple[Kept, ...]
-    written: dict[str, bytes]
-    last: Position
-    members: tuple[StoredMember, ...]
-    old: DataDirectory
+    kept: tuple[Kept, ...]  # the files that are copied
+    written: dict[str, bytes]  # the content of the others, by name
+    last: Position  # the position of the last new entry
+    members: tuple[StoredMember, ...]  # those of the new cluster
+    old: DataDirectory  # the directory that it is made of
 
 
-def recover_log(found: DataDirectory, members: Sequence[StoredMember], command: bytes = b"") -> RecoveredLog:
+def recover_log(directory: DataDirectory, members: Sequence[StoredMember], command: bytes = b"") -> RecoveredLog:
     """Add an entry that makes `members` the cluster, and then the `command`, if there is one (see segments.py). Open
     segments are closed, as a node does when it starts.
 
@@ -62,10 +56,10 @@ def recover_log(found: DataDirectory, members: Sequence[StoredMember], command: 
     entry = encode_configuration(Configuration(tuple(members)))
     if len(entry) > MOST_BYTES:
         raise ValueError(f"{len(members)} members do not fit into one entry")
-    kept, written = _closed_log(found)
-    end = found.last.index
-    old = found.metadata or RaftMetadata(0, 0, 0)
-    term = max(found.last.term, old.term) + 1
+    kept, written = _closed_log(directory)
+    end = directory.last.index
+    old = directory.metadata or RaftMetadata(0, 0, 0)
+    term = max(directory.last.term, old.term) + 1
     entries = [(term, CONFIGURATION, entry)]
     if command:
         entries.append((term, COMMAND, command))
@@ -73,32 +67,33 @@ def recover_log(found: DataDirectory, members: Sequence[StoredMember], command: 
     metadata = RaftMetadata(old.version + 1, term, 0)
     written[metadata.file] = encode_metadata(metadata)
     written[closed_name(end + 1, last.index)] = encode_segment(entries)
-    for snapshot in found.snapshots:
+    for snapshot in directory.snapshots:
         if snapshot.sound:
             kept += [Kept(name, name) for name in (snapshot.file, snapshot.file + META)]
-    return RecoveredLog(tuple(kept), written, last, tuple(members), found)
+    return RecoveredLog(tuple(kept), written, last, tuple(members), directory)
 
 
-def _closed_log(found: DataDirectory) -> tuple[list[Kept], dict[str, bytes]]:
+def _closed_log(directory: DataDirectory) -> tuple[list[Kept], dict[str, bytes]]:
     """The sound entries up to the last one, without a gap: segments to keep, and new ones made of parts of others."""
-    damaged = {one.file for one in found.damage}
+    damaged = {finding.file for finding in directory.damage}
     kept: list[Kept] = []
     written: dict[str, bytes] = {}
-    last = found.last.index
+    last = directory.last.index
     # Go backwards, and stop at the first gap. `last` is the entry with which the next segment must end.
-    for segment in reversed(found.segments):
+    for segment in reversed(directory.segments):
         if segment.last < segment.first or segment.first > last:
             continue
         if segment.last < last:
             break
         first = segment.first
         if segment.file in damaged or segment.last > last:
-            entries = _sound_entries(found.files, segment, last)
+            entries = _sound_entries(directory.files, segment, last)
             first = last + 1 - len(entries)
             if entries:
                 written[closed_name(first, last)] = encode_segment(entries)
         else:
-            kept.append(Kept(closed_name(first, last), segment.file, None if segment.closed else segment.end))
+            size = None if segment.closed else segment.end  # a closed segment must not end with zeros
+            kept.append(Kept(closed_name(first, last), segment.file, size))
         if first > segment.first:  # its earlier entries are damaged
             break
         last = first - 1
@@ -130,16 +125,25 @@ def find_flaw(log: RecoveredLog, new: DataDirectory) -> str:
 
 def _unannounced_loss(old: DataDirectory, new: DataDirectory, covered: int) -> str:
     """Read each old file by itself, however the log was chosen. The new log must lack just what was announced."""
-    comparison = LogComparison({index: one for index, one in new.entries.items() if index <= old.last.index}, covered)
-    announced = {one.file: one.transactions for one in old.left_out}
-    placed = {one.file: one.first - one.skipped for one in old.segments if not one.closed}
-    allowed = sum(old.lost.transactions.values()) + old.lost.unknown if old.lost else 0  # in all other files together
+    old_entries = {index: entry for index, entry in new.entries.items() if index <= old.last.index}
+    comparison = LogComparison(old_entries, covered)
+    announced = {left_out.file: left_out.transactions for left_out in old.left_out}
+    # The name of an open segment does not tell the index of its first entry.
+    placed = {segment.file: segment.first - segment.skipped for segment in old.segments if not segment.closed}
+    allowed = 0  # transactions that may be missing from all other files together
+    if old.lost:
+        allowed = sum(old.lost.transactions.values()) + old.lost.unknown
     for name in old.files.names():
         if name.startswith(INCOMPLETE):
             continue
         segment = segment_in(name)
-        lacking = comparison.left_out(old.files, name, segment.first if segment else placed.get(name))
-        if lacking is None or (name in announced and Counter(lacking.transactions) <= Counter(announced[name])):
+        first = placed.get(name)
+        if segment:
+            first = segment.first
+        lacking = comparison.left_out(old.files, name, first)
+        if lacking is None:
+            continue
+        if name in announced and Counter(lacking.transactions) <= Counter(announced[name]):
             continue
         allowed -= sum(lacking.transactions.values())
         if allowed < 0:

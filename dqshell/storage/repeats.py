@@ -27,14 +27,11 @@ _ENOUGH = 4  # equal entries, each of which the log has only once
 
 @dataclass(frozen=True)
 class Repeat:
-    """The first `count` entries of an open segment are in the log already, from the segment `file` on.
+    """The beginning of an open segment that is in the log already."""
 
-    `goes_on`: they are the last ones of the log, and the segment's other entries follow them.
-    """
-
-    file: str
-    count: int
-    goes_on: bool
+    file: str  # the segment of the log from which on these entries are there
+    count: int  # how many entries are repeated
+    goes_on: bool  # they are the last ones of the log, and the other entries of the open segment follow them
 
 
 class Repeats:
@@ -45,39 +42,56 @@ class Repeats:
         self._seen: dict[int, str] = {}  # the last file with each batch
 
     def add(self, file: str, batch: Batch) -> None:
+        """Remember that this file of the log has this batch."""
         self._seen[batch.crc] = file
 
     def find(self, name: str, source: ByteSource, log: Sequence[str]) -> Repeat | None:
         """Compare an open segment with the `log`: the segments before it."""
-        file = self._similar(source)
+        file = self._similar_segment(source)
         if file not in log:
             return None
         own = self._fingerprints(name)
-        known: list[Fingerprint] = []
-        starts: dict[int, str] = {}
-        end = 0  # of the similar file
-        for other in log[max(log.index(file) - 1, 0) :]:
-            if end and len(known) > end + len(own):
-                break
-            starts[len(known)] = other
-            known += self._fingerprints(other)
-            end = len(known) if other == file else end
-        times = Counter(known)
-        anchor = next((at for at, one in enumerate(own[:_TRIED]) if times[one] == 1), None)
-        begin = -1 if anchor is None else known.index(own[anchor]) - anchor
+        known, starts = self._entries_around(file, log, len(own))
+        occurrences = Counter(known)
+
+        # Align both lists at an entry that the log has only once.
+        anchor = next((place for place, entry in enumerate(own[:_TRIED]) if occurrences[entry] == 1), None)
+        if anchor is None:
+            return None
+        begin = known.index(own[anchor]) - anchor
         if begin < 0:
             return None
         pairs = list(zip(own, known[begin:], strict=False))
-        count = next((at for at, (one, other) in enumerate(pairs) if one != other), len(pairs))
-        unique = sum(times[one] == 1 for one in own[:count])
+        count = next((place for place, (ours, theirs) in enumerate(pairs) if ours != theirs), len(pairs))
+
+        # A copy begins where a segment of the log begins, and has nothing else.
         if begin in starts and count == len(own):
             return Repeat(starts[begin], count, goes_on=False)
+        if sum(occurrences[entry] == 1 for entry in own[:count]) < _ENOUGH:
+            return None
         # In a cycle of transactions, the same entry comes before both.
-        if unique < _ENOUGH or (begin and known[begin - 1] == self._fingerprints(log[-1])[-1]):
+        if begin and known[begin - 1] == self._fingerprints(log[-1])[-1]:
             return None
         return Repeat(file, count, goes_on=count < len(own) and begin + count == len(known))
 
-    def _similar(self, source: ByteSource) -> str:
+    def _entries_around(self, file: str, log: Sequence[str], count: int) -> tuple[list[Fingerprint], dict[int, str]]:
+        """The entries of the log from the segment before `file` on, until more than `count` follow that file.
+
+        Also returns the names of these segments, by the place of their first entry in the list.
+        """
+        known: list[Fingerprint] = []
+        starts: dict[int, str] = {}
+        end = 0  # of `file` in the list
+        for segment in log[max(log.index(file) - 1, 0) :]:
+            if end and len(known) > end + count:
+                break
+            starts[len(known)] = segment
+            known += self._fingerprints(segment)
+            if segment == file:
+                end = len(known)
+        return known, starts
+
+    def _similar_segment(self, source: ByteSource) -> str:
         """The segment that has one of the first batches of this one, too; or ""."""
         with suppress(Damaged):
             for batch in islice(read_batches(source), _TRIED):
@@ -86,5 +100,5 @@ class Repeats:
         return ""
 
     def _fingerprints(self, name: str) -> list[Fingerprint]:
-        """Those of a file's entries. Damaged ones get one that no entry has."""
+        """The fingerprints of a file's entries. A damaged entry gets one that no sound entry has."""
         return [item.fingerprint if item else Fingerprint(0, 0) for item in read_contents(self._files, name).items]

@@ -44,34 +44,33 @@ _FIELDS = Struct("<QIB3xIHxx")
 
 @dataclass(frozen=True)
 class Entry:
-    """An entry. `type` is COMMAND, BARRIER or CONFIGURATION. Its data has `size` bytes, from offset `at` of the file
-    on."""
+    """An entry of the log, and where its data is in a segment."""
 
     index: int
     term: int
-    type: int
-    at: int
-    size: int
+    type: int  # COMMAND, BARRIER or CONFIGURATION
+    at: int  # the offset of its data in the file
+    size: int  # of its data, in bytes
 
 
 class Batch:
-    """`count` entries that were written together, from offset `at` to `end` of the file. `crc`: of their data."""
+    """Entries that were written together, and share their checksums."""
 
     __slots__ = ("_headers", "at", "count", "crc", "end")
 
     def __init__(self, at: int, headers: bytes, end: int, crc: int) -> None:
-        self.at = at
-        self.crc = crc
-        self.count = len(headers) // _HEADER.size
-        self.end = end
+        self.at = at  # its offset in the file
+        self.crc = crc  # of the data of its entries
+        self.count = len(headers) // _HEADER.size  # the number of its entries
+        self.end = end  # the offset after it
         self._headers = headers
 
     def entries(self, first: int) -> Iterator[Entry]:
         """Yield the entries, numbered from `first` on."""
-        at = self.at + _PREAMBLE.size + len(self._headers)
+        offset = self.at + _PREAMBLE.size + len(self._headers)
         for index, (term, type, size) in enumerate(_HEADER.iter_unpack(self._headers), first):
-            yield Entry(index, term, type, at, size)
-            at += size
+            yield Entry(index, term, type, offset, size)
+            offset += size
 
 
 class DamagedBatch(Damaged):
@@ -89,36 +88,36 @@ def read_format(source: ByteSource) -> None:
         raise Damaged(f"format {form} instead of {FORMAT}", 0, "format")
 
 
-def read_batch(source: ByteSource, at: int) -> Batch:
-    """Read the batch at offset `at`. Raises Damaged: CutOff if the file ends too early, DamagedBatch if only its data
+def read_batch(source: ByteSource, offset: int) -> Batch:
+    """Read the batch at this offset. Raises Damaged: CutOff if the file ends too early, DamagedBatch if only its data
     is damaged."""
-    header_crc, data_crc, count = _PREAMBLE.unpack(source.read(at, _PREAMBLE.size))
+    header_crc, data_crc, count = _PREAMBLE.unpack(source.read(offset, _PREAMBLE.size))
     if not 0 < count <= MOST_ENTRIES:
-        raise Damaged(f"a batch of {count} entries", at)
-    headers = source.read(at + _PREAMBLE.size, count * _HEADER.size)
+        raise Damaged(f"a batch of {count} entries", offset)
+    headers = source.read(offset + _PREAMBLE.size, count * _HEADER.size)
     if checksum(headers, checksum(count.to_bytes(8, "little"))) != header_crc:
-        raise Damaged("the checksum of a batch's header is wrong", at)
-    data_at = at + _PREAMBLE.size + len(headers)
-    end = data_at + sum(size for _, _, size in _HEADER.iter_unpack(headers))
+        raise Damaged("the checksum of a batch's header is wrong", offset)
+    data_offset = offset + _PREAMBLE.size + len(headers)
+    end = data_offset + sum(size for _, _, size in _HEADER.iter_unpack(headers))
     if end > source.size:
-        raise CutOff(f"the file ends {end - source.size} bytes before the batch that begins here", at)
-    batch = Batch(at, headers, end, data_crc)
-    if source.checksum(data_at, end) != data_crc:
+        raise CutOff(f"the file ends {end - source.size} bytes before the batch that begins here", offset)
+    batch = Batch(offset, headers, end, data_crc)
+    if source.checksum(data_offset, end) != data_crc:
         raise DamagedBatch("the checksum of a batch's data is wrong", batch)
     return batch
 
 
-def goes_on(source: ByteSource, at: int) -> bool:
+def goes_on(source: ByteSource, offset: int) -> bool:
     """Whether an open segment has another batch at this byte, possibly damaged. Zeros follow the last one."""
-    return at < source.size and any(source.read(at, min(_PREAMBLE.size, source.size - at)))
+    return offset < source.size and any(source.read(offset, min(_PREAMBLE.size, source.size - offset)))
 
 
-def read_batches(source: ByteSource, at: int = FIRST_BATCH) -> Iterator[Batch]:
+def read_batches(source: ByteSource, offset: int = FIRST_BATCH) -> Iterator[Batch]:
     """Yield the batches of a segment from this offset on. Raises Damaged."""
-    while goes_on(source, at):
-        batch = read_batch(source, at)
+    while goes_on(source, offset):
+        batch = read_batch(source, offset)
         yield batch
-        at = batch.end
+        offset = batch.end
 
 
 def end_of_batches(source: ByteSource) -> int:
@@ -127,48 +126,51 @@ def end_of_batches(source: ByteSource) -> int:
     The node may be writing the last batch now. But if others follow a damaged one, it is really damaged, and they
     count.
     """
-    at, term = FIRST_BATCH, 0
+    offset, term = FIRST_BATCH, 0
     with suppress(CutOff):  # the node has just closed the segment, and cut it to its length
-        while goes_on(source, at):
+        while goes_on(source, offset):
             try:
-                batch = read_batch(source, at)
+                batch = read_batch(source, offset)
             except Damaged:
-                if find_batch(source, at + 8, term) == source.size:
-                    return at
+                if find_batch(source, offset + 8, term) == source.size:
+                    return offset
                 source.forget()
                 try:
-                    batch = read_batch(source, at)  # by now, the node may have written it, and others
+                    batch = read_batch(source, offset)  # by now, the node may have written it, and others
                 except Damaged:
                     return source.size
-            at = batch.end
+            offset = batch.end
             term = next(batch.entries(0)).term
-    return at if at > FIRST_BATCH else 0
+    return offset if offset > FIRST_BATCH else 0
 
 
-def find_batch(source: ByteSource, at: int, term: int) -> int:
+def find_batch(source: ByteSource, offset: int, term: int) -> int:
     """The offset of the next undamaged batch whose first entry has this term; the end of the file if there is none."""
     if not term:
         return source.size
+    # The term of the first entry follows the preamble of a batch, and batches begin at multiples of 8.
     wanted = term.to_bytes(8, "little")
-    while at < source.size:
-        piece = source.read(at, min(PIECE, source.size - at))
-        found = piece.find(wanted)
-        while found >= 0:
-            begin = at + found - _PREAMBLE.size
+    while offset < source.size:
+        piece = source.read(offset, min(PIECE, source.size - offset))
+        match = piece.find(wanted)
+        while match >= 0:
+            begin = offset + match - _PREAMBLE.size
             if begin % 8 == 0 and begin >= FIRST_BATCH:
                 with suppress(Damaged):
                     return read_batch(source, begin).at
-            found = piece.find(wanted, found + 1)
-        at += max(len(piece) - 7, 8)
+            match = piece.find(wanted, match + 1)
+        offset += max(len(piece) - 7, 8)  # the pieces overlap, in case the term lies across their border
     return source.size
 
 
 def encode_segment(entries: Iterable[tuple[int, int, bytes]]) -> bytes:
     """Encode a closed segment with one batch. `entries`: term, type and data of each; the data is padded with zeros."""
-    headers, data = [], bytearray()
+    headers = []
+    data = bytearray()
     for term, type, content in entries:
-        headers.append((term, type, len(content) + -len(content) % 8))
-        data += content + bytes(-len(content) % 8)
+        padding = bytes(-len(content) % 8)
+        headers.append((term, type, len(content) + len(padding)))
+        data += content + padding
     return encode_head(headers, checksum(bytes(data))) + data
 
 
@@ -207,20 +209,20 @@ def read_command(source: ByteSource, entry: Entry) -> Frames | None:
     if head[1] != _FRAMES:
         return None
     nul = head.find(0, 8)
-    at = nul + 8 & -8
-    if nul < 0 or at + _FIELDS.size > len(head):
+    offset = (nul + 8) & -8  # the name is padded to a multiple of 8 bytes
+    if nul < 0 or offset + _FIELDS.size > len(head):
         raise CutOff("a command is too short", entry.at)
-    _, _, commit, count, size = _FIELDS.unpack_from(head, at)
+    _, _, commit, count, size = _FIELDS.unpack_from(head, offset)
     if not commit:
         raise Damaged("a part of a transaction, as only dqlite 0.x wrote it", entry.at, "format")
-    size = size or 1 << 16
-    at += _FIELDS.size
-    if at + count * (8 + size) != entry.size:
+    size = size or 1 << 16  # 65536 does not fit into the field, and is written as 0
+    offset += _FIELDS.size
+    if offset + count * (8 + size) != entry.size:
         raise Damaged("a command does not have the size that it says", entry.at)
-    numbers = array("Q", source.read(entry.at + at, 8 * count))
+    numbers = array("Q", source.read(entry.at + offset, 8 * count))
     if sys.byteorder == "big":
         numbers.byteswap()
-    return Frames(head[8:nul].decode("utf-8", "surrogateescape"), size, numbers, entry.at + at + 8 * count)
+    return Frames(head[8:nul].decode("utf-8", "surrogateescape"), size, numbers, entry.at + offset + 8 * count)
 
 
 def encode_frames(database: str, pages: Mapping[int, bytes]) -> bytes:

@@ -33,58 +33,58 @@ def _mirror(register: int) -> int:
 
 
 class ByteSource:
-    """A seekable binary file. `size`: its bytes when it was opened."""
+    """Reads parts of a seekable binary file. Small reads come from a window that is kept in memory."""
 
     def __init__(self, file: BinaryIO) -> None:
         self._file = file
         self._window = b""
         self._start = 0  # offset of the window
-        self.size = file.seek(0, 2)
+        self.size = file.seek(0, 2)  # in bytes, when it was opened
 
-    def read(self, at: int, size: int) -> bytes:
-        """Read exactly `size` bytes from offset `at` on. Raises CutOff. Never allocates more than the file contains."""
-        if at + size > self.size:
-            raise CutOff(f"{size} bytes should be here, and {max(self.size - at, 0)} are", at)
+    def read(self, offset: int, size: int) -> bytes:
+        """Read exactly `size` bytes from this offset on. Raises CutOff. Never allocates more than the file contains."""
+        if offset + size > self.size:
+            raise CutOff(f"{size} bytes should be here, and {max(self.size - offset, 0)} are", offset)
         if size >= _WINDOW:
-            data = self._fetch(at, size)
+            data = self._fetch(offset, size)
         else:
-            if not self._start <= at <= self._start + len(self._window) - size:
-                self._window = self._fetch(at, min(_WINDOW, self.size - at))
-                self._start = at
-            data = self._window[at - self._start : at - self._start + size]
+            if not self._start <= offset <= self._start + len(self._window) - size:
+                self._window = self._fetch(offset, min(_WINDOW, self.size - offset))
+                self._start = offset
+            data = self._window[offset - self._start : offset - self._start + size]
         if len(data) != size:  # the file has shrunk
-            raise CutOff(f"{size} bytes should be here, and {len(data)} are", at)
+            raise CutOff(f"{size} bytes should be here, and {len(data)} are", offset)
         return data
 
     def forget(self) -> None:
         """Read everything from the file again, because it is being written."""
         self._window = b""
 
-    def _fetch(self, at: int, size: int) -> bytes:
+    def _fetch(self, offset: int, size: int) -> bytes:
         look()  # whatever reads much calls this often
-        self._file.seek(at)
+        self._file.seek(offset)
         return self._file.read(size)
 
-    def pieces(self, at: int, end: int) -> Iterator[bytes]:
-        """Yield the bytes from `at` to `end` in pieces."""
-        while at < end:
-            piece = self.read(at, min(PIECE, end - at))
+    def pieces(self, offset: int, end: int) -> Iterator[bytes]:
+        """Yield the bytes from `offset` to `end` in pieces."""
+        while offset < end:
+            piece = self.read(offset, min(PIECE, end - offset))
             yield piece
-            at += len(piece)
+            offset += len(piece)
 
-    def checksum(self, at: int, end: int) -> int:
-        """The CRC of the bytes from `at` to `end`."""
+    def checksum(self, offset: int, end: int) -> int:
+        """The CRC of the bytes from `offset` to `end`."""
         crc = 0
-        for piece in self.pieces(at, end):
+        for piece in self.pieces(offset, end):
             crc = checksum(piece, crc)
         return crc
 
-    def quick_sum(self, at: int, end: int, crc: int = 0) -> int:
+    def quick_sum(self, offset: int, end: int, crc: int = 0) -> int:
         """A fast checksum of these bytes, unrelated to those that nodes write. `crc`: that of the bytes before them."""
-        for piece in self.pieces(at, end):
+        for piece in self.pieces(offset, end):
             crc = crc32(piece, crc)
         return crc
 
-    def only_zeros(self, at: int) -> bool:
-        """Whether only zeros follow from offset `at` on."""
-        return all(piece == _ZEROS[: len(piece)] for piece in self.pieces(at, self.size))
+    def only_zeros(self, offset: int) -> bool:
+        """Whether only zeros follow from this offset on."""
+        return all(piece == _ZEROS[: len(piece)] for piece in self.pieces(offset, self.size))

@@ -22,38 +22,45 @@ _HEADER = 100  # bytes
 
 
 class StaleWatch:
-    """Sees each entry of a log, in order. `snapshots`: the complete ones, the newest last."""
+    """Watches the entries of a log, in order, for signs that an open segment is from an older copy.
+
+    The signs are a term that goes down, and a database that goes back in time. `snapshots` are the complete ones, the
+    newest last.
+    """
 
     def __init__(self, files: Folder, snapshots: Sequence[SnapshotName]) -> None:
         self._files = files
         self._snapshot = snapshots[-1] if snapshots else None
-        self._term = self._snapshot.term if self._snapshot else 0
+        self._term = self._snapshot.term if self._snapshot else 0  # the greatest one so far
         self._headers: dict[str, bytes] = {}  # the last one of each database
         self._is_suspect = False
 
     def see(self, file: str, source: ByteSource, entry: Entry, frames: Frames | None) -> None:
         """Note an entry of this file, and the pages that it writes. Raises Damaged."""
-        is_watched = file.startswith("open-") and not (self._snapshot and entry.index <= self._snapshot.index)
+        is_covered = self._snapshot is not None and entry.index <= self._snapshot.index
+        is_watched = file.startswith("open-") and not is_covered
         self._is_suspect |= is_watched and entry.term < self._term
         self._term = max(self._term, entry.term)
         if frames and 1 in frames.numbers:
             header = source.read(frames.at + frames.numbers.index(1) * frames.page_size, _HEADER)
             if is_watched:
-                before = self._headers.get(frames.database) or self._in_snapshot(frames.database)
+                before = self._headers.get(frames.database) or self._first_page_in_snapshot(frames.database)
                 self._is_suspect |= is_older(header, before)
             self._headers[frames.database] = header
 
     def stale(self) -> list[Finding]:
         """The open segments that are no part of the log. Raises OSError."""
-        damage = read_directory(self._files).damage if self._is_suspect else []
-        return [one for one in damage if one.kind == "misplaced"]
+        if not self._is_suspect:
+            return []
+        return [finding for finding in read_directory(self._files).damage if finding.kind == "misplaced"]
 
-    def _in_snapshot(self, database: str) -> bytes:
-        found = _FirstPage(database)
+    def _first_page_in_snapshot(self, database: str) -> bytes:
+        """The first page of a database in the snapshot; empty if it is not there."""
+        collector = _FirstPage(database)
         if self._snapshot:
             with suppress(_Found, Damaged, OSError), self._files.source(self._snapshot.file) as source:
-                read_snapshot(source, found)
-        return found.page
+                read_snapshot(source, collector)
+        return collector.page
 
 
 class _Found(Exception):

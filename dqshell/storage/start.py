@@ -23,16 +23,11 @@ _OPEN = ClosedSegment(1 << 64, 1 << 64, "")  # stands for an open segment in a l
 
 @dataclass(frozen=True)
 class Start:
-    """What becomes of a node's start.
+    """The predicted outcome of a node's start."""
 
-    fails_at  the file because of which it does not start, or ""
-    last      the last entry that it loads
-    wrong     the first of its entries that the directory's log does not have at that index, or 0
-    """
-
-    fails_at: str = ""
-    last: int = 0
-    wrong: int = 0
+    fails_at: str = ""  # the file because of which it does not start, or ""
+    last: int = 0  # the index of the last entry that it loads
+    wrong: int = 0  # the first index at which it has another entry than the directory's log, or 0
 
     def loads(self, last: int) -> bool:
         """Whether the node starts with the right entries, up to this one."""
@@ -48,40 +43,43 @@ class _Fails(Exception):
 
 
 def predict_start(
-    found: DataDirectory, id: int, without: Collection[str] = (), extended: Collection[str] = ()
+    directory: DataDirectory, id: int, without: Collection[str] = (), extended: Collection[str] = ()
 ) -> Start:
     """Predict the start of the node `id`, which is 0 if unknown. Raises OSError.
 
     `without`: files that are moved away before. `extended`: open segments that get zeros at their end.
     """
-    for finding in found.damage:
+    for finding in directory.damage:
         if finding.file in METADATA and finding.kind != "behind" and finding.file not in without:
             return Start(finding.file)
-    names = [name for name in found.files.names() if name not in without]
-    if not found.metadata and id in FIRST_IDS and closed_name(1, 1) in names:
+    names = [name for name in directory.files.names() if name not in without]
+    if not directory.metadata and id in FIRST_IDS and closed_name(1, 1) in names:
         return Start(METADATA[0])  # it begins a new cluster, whose first segment is in the way
-    snapshots = [one for one in found.snapshots if one.file not in without and one.has_meta]
+    snapshots = [snapshot for snapshot in directory.snapshots if snapshot.file not in without and snapshot.has_meta]
     if snapshots and not snapshots[-1].sound:
         return Start(snapshots[-1].file)
-    node = _Node(found, snapshots[-1].index if snapshots else 0, closed_segments(names), open_segments(names), extended)
+    covered = snapshots[-1].index if snapshots else 0
+    node = _Node(directory, covered, closed_segments(names), open_segments(names), extended)
     try:
         try:
             loaded = node.load()
         except _Fails as error:
             if not error.corrupt:
                 raise
-            loaded = node.load()
+            loaded = node.load()  # the first attempt may have put the corrupt file aside
     except _Fails as error:
         return Start(error.file)
-    return Start("", max([node.snapshot, *loaded]), _first_wrong(loaded, node.snapshot, found))
+    return Start("", max([node.snapshot, *loaded]), _first_wrong(loaded, node.snapshot, directory))
 
 
-def _first_wrong(loaded: Mapping[int, Fingerprint], snapshot: int, found: DataDirectory) -> int:
-    known = found.snapshot.index if found.snapshot else 0  # up to there, the log need not have the entries
-    for index, one in loaded.items():
-        if index <= snapshot or (index <= known and index not in found.entries):
+def _first_wrong(loaded: Mapping[int, Fingerprint], snapshot: int, directory: DataDirectory) -> int:
+    """The first index at which the node has loaded another entry than the directory's log has, or 0."""
+    known = directory.snapshot.index if directory.snapshot else 0  # up to there, the log need not have the entries
+    for index, fingerprint in loaded.items():
+        is_only_in_snapshot = index <= known and index not in directory.entries
+        if index <= snapshot or is_only_in_snapshot:
             continue
-        if found.entries.get(index) != one:
+        if directory.entries.get(index) != fingerprint:
             return index
     return 0
 
@@ -90,15 +88,15 @@ def _first_wrong(loaded: Mapping[int, Fingerprint], snapshot: int, found: DataDi
 class _Node:
     """A node that loads its segments. It renames files, so `closed` and `opened` change."""
 
-    found: DataDirectory
-    snapshot: int
+    directory: DataDirectory
+    snapshot: int  # the index of the snapshot that it has loaded, or 0
     closed: list[ClosedSegment]
     opened: list[str]
-    extended: Collection[str]
+    extended: Collection[str]  # the open segments that get zeros at their end
     renamed: dict[str, list[Item]] = field(default_factory=dict)  # the open segments that it has closed
 
     def load(self) -> dict[int, Fingerprint]:
-        """The entries by their index. Raises _Fails."""
+        """Load the segments once. Returns the entries by their index. Raises _Fails."""
         closed = self.select(sort_as_a_node(self.closed, len(self.opened)))
         first = closed[0].first if closed and self.snapshot else self.snapshot + 1
         items: list[Item] = []
@@ -110,7 +108,8 @@ class _Node:
             items += self.load_closed(segment, is_last=segment is closed[-1])
         for file in list(self.opened):
             more = self.load_open(file, first + len(items))
-            if more and not items and not self.snapshot and more[0].entry.type != CONFIGURATION:
+            begins_log = not items and not self.snapshot  # then the first entry must have the members
+            if more and begins_log and more[0].entry.type != CONFIGURATION:
                 raise _Fails(file, corrupt=False)
             items += more
         if first + len(items) <= self.snapshot:
@@ -118,22 +117,23 @@ class _Node:
         return {index: item.fingerprint for index, item in enumerate(items, first)}
 
     def select(self, closed: list[ClosedSegment]) -> list[ClosedSegment]:
-        """With a snapshot, only the segments after the last gap count."""
+        """Choose the closed segments to load. With a snapshot, only those after the last gap count."""
         if not self.snapshot or not closed:
             return closed
         if closed[-1].last < self.snapshot and not self.opened:
             return []
-        at = len(closed) - 1
-        while at and closed[at - 1].last + 1 == closed[at].first:
-            at -= 1
-        if closed[at].first > self.snapshot + 1:
-            raise _Fails(closed[at].file, corrupt=True)
-        return closed[at:]
+        begin = len(closed) - 1
+        while begin and closed[begin - 1].last + 1 == closed[begin].first:
+            begin -= 1
+        if closed[begin].first > self.snapshot + 1:
+            raise _Fails(closed[begin].file, corrupt=True)
+        return closed[begin:]
 
     def load_closed(self, segment: ClosedSegment, *, is_last: bool) -> list[Item]:
+        """Load the entries of a closed segment. Raises _Fails."""
         if segment.file in self.renamed:
             return self.renamed[segment.file]
-        contents = read_contents(self.found.files, segment.file)
+        contents = read_contents(self.directory.files, segment.file)
         if _is_short(contents):
             raise _Fails(segment.file, corrupt=False)
         if contents.error or len(contents.items) != segment.last - segment.first + 1:
@@ -144,7 +144,8 @@ class _Node:
         return contents.sound
 
     def load_open(self, file: str, first: int) -> list[Item]:
-        contents = read_contents(self.found.files, file)
+        """Load the entries of an open segment, the first of which gets this index, and close it. Raises _Fails."""
+        contents = read_contents(self.directory.files, file)
         is_unused = contents.is_blank and contents.size >= FIRST_BATCH
         if _is_short(contents) and not is_unused and file not in self.extended:
             raise _Fails(file, corrupt=False)
@@ -155,7 +156,10 @@ class _Node:
         if items := contents.sound:
             last = first + len(items) - 1
             name = closed_name(first, last)
-            self.closed = [*(one for one in self.closed if one.file != name), ClosedSegment(first, last, name)]
+            self.closed = [
+                *(segment for segment in self.closed if segment.file != name),
+                ClosedSegment(first, last, name),
+            ]
             self.renamed[name] = items
         return items
 
@@ -171,17 +175,17 @@ def sort_as_a_node(closed: Collection[ClosedSegment], opened: int) -> list[Close
     It takes a segment for the later one unless the other begins after its end. If segments overlap, their order then
     depends on the algorithm, and even on the number of open ones. This is the merge sort of glibc.
     """
-    listed = [*sorted(closed, key=lambda one: one.file), *[_OPEN] * opened]
-    return _sort(listed)[: len(closed)]
+    listed = [*sorted(closed, key=lambda segment: segment.file), *[_OPEN] * opened]
+    return _merge_sort(listed)[: len(closed)]
 
 
-def _sort(segments: list[ClosedSegment]) -> list[ClosedSegment]:
+def _merge_sort(segments: list[ClosedSegment]) -> list[ClosedSegment]:
     if len(segments) < 2:
         return segments
     middle = len(segments) // 2
     # Both halves are reversed, so that `pop` takes the first segment.
-    left = _sort(segments[:middle])[::-1]
-    right = _sort(segments[middle:])[::-1]
+    left = _merge_sort(segments[:middle])[::-1]
+    right = _merge_sort(segments[middle:])[::-1]
     merged = []
     while left and right:
         earlier = left if right[-1].first > left[-1].last else right
