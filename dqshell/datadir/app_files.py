@@ -38,42 +38,46 @@ class _Flawed(Exception):
 
 @dataclass(frozen=True)
 class _Node:
+    """A node as info.yaml or cluster.yaml names it."""
+
     id: int
     address: str
 
 
-def unknown_files(found: DataDirectory) -> list[Finding]:
+def unknown_files(directory: DataDirectory) -> list[Finding]:
     """The findings for files that belong neither to dqlite nor to a known program, and are not damage."""
-    explained = _USUAL | {one.file for one in (*found.damage, *found.notes)}
-    what = "neither dqlite nor a known program writes such a file"
-    return [Finding(name, "unknown", what) for name in found.foreign if name not in explained]
+    explained = _USUAL | {finding.file for finding in (*directory.damage, *directory.notes)}
+    problem = "neither dqlite nor a known program writes such a file"
+    return [Finding(name, "unknown", problem) for name in directory.foreign if name not in explained]
 
 
-def belongs_to_app(found: DataDirectory, owner: Owner) -> bool:
+def belongs_to_app(directory: DataDirectory, owner: Owner) -> bool:
     """Whether the program is made with go-dqlite's app, also if both of its files are gone."""
-    has_traces = "cluster.crt" in found.foreign or any(one.id == BOOTSTRAP_ID for one in found.members)
+    has_traces = "cluster.crt" in directory.foreign or any(member.id == BOOTSTRAP_ID for member in directory.members)
     return owner.kind == APP or (not owner.id and has_traces)
 
 
-def check_both_missing(found: DataDirectory, owner: Owner, member: StoredMember | None) -> Iterator[Diagnosis]:
-    """A note if both files are missing. That may be no damage: a copy need not have them."""
-    if owner.kind != APP and belongs_to_app(found, owner) and not (member and member.id == BOOTSTRAP_ID):
+def check_both_missing(directory: DataDirectory, owner: Owner, member: StoredMember | None) -> Iterator[Diagnosis]:
+    """Yield a note if both files are missing. That may be no damage: a copy need not have them."""
+    is_first_node = member is not None and member.id == BOOTSTRAP_ID
+    if owner.kind != APP and belongs_to_app(directory, owner) and not is_first_node:
         finding = Finding("", "missing", f"there is neither {INFO} nor {CLUSTER}")
         means = "Without them, a program made with go-dqlite starts under another ID."
         yield Diagnosis(finding, means, "Put them back. dqshell recover writes them, too.")
 
 
-def check_app_files(found: DataDirectory, member: StoredMember | None, shown: str) -> Iterator[Diagnosis]:
+def check_app_files(directory: DataDirectory, member: StoredMember | None, shown: str) -> Iterator[Diagnosis]:
     """Compare the files with the log. `member`: the node that the directory belongs to, if known."""
-    if INFO not in found.foreign and CLUSTER not in found.foreign:
+    if INFO not in directory.foreign and CLUSTER not in directory.foreign:
         return
+    remedies = {INFO: _info_remedy(member), CLUSTER: _cluster_remedy(directory.members)}
     for name, other in ((INFO, CLUSTER), (CLUSTER, INFO)):
-        remedy = _write_info(member) if name == INFO else _write_cluster(found.members)
-        if name not in found.foreign:
+        remedy = remedies[name]
+        if name not in directory.foreign:
             yield Diagnosis(Finding(name, "missing", f"there is only {other}"), _NO_START, *remedy)
             continue
         try:
-            nodes = _read_nodes(found.files, name)
+            nodes = _read_nodes(directory.files, name)
         except _Flawed as flaw:
             means = "The program does not start, or finds no node."
             yield Diagnosis(Finding(name, "corrupt", str(flaw)), means, *remedy)
@@ -84,24 +88,30 @@ def check_app_files(found: DataDirectory, member: StoredMember | None, shown: st
             yield Diagnosis(finding, "It was not checked.", *remedy)
         else:
             if name == INFO:
-                yield from _check_info(nodes[0], found, member, shown)
-            elif found.members and {one.address for one in nodes}.isdisjoint(one.address for one in found.members):
+                yield from _check_info(nodes[0], directory, member, shown)
+            elif directory.members and not _lists_a_member(nodes, directory.members):
                 finding = Finding(name, "contradiction", "it lists the address of no member that the log has")
                 yield Diagnosis(finding, "The program finds no leader.", *remedy)
 
 
-def _check_info(node: _Node, found: DataDirectory, member: StoredMember | None, shown: str) -> Iterator[Diagnosis]:
-    listed = next((one for one in found.members if one.id == node.id), None)
-    if listed and JOIN in found.foreign:
+def _lists_a_member(nodes: Sequence[_Node], members: Sequence[StoredMember]) -> bool:
+    addresses = {node.address for node in nodes}
+    return any(member.address in addresses for member in members)
+
+
+def _check_info(node: _Node, directory: DataDirectory, member: StoredMember | None, shown: str) -> Iterator[Diagnosis]:
+    """Compare `node`, which is the content of info.yaml, and the file join with the members in the log."""
+    listed = next((stored for stored in directory.members if stored.id == node.id), None)
+    if listed and JOIN in directory.foreign:
         finding = Finding(JOIN, "contradiction", "it says that the node has yet to join, but it is a member")
         yield Diagnosis(finding, "The program does not start, or never gets ready.", "Delete this file.")
-    if found.members and not listed and JOIN not in found.foreign:
+    if directory.members and not listed and JOIN not in directory.foreign:
         finding = Finding(INFO, "contradiction", f"its ID {node.id} is no member's")
         means = "The node never votes or leads: it was removed from the cluster, or the file is wrong."
-        yield Diagnosis(finding, means, *_write_info(member))
+        yield Diagnosis(finding, means, *_info_remedy(member))
     elif listed and listed.address != node.address:
-        what = f"it has the address {node.address}, but the log has {listed.address}"
-        everyone = ",".join(one.address for one in found.members)
+        problem = f"it has the address {node.address}, but the log has {listed.address}"
+        everyone = ",".join(stored.address for stored in directory.members)
         move = shell_command(
             "dqshell", "recover", shown, "--keep", everyone, "--move", f"{listed.address}={node.address}"
         )
@@ -110,18 +120,18 @@ def _check_info(node: _Node, found: DataDirectory, member: StoredMember | None, 
             "another node, stop all nodes, and run:"
         )
         means = "The program and the other nodes look for the node at the address in the log."
-        yield Diagnosis(Finding(INFO, "contradiction", what), means, advice, [move])
+        yield Diagnosis(Finding(INFO, "contradiction", problem), means, advice, [move])
 
 
-def _write_info(member: StoredMember | None) -> tuple[str, list[str]]:
+def _info_remedy(member: StoredMember | None) -> tuple[str, list[str]]:
     """The remedy for a wrong info.yaml, and the lines to type."""
     if member is None:
         return f"Write the node's own Address, ID (decimal) and Role into {INFO}.", []
     return f"Write this into {INFO}:", _info_text(member).splitlines()
 
 
-def _write_cluster(members: Sequence[StoredMember]) -> tuple[str, list[str]]:
-    """The same for cluster.yaml."""
+def _cluster_remedy(members: Sequence[StoredMember]) -> tuple[str, list[str]]:
+    """The remedy for a wrong cluster.yaml, and the lines to type."""
     if not members:
         return f"Write a line '- Address: HOST:PORT' for each member into {CLUSTER}.", []
     return f"Write this into {CLUSTER}:", _cluster_text(members).splitlines()
@@ -139,23 +149,24 @@ def _read_nodes(files: Folder, name: str) -> list[_Node]:
     except (yaml.YAMLError, ValueError, RecursionError):
         raise _Flawed("it is not YAML") from None
     nodes = [content] if name == INFO else content
-    if (
-        not nodes
-        or not isinstance(nodes, list)
-        or not all(isinstance(one, dict) and one.get("Address") for one in nodes)
-    ):
+    if not isinstance(nodes, list) or not nodes:
+        raise _Flawed("it has no address")
+    if not all(isinstance(node, dict) and node.get("Address") for node in nodes):
         raise _Flawed("it has no address")
     for key in ("ID", "Role"):
-        if any(type(one.get(key) or 0) is not int for one in nodes):
+        # `isinstance` would accept YAML's true as a number.
+        if any(type(node.get(key) or 0) is not int for node in nodes):
             raise _Flawed(f"its {key} is not a number")
     if name == INFO and not nodes[0].get("ID"):
         raise _Flawed("it has no ID")
-    return [_Node(one.get("ID") or 0, str(one["Address"])) for one in nodes]
+    return [_Node(node.get("ID") or 0, str(node["Address"])) for node in nodes]
 
 
 def new_app_files(files: Folder, members: Sequence[StoredMember]) -> dict[str, str | None]:
-    """The files that change if the directory becomes that of the first of these members; None for one that goes.
-    Raises PermissionError."""
+    """The files that change if the directory becomes that of the first of these members.
+
+    Returns the new text of each, or None for a file that must be removed. Raises PermissionError.
+    """
     texts: dict[str, str | None] = {CLUSTER: _cluster_text(members)}
     try:
         is_right = _read_nodes(files, INFO) == [_Node(members[0].id, members[0].address)]
@@ -180,4 +191,4 @@ def _info_text(member: StoredMember) -> str:
 
 
 def _cluster_text(members: Sequence[StoredMember]) -> str:
-    return "".join("- " + "\n  ".join(_info_text(one).splitlines()) + "\n" for one in members)
+    return "".join("- " + "\n  ".join(_info_text(member).splitlines()) + "\n" for member in members)

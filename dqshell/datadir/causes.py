@@ -34,59 +34,67 @@ def causes(
     owner = owner_of(place.files)
     if any(node.address == owner.address and node.is_online for node in view.nodes):
         return
-    found = inspect(place, library, progress, named.name if named else None)
+    cluster = named.name if named else None
+    inspection = inspect(place, library, progress, cluster)
     # The log may know the address better than the program's own files do.
-    address = found.member.address if found.member else owner.address
+    address = inspection.member.address if inspection.member else owner.address
     if any(node.address == address and node.is_online for node in view.nodes):
         return
-    product = named or product_of(owner, found.found, place.shown, None)
-    who = f"the node of this machine, {address}," if address else f"the node of {place.shown}"
-    if view.leader_is_confirmed and address and all(one.address != address for one in view.members()):
+    product = named or product_of(owner, inspection.found, place.shown, None)
+    subject = f"the node of {place.shown}"
+    if address:
+        subject = f"the node of this machine, {address},"
+    is_removed = view.leader_is_confirmed and all(member.address != address for member in view.members())
+    if address and is_removed:
         join = _ending_with(product.add_command())
-        yield f"{who} is not a member any more. Do not start it with this data; let it join as a new one{join}"
+        yield f"{subject} is not a member any more. Do not start it with this data; let it join as a new one{join}"
         return
-    faults = [*_about_the_address(found, product, view, address), *_about_the_files(found, product, view, address)]
-    yield from (f"{who} {fault}" for fault in faults)
+    faults = [*_address_faults(inspection, product, view, address), *_file_faults(inspection, product, view, address)]
+    yield from (f"{subject} {fault}" for fault in faults)
     if not faults and asked:
-        yield f"{who} {_about_the_process(found, product, address)}"
+        yield f"{subject} {_process_advice(inspection, product, address)}"
 
 
-def _about_the_files(found: Inspection, product: Product, view: View, address: str) -> Iterator[str]:
-    directory = found.place.shown
-    for note in found.notes:
+def _file_faults(inspection: Inspection, product: Product, view: View, address: str) -> Iterator[str]:
+    """Yield what is wrong with the node's disk and files. Each text continues a sentence about the node."""
+    directory = inspection.place.shown
+    for note in inspection.notes:
         if note.finding.kind == "full":
             yield f"has a full disk: {note.finding.what} at {directory}. {note.means} {note.advice}"
-    refill = _refill(found, product, view, address)
-    for one in found.damage[:_SHOWN]:
+    refill = _refill_advice(inspection, product, view, address)
+    for diagnosis in inspection.damage[:_SHOWN]:
         # If the others can send all data, that replaces the remedies for single files.
-        advice = "" if refill else " ".join([one.remedy, *one.to_type])
-        file = os.path.join(directory, one.finding.file)
-        yield f"has damage in {file}: {one.finding.what}. {one.means} {advice}".rstrip()
-    if more := found.damage[_SHOWN:]:
+        advice = "" if refill else " ".join([diagnosis.remedy, *diagnosis.to_type])
+        file = os.path.join(directory, diagnosis.finding.file)
+        yield f"has damage in {file}: {diagnosis.finding.what}. {diagnosis.means} {advice}".rstrip()
+    if more := inspection.damage[_SHOWN:]:
         command = shell_command("dqshell", "inspect", directory)
         yield f"has damage in {counted(len(more), 'more place')}. Run: {command}"
     if refill:
         yield f"can get all data from the others. {refill}"
 
 
-def _refill(found: Inspection, product: Product, view: View, address: str) -> str:
+def _refill_advice(inspection: Inspection, product: Product, view: View, address: str) -> str:
     """How a node whose log is damaged gets a new one, and stays a member of its product; "" if it cannot.
 
     The product's own removal would also drop the member's instances or disks. dqlite must forget the node, so that it
     neither votes with an empty log nor counts as up to date. Its metadata stay: they have its last vote, and keep the
     first node of a cluster from founding another one.
     """
-    member = next((one for one in view.members() if one.address == address), None)
-    metadata = found.found.metadata
-    is_only_the_log = not any(one.finding.file in (*METADATA, INFO, CLUSTER) for one in found.damage)
-    is_loss = any(one.is_loss for one in found.damage)
-    if not (view.leader_is_confirmed and member and metadata and metadata.term and is_loss and is_only_the_log):
+    member = next((listed for listed in view.members() if listed.address == address), None)
+    metadata = inspection.found.metadata
+    is_only_the_log = not any(diagnosis.finding.file in (*METADATA, INFO, CLUSTER) for diagnosis in inspection.damage)
+    is_loss = any(diagnosis.is_loss for diagnosis in inspection.damage)
+    if not (is_loss and is_only_the_log):
         return ""
-    directory = os.path.realpath(found.place.path)
-    service = product.service(found.place.path)
+    if not (view.leader_is_confirmed and member):  # nobody would send it the data
+        return ""
+    if not (metadata and metadata.term):
+        return ""
+    directory = os.path.realpath(inspection.place.path)
+    service = product.service(inspection.place.path)
     aside = f"{directory}.damaged-{strftime('%Y%m%d-%H%M%S', gmtime())}"
     steps = [
-        service.stop if found.running else "",
         product.dqshell("remove", "--force", "--yes", member.address),
         shell_command("mkdir", aside),
         shell_command(
@@ -95,23 +103,26 @@ def _refill(found: Inspection, product: Product, view: View, address: str) -> st
         product.dqshell("add", "--id", str(member.id), "--force", "--yes", member.address),
         service.start,
     ]
+    if inspection.running:
+        steps.insert(0, service.stop)
     commands = " && ".join(step for step in steps if step)
     if service.start:
         return f"Run: {commands}"
     return f"Keep it stopped, and start it after this. Run: {commands}"
 
 
-def _about_the_address(found: Inspection, product: Product, view: View, address: str) -> Iterator[str]:
-    configured = product.own_address(found.place.files)
+def _address_faults(inspection: Inspection, product: Product, view: View, address: str) -> Iterator[str]:
+    """Yield what keeps the node from listening at its address. Each text continues a sentence about the node."""
+    configured = product.own_address(inspection.place.files)
     if configured and address and configured != address:
         yield f"is set up to listen at {configured} instead. Write {address} into the settings of {product.title}."
     elif not is_of_this_machine(address):
-        move = _move(found, product, view, address)
+        move = _move_advice(inspection, product, view, address)
         yield f"has an address that this machine does not have. Give it back. {move}"
 
 
-def _move(found: Inspection, product: Product, view: View, address: str) -> str:
-    """How the node gets another address."""
+def _move_advice(inspection: Inspection, product: Product, view: View, address: str) -> str:
+    """Say how to give the node another address."""
     if view.leader_is_confirmed:
         remove = product.remove_command(view.names().get(address, ""), address, is_lost=True)
         remove = remove or product.dqshell("remove", address)
@@ -119,20 +130,21 @@ def _move(found: Inspection, product: Product, view: View, address: str) -> str:
     objection, instead = product.move_objection(())
     if objection:
         return f"Or stop all members, and give it the new one. {instead}"
-    members = ",".join(member.address for member in found.found.members)
-    words = ["recover", found.place.shown, "--keep", members, "--move", f"{address}=NEW_ADDRESS"]
+    members = ",".join(member.address for member in inspection.found.members)
+    words = ["recover", inspection.place.shown, "--keep", members, "--move", f"{address}=NEW_ADDRESS"]
     if product.recovery_objection():
         words.append("--force")
-    command = product.recover_command(found.place.path) or product.dqshell(*words)
+    command = product.recover_command(inspection.place.path) or product.dqshell(*words)
     return f"Or stop all members, and run: {command}"
 
 
-def _about_the_process(found: Inspection, product: Product, address: str) -> str:
-    service = product.service(found.place.path)
-    if found.running:
+def _process_advice(inspection: Inspection, product: Product, address: str) -> str:
+    """Say what to do about a node whose files and address have no fault."""
+    service = product.service(inspection.place.path)
+    if inspection.running:
         restart = _ending_with(service.restart)
-        return f"runs ({found.reason}), and no fault was found in its files. See its log, or restart it{restart}"
-    if taken := why_running(found.place.path, [address]):
+        return f"runs ({inspection.reason}), and no fault was found in its files. See its log, or restart it{restart}"
+    if taken := why_running(inspection.place.path, [address]):
         return f"may be kept from its port: {taken}. Look with: ss -ltnp"
     return f"is stopped, and no fault was found in its files. Start it{_ending_with(service.start)}"
 
@@ -148,6 +160,7 @@ def is_of_this_machine(address: str) -> bool:
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     try:
         socket.inet_pton(family, host)  # fails for a name
+        # The system lets a socket bind only to an address of this machine.
         with socket.socket(family) as probe:
             probe.bind((host, 0))
     except OSError as error:

@@ -32,17 +32,13 @@ INFO, CLUSTER = "info.yaml", "cluster.yaml"
 
 @dataclass(frozen=True)
 class Owner:
-    """The node that a directory belongs to. `kind`: APP for go-dqlite's app, or BARE for a program without its files.
+    """The node that a data directory belongs to, as far as the files beside dqlite's tell."""
 
-    `id` is 0 and `address` "" if unknown. `family`: the product whose files are beside the directory, or one like it.
-    `names`: its names for the members, by address.
-    """
-
-    kind: str
-    id: int = 0
-    address: str = ""
-    family: Product = PLAIN
-    names: Mapping[str, str] = field(default_factory=dict)
+    kind: str  # APP for go-dqlite's app, or BARE for a program without its files
+    id: int = 0  # 0 if unknown
+    address: str = ""  # "" if unknown
+    family: Product = PLAIN  # the product whose files are beside the directory, or one like it
+    names: Mapping[str, str] = field(default_factory=dict)  # the product's names for the members, by address
 
 
 def owner_of(files: Folder) -> Owner:
@@ -54,13 +50,14 @@ def owner_of(files: Folder) -> Owner:
         members = []
     names = {member.address: member.name for member in members if member.name}
     if _exists(files, INFO) or _exists(files, CLUSTER):
-        return Owner(APP, *_recorded(files, _read_info), family, names)
+        return Owner(APP, *_recorded_node(files, _read_info), family, names)
     if address := family.own_address(files):
-        return Owner(BARE, next((one.id or 0 for one in members if one.address == address), 0), address, family, names)
-    return Owner(BARE, *_recorded(files, _read_server_info, _read_sandbox), family, names)
+        id = next((member.id or 0 for member in members if member.address == address), 0)
+        return Owner(BARE, id, address, family, names)
+    return Owner(BARE, *_recorded_node(files, _read_server_info, _read_sandbox), family, names)
 
 
-def product_of(owner: Owner, found: DataDirectory, shown: str, named: str | None) -> Product:
+def product_of(owner: Owner, directory: DataDirectory, shown: str, named: str | None) -> Product:
     """The product that a directory belongs to, or PLAIN.
 
     `named`: the user's choice with -C, which counts, because the directory may be a copy. Otherwise its path tells, in
@@ -70,19 +67,20 @@ def product_of(owner: Owner, found: DataDirectory, shown: str, named: str | None
         return product
     if owner.kind == BARE and owner.family is PLAIN:
         return PLAIN
-    return products.by_path(owner.family, found.path or shown, not found.snapshot or found.snapshot.compressed)
+    compresses = not directory.snapshot or directory.snapshot.compressed
+    return products.by_path(owner.family, directory.path or shown, compresses)
 
 
 def _exists(files: Folder, name: str) -> bool:
     try:
         files.open(name).close()
     except OSError as error:
-        return isinstance(error, PermissionError)
+        return isinstance(error, PermissionError)  # only its owner may read it
     return True
 
 
 def read(files: Folder, name: str, limit: int = small_files.LIMIT) -> bytes:
-    """A small file. Raises OSError."""
+    """Read a file of at most `limit` bytes. Raises OSError."""
     with files.open(name) as file:
         data = file.read(limit + 1)
     if len(data) > limit:
@@ -90,7 +88,7 @@ def read(files: Folder, name: str, limit: int = small_files.LIMIT) -> bytes:
     return data
 
 
-def _recorded(files: Folder, *readers: Callable[[Folder], tuple[int, str]]) -> tuple[int, str]:
+def _recorded_node(files: Folder, *readers: Callable[[Folder], tuple[int, str]]) -> tuple[int, str]:
     """The node's id and address, as the first of these readers finds them; 0 and "" if none does."""
     import yaml
 
@@ -119,8 +117,8 @@ def _read_server_info(files: Folder) -> tuple[int, str]:
 
 def _read_sandbox(files: Folder) -> tuple[int, str]:
     nodes = json.loads(read(files, "../sandbox.json"))["nodes"]
-    names = {os.path.basename(one["home"]): one for one in nodes}  # the sandbox may be a copy at another path
-    return int(names[files.name]["id"]), str(names[files.name]["address"])
+    by_home = {os.path.basename(node["home"]): node for node in nodes}  # the sandbox may be a copy at another path
+    return int(by_home[files.name]["id"]), str(by_home[files.name]["address"])
 
 
 def why_running(directory: str, addresses: Iterable[str]) -> str:
@@ -141,7 +139,10 @@ def why_running(directory: str, addresses: Iterable[str]) -> str:
 
 @contextmanager
 def steady(files: Folder) -> Iterator[tuple[Folder, str]]:
-    """Files that do not change while they are read, and why their node seems to be running, or "". Raises OSError."""
+    """Give access to files that do not change while they are read, even if their node runs. Raises OSError.
+
+    Also yields why the node seems to be running, or "".
+    """
     reason = why_running(files.path, ()) if files.path else ""
     if not reason:
         yield files, ""
@@ -151,6 +152,7 @@ def steady(files: Folder) -> Iterator[tuple[Folder, str]]:
 
 
 def _is_locked(path: str) -> bool:
+    """Whether another process holds the lock of this file. The only way to find out is to take it for a moment."""
     try:
         with open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb") as file:
             lock(file.fileno())
@@ -164,9 +166,12 @@ def _writer_of(directory: str) -> int | None:
     processes."""
     for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
         with suppress(OSError):
-            for one in os.listdir(f"/proc/{pid}/fd"):
+            for descriptor in os.listdir(f"/proc/{pid}/fd"):
                 with suppress(FileNotFoundError):  # it was closed in the meantime
-                    if os.readlink(f"/proc/{pid}/fd/{one}").startswith(f"{directory}/open-") and pid != os.getpid():
+                    if (
+                        os.readlink(f"/proc/{pid}/fd/{descriptor}").startswith(f"{directory}/open-")
+                        and pid != os.getpid()
+                    ):
                         return pid
     return None
 
@@ -179,6 +184,7 @@ def _is_taken(address: str) -> bool:
     try:
         socket.inet_pton(family, host)  # fails for a name
         with socket.socket(family) as probe:
+            # Otherwise, the recently closed connections of a stopped node would count.
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             probe.bind((host, int(port)))
     except (ValueError, OverflowError):

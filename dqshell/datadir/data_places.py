@@ -40,12 +40,14 @@ _SPARE = 1 << 24  # bytes that stay free on the disk
 
 
 class DataPlace:
-    """A data directory: its `files`, its real `path`, which is "" in an archive, and how to show it (`shown`)."""
+    """Where a data directory is: on the disk, or in an archive."""
 
     def __init__(self, path: str, shown: str, files: Folder | None = None) -> None:
-        self.path = path
-        self.shown = shown
-        self.files = files or (PackedFolder(path) if is_packed(path) else Folder(path))
+        self.path = path  # "" if it is in a tar archive
+        self.shown = shown  # its name in messages
+        if files is None:
+            files = PackedFolder(path) if is_packed(path) else Folder(path)
+        self.files = files
 
 
 @contextmanager
@@ -57,17 +59,20 @@ def find_data(paths: Sequence[str]) -> Iterator[list[DataPlace]]:
     with ExitStack() as stack:
         places: dict[str, DataPlace] = {}
         for path in paths:
-            archive = _archive_of(path)
-            found = _inside(_Archive(archive, stack), archive, path) if archive else _below(path)
-            for place in found:
+            if archive := _archive_of(path):
+                at_path = _places_inside(_Archive(archive, stack), archive, path)
+            else:
+                at_path = _places_below(path)
+            # Several paths may lead to the same directory, which must count only once.
+            for place in at_path:
                 places.setdefault(os.path.realpath(place.path or place.shown), place)
         yield list(places.values())
 
 
-def _below(top: str) -> list[DataPlace]:
+def _places_below(top: str) -> list[DataPlace]:
     """The directory itself if it contains data, otherwise all below it that do, except copies kept by recoveries.
     Raises Error."""
-    found: list[DataPlace] = []
+    places: list[DataPlace] = []
     denied: Error | None = None
     waiting = [(top, 0)]
     for path, depth in waiting:  # the list grows during the loop
@@ -79,31 +84,34 @@ def _below(top: str) -> list[DataPlace]:
             denied = denied or cannot("read", path, error, sudo=True)
             continue
         if any(map(_DATA.fullmatch, below)):
-            found.append(DataPlace(path, path))
+            places.append(DataPlace(path, path))
         elif depth <= _DEPTH and len(waiting) < _MOST:
             inner = sorted(name for name, is_directory in below.items() if is_directory and not is_put_aside(name))
             waiting += [(os.path.join(path, name), depth + 1) for name in inner]
-    if not found:
+    if not places:
         raise denied or _no_data(top)
-    return found
+    return places
 
 
 def _archive_of(path: str) -> str:
     """The archive that a path names, or leads into, as in all.tar.gz/node1; "" for others."""
     while path and not os.path.lexists(path):
         path = os.path.dirname(path.rstrip("/"))
-    return path if os.path.isfile(path) else ""
+    if os.path.isfile(path):
+        return path
+    return ""
 
 
-def _inside(archive: _Archive, shown: str, wanted: str) -> list[DataPlace]:
+def _places_inside(archive: _Archive, shown: str, wanted: str) -> list[DataPlace]:
     """The data directories in an archive, at or below the path `wanted`, the outermost ones first. Raises Error."""
     folders = {folder for folder, name in map(split, archive.parts) if _DATA.fullmatch(name)}
     paths = {shown + folder.rstrip("/"): folder for folder in sorted(folders, key=lambda one: (one.count("/"), one))}
-    found = [path for path in paths if f"{path}/".startswith(f"{wanted.rstrip('/')}/")]
-    if not found:
+    matching = [path for path in paths if f"{path}/".startswith(f"{wanted.rstrip('/')}/")]
+    if not matching:
         raise _no_data(wanted)
-    present = [path for path in found if not any(map(is_put_aside, paths[path].split("/")))]
-    return [DataPlace("", path, _ArchivedFolder(archive, paths[path])) for path in present or found]
+    # The copies that recoveries keep count only if there is nothing else.
+    present = [path for path in matching if not any(map(is_put_aside, paths[path].split("/")))]
+    return [DataPlace("", path, _ArchivedFolder(archive, paths[path])) for path in present or matching]
 
 
 def _may_be_data(name: str) -> bool:
@@ -116,7 +124,7 @@ def _no_data(shown: str) -> Error:
 
 
 class _Archive:
-    """An open archive. `parts`: where each wanted file begins in `file`, and its size, by its path in the archive.
+    """An open tar archive, whose data files can be read in any order.
 
     An uncompressed archive is read where it is. From a compressed one, the wanted files are copied into a temporary
     file. The `stack` closes them. Raises Error.
@@ -125,16 +133,16 @@ class _Archive:
     def __init__(self, path: str, stack: ExitStack) -> None:
         import tarfile
 
-        self.parts: dict[str, tuple[int, int]] = {}
+        self.parts: dict[str, tuple[int, int]] = {}  # the offset in `file` and the size of each wanted file, by path
         self.others: set[str] = set()  # the paths of files that are not wanted
-        self.times: dict[str, float] = {}  # of all members
+        self.times: dict[str, float] = {}  # when each member was last written, by path
         with explained("read", path, sudo=True):
             self.file: BinaryIO = stack.enter_context(open(path, "rb"))  # noqa: SIM115
         try:
             try:
                 with tarfile.open(path, "r:") as tar:
                     self._read(tar, is_plain=True)
-            except tarfile.ReadError:
+            except tarfile.ReadError:  # it is compressed, or damaged
                 self.parts.clear()
                 self.file = stack.enter_context(scratch_file())
                 with tarfile.open(path) as tar:
@@ -148,6 +156,7 @@ class _Archive:
             ) from None
 
     def _read(self, tar: tarfile.TarFile, *, is_plain: bool) -> None:
+        """Note where the wanted files are. `is_plain`: the archive is not compressed, so they need no copy."""
         for member in tar:
             look()
             path = normpath("/" + member.name)
@@ -155,8 +164,8 @@ class _Archive:
             is_wanted = (_may_be_data(name) or name in _BESIDE) and ".." not in member.name.split("/")
             self.times[path] = member.mtime
             if member.islnk():  # the same file under a second name, as `recover` makes them
-                if found := self.parts.get(normpath("/" + member.linkname)):
-                    self.parts[path] = found
+                if part := self.parts.get(normpath("/" + member.linkname)):
+                    self.parts[path] = part
             elif not member.isfile():
                 continue
             elif not is_wanted:
@@ -177,7 +186,7 @@ class _Archive:
         with source:
             while piece := source.read(PIECE):
                 look()
-                while piece:
+                while piece:  # the file has no buffer, and may accept only a part
                     piece = piece[self.file.write(piece) :]
         return start
 
@@ -199,10 +208,10 @@ class _ArchivedFolder(Folder):
         return sorted(path.rpartition("/")[2] for path in paths if dirname(path) == self._folder)
 
     def open(self, name: str) -> BinaryIO:
-        found = self._archive.parts.get(normpath(f"{self._folder}/{name}"))
-        if found is None:
+        part = self._archive.parts.get(normpath(f"{self._folder}/{name}"))
+        if part is None:
             raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), name)
-        return open_part(self._archive.file.fileno(), *found)
+        return open_part(self._archive.file.fileno(), *part)
 
     def modified(self, name: str) -> float:
         return self._archive.times[normpath(f"{self._folder}/{name}")]

@@ -31,24 +31,16 @@ _REVERSIBLE = ("renamed", "packed")  # what somebody did, and can take back
 
 @dataclass(frozen=True)
 class Diagnosis:
-    """A finding, what it `means` for the node, and what to do.
-
-    remedy       what to do, in sentences; "" if there is nothing to do
-    to_type      the command or the text that the remedy ends with, as lines to be typed as they are
-    is_loss      the node cannot continue with all of its data
-    is_harmless  the node does not need the damaged file, whatever else is damaged
-    moves        the files that the remedy says to move away
-    extends      it says to add zeros to the file
-    """
+    """A finding, with what it means for the node and what to do about it."""
 
     finding: Finding
-    means: str
-    remedy: str
-    to_type: Sequence[str] = ()
-    is_loss: bool = False
-    is_harmless: bool = False
-    moves: Sequence[str] = ()
-    extends: bool = False
+    means: str  # the consequence for the node, in sentences
+    remedy: str  # what to do, in sentences; "" if there is nothing to do
+    to_type: Sequence[str] = ()  # the command or text that the remedy ends with, as lines to be typed as they are
+    is_loss: bool = False  # the node cannot continue with all of its data
+    is_harmless: bool = False  # the node does not need the damaged file, whatever else is damaged
+    moves: Sequence[str] = ()  # the files that the remedy says to move away
+    extends: bool = False  # the remedy says to add zeros to the file
 
     @property
     def advice(self) -> str:
@@ -57,50 +49,52 @@ class Diagnosis:
 
 
 class Diagnostician:
-    """Explains the damage to one directory, whose files it reads again. Its methods raise OSError.
+    """Explains the damage to one directory, whose files it reads again. Its methods raise OSError."""
 
-    `member`: the node that it belongs to, if known. `shown`: the directory as the user wrote it.
-    """
-
-    def __init__(self, found: DataDirectory, member: StoredMember | None, shown: str) -> None:
-        self._found = found
-        self._member = member
-        self._shown = shown
+    def __init__(self, directory: DataDirectory, member: StoredMember | None, shown: str) -> None:
+        self._directory = directory
+        self._member = member  # the node that the directory belongs to, if known
+        self._shown = shown  # the directory as the user wrote it
         self._id = member.id if member else 0
-        self._in_log = {segment.file for segment in found.segments}
-        self._dropped = {one.file: one for one in found.dropped}
-        self._closed = closed_segments(found.files.names())
-        self._covered = found.snapshot.index if found.snapshot and found.snapshot.sound else 0
-        self._is_needed = _is_needed_for_majority(member, found.members)
+        self._in_log = {segment.file for segment in directory.segments}
+        self._dropped = {dropped.file: dropped for dropped in directory.dropped}
+        self._closed = closed_segments(directory.files.names())
+        # The last entry in a sound snapshot.
+        self._covered = directory.snapshot.index if directory.snapshot and directory.snapshot.sound else 0
+        self._is_needed = _is_needed_for_majority(member, directory.members)
 
     @cached_property
     def start(self) -> Start:
         """What happens if the node is started as it is."""
-        if not self._found.damage:
-            return Start(last=self._found.last.index)
-        return predict_start(self._found, self._id)
+        if not self._directory.damage:
+            return Start(last=self._directory.last.index)
+        return predict_start(self._directory, self._id)
 
     def diagnose_all(self) -> list[Diagnosis]:
         """Explain all damage. The remedies count only together."""
-        found = [self._diagnose(finding) for finding in self._found.damage]
-        if not found or (not any(one.is_loss for one in found) and self._mend(found)):
-            return found
+        diagnoses = [self._diagnose(finding) for finding in self._directory.damage]
+        if not diagnoses:
+            return diagnoses
+        has_loss = any(diagnosis.is_loss for diagnosis in diagnoses)
+        if not has_loss and self._is_cured_by(diagnoses):
+            return diagnoses
         # The remedies do not bring the whole log back, so none that changes the node's files may be advised.
-        for at, one in enumerate(found):
-            if not one.is_harmless and one.finding.kind not in _REVERSIBLE:
-                found[at] = self._give_up(one.finding, one.means)
-        return found
+        for position, diagnosis in enumerate(diagnoses):
+            if not diagnosis.is_harmless and diagnosis.finding.kind not in _REVERSIBLE:
+                diagnoses[position] = self._give_up(diagnosis.finding, diagnosis.means)
+        return diagnoses
 
-    def _mend(self, diagnoses: Sequence[Diagnosis]) -> bool:
+    def _is_cured_by(self, diagnoses: Sequence[Diagnosis]) -> bool:
         """Whether the node starts with the whole log after these remedies."""
-        moved = {name for one in diagnoses for name in one.moves}
-        extended = {one.finding.file for one in diagnoses if one.extends}
-        start = predict_start(self._found, self._id, moved, extended) if moved or extended else self.start
-        return start.loads(self._found.last.index)
+        moved = {name for diagnosis in diagnoses for name in diagnosis.moves}
+        extended = {diagnosis.finding.file for diagnosis in diagnoses if diagnosis.extends}
+        if not moved and not extended:
+            return self.start.loads(self._directory.last.index)
+        return predict_start(self._directory, self._id, moved, extended).loads(self._directory.last.index)
 
     def _give_up(self, finding: Finding, means: str = "") -> Diagnosis:
         """The diagnosis for damage that has no remedy in this directory."""
-        if self._found.has_all_pages and self._found.members:
+        if self._directory.has_all_pages and self._directory.members:
             goal = "go on with all that can be read"
             address = self._member.address if self._member else "ADDRESS"
             command = shell_command("dqshell", "recover", self._shown, "--keep", address)
@@ -118,97 +112,113 @@ class Diagnostician:
 
     @cached_property
     def _verdict(self) -> str:
+        """One sentence on what happens if the node is started as it is."""
         start = self.start
+        if snapshot_in(start.fails_at):
+            return "The node does not start, or hangs."
         if start.fails_at:
-            return "The node does not start, or hangs." if snapshot_in(start.fails_at) else "The node does not start."
+            return "The node does not start."
         if start.wrong:
             return f"The node starts, but with wrong data from entry {start.wrong} on."
-        if start.last < self._found.end:
-            return f"The node starts, but loses {entries(start.last + 1, self._found.end)}."
+        if start.last < self._directory.end:
+            return f"The node starts, but loses {entries(start.last + 1, self._directory.end)}."
         return f"The node starts, with all entries up to {start.last}."
 
     def _diagnose(self, finding: Finding) -> Diagnosis:
+        """Explain one finding, as if it were the only damage."""
         if finding.kind == WRONG_PAGES:
+            if self.start.fails_at:
+                return self._give_up(finding)
             means = "The node starts with it or not, depending on the release, and has wrong or missing rows."
-            return self._give_up(finding, self._verdict if self.start.fails_at else means)
+            return self._give_up(finding, means)
         if finding.kind == "renamed":
-            return self._renamed(finding)
+            return self._diagnose_renamed(finding)
         if finding.kind == "packed":
             return Diagnosis(
                 finding, self._verdict, "Unpack it before the node starts, and inspect the directory again."
             )
         if finding.kind in ("overlap", "misplaced"):
-            return self._stray(finding)
+            return self._diagnose_stray(finding)
         if finding.file in METADATA:
-            return self._metadata(finding)
+            return self._diagnose_metadata(finding)
         if snapshot_in(finding.file):
-            return self._snapshot(finding)
+            return self._diagnose_snapshot(finding)
         if finding.kind in ("gap", "behind", "unreadable"):
             return self._give_up(finding)
-        return self._open(finding) if finding.file.startswith("open-") else self._in_closed(finding)
+        if finding.file.startswith("open-"):
+            return self._diagnose_open_segment(finding)
+        return self._diagnose_closed_segment(finding)
 
-    def _then_start(self) -> str:
+    def _start_advice(self) -> str:
         """Advice to start the node: immediately if it is needed for a majority."""
-        return "Start this node." if self._is_needed else "Start this node when the other members have a leader."
+        if self._is_needed:
+            return "Start this node."
+        return "Start this node when the other members have a leader."
 
-    def _renamed(self, finding: Finding) -> Diagnosis:
+    def _diagnose_renamed(self, finding: Finding) -> Diagnosis:
         segment = segment_in(finding.file)
         assert segment
         command = shell_command("mv", "-i", "--", finding.file, closed_name(segment.first, segment.last))
         advice = "Unless it was renamed on purpose, do this first, and inspect the directory again:"
         return Diagnosis(finding, self._verdict, advice, [command])
 
-    def _stray(self, finding: Finding) -> Diagnosis:
+    def _diagnose_stray(self, finding: Finding) -> Diagnosis:
         advice = "Move it away before the node starts."
         if dropped := self._dropped.get(finding.file):
             advice += f" Keep it: it has {dropped.described()} that the log lacks."
         return Diagnosis(finding, self._verdict, advice, moves=[finding.file])
 
-    def _metadata(self, finding: Finding) -> Diagnosis:
-        found = self._found
-        if finding.kind != "behind" and found.metadata and found.metadata.term >= found.last.term:
+    def _diagnose_metadata(self, finding: Finding) -> Diagnosis:
+        directory = self._directory
+        # There are two such files, and the node needs only one that knows the term of its last entry.
+        knows_term = directory.metadata is not None and directory.metadata.term >= directory.last.term
+        if finding.kind != "behind" and knows_term:
             advice = f"Move {finding.file} away: the other one has what the node needs."
             return Diagnosis(finding, self._verdict, advice, moves=[finding.file])
         means = f"{self._verdict} It forgot its term, and may vote twice in one."
         if self._is_needed:
             return self._give_up(finding, means)
         if finding.kind == "behind":
-            return Diagnosis(finding, means, self._then_start())
-        return Diagnosis(finding, means, f"Move {finding.file} away. {self._then_start()}", moves=[finding.file])
+            return Diagnosis(finding, means, self._start_advice())
+        return Diagnosis(finding, means, f"Move {finding.file} away. {self._start_advice()}", moves=[finding.file])
 
-    def _snapshot(self, finding: Finding) -> Diagnosis:
-        found, file = self._found, finding.file.removesuffix(META)
-        if not found.has_all_pages:
+    def _diagnose_snapshot(self, finding: Finding) -> Diagnosis:
+        directory = self._directory
+        file = finding.file.removesuffix(META)
+        if not directory.has_all_pages:
             return self._give_up(finding)
         if finding.kind == "missing":
             if self._is_needed:
                 return self._give_up(finding)
-            return Diagnosis(finding, f"{self._verdict} Perhaps it was receiving the snapshot.", self._then_start())
-        newest = found.snapshots[-1]
-        if found.snapshot and file in [one.file for one in found.snapshots[: found.snapshots.index(found.snapshot)]]:
-            return _harmless(finding, "a newer snapshot is sound")
-        if found.last.index < newest.index:
+            return Diagnosis(finding, f"{self._verdict} Perhaps it was receiving the snapshot.", self._start_advice())
+        newest = directory.snapshots[-1]
+        if directory.snapshot:
+            older = directory.snapshots[: directory.snapshots.index(directory.snapshot)]
+            if any(snapshot.file == file for snapshot in older):
+                return _harmless(finding, "a newer snapshot is sound")
+        if directory.last.index < newest.index:  # only the damaged snapshot has the last entries
             return self._give_up(finding)
-        others = "the log has" if found.is_whole else "an older snapshot and the log have"
+        others = "the log has" if directory.is_whole else "an older snapshot and the log have"
         means = f"{self._verdict} But {others} the same data."
         return Diagnosis(finding, means, f"Move {file} and {file}{META} away.", moves=[file, file + META])
 
-    def _in_closed(self, finding: Finding) -> Diagnosis:
-        [name] = closed_segments([finding.file])
+    def _diagnose_closed_segment(self, finding: Finding) -> Diagnosis:
+        [segment] = closed_segments([finding.file])
         if finding.file not in self._in_log and not self.start.fails_at:
             return _harmless(finding, "a snapshot has its entries")
-        if name.last <= self._covered:
-            older = [one.file for one in self._closed[: bisect_right(self._closed, name)]]
+        if segment.last <= self._covered:
+            older = [closed.file for closed in self._closed[: bisect_right(self._closed, segment)]]
             advice = "Move it and all older segments away: a snapshot has their data."
             return Diagnosis(finding, self._verdict, advice, moves=older)
-        if finding.kind == "empty" and name.last >= self._found.end and self.start.loads(name.first - 1):
-            lost = f"If it ever had {entries(name.first, name.last)}, they are lost."
+        is_last = segment.last >= self._directory.end
+        if finding.kind == "empty" and is_last and self.start.loads(segment.first - 1):
+            lost = f"If it ever had {entries(segment.first, segment.last)}, they are lost."
             means = f"The node starts without this file, and loses nothing else. {lost}"
-            return Diagnosis(finding, means, self._then_start())
+            return Diagnosis(finding, means, self._start_advice())
         return self._give_up(finding)
 
-    def _open(self, finding: Finding) -> Diagnosis:
-        if finding.last < self._found.end:
+    def _diagnose_open_segment(self, finding: Finding) -> Diagnosis:
+        if finding.last < self._directory.end:  # later segments have entries, which the node would lose
             return self._give_up(finding)
         if finding.kind == "cut-off":
             extend = shell_command("truncate", "-s", "+8M", finding.file)
@@ -224,11 +234,13 @@ class Diagnostician:
 
 def _is_needed_for_majority(member: StoredMember | None, members: Sequence[StoredMember]) -> bool:
     """Whether the other voters are too few to elect a leader. What is unknown counts as the worse case."""
-    voters = [one for one in members if one.role == VOTER]
+    voters = [voter for voter in members if voter.role == VOTER]
     if not voters:
         return True
     may_vote = member is None or member in voters
-    others = len(voters) - 1 if may_vote else len(voters)
+    others = len(voters)
+    if may_vote:
+        others -= 1
     return others < majority(len(voters))
 
 
@@ -246,12 +258,14 @@ def odd_entry(finding: Finding) -> Diagnosis:
     )
 
 
-def remark(finding: Finding, found: DataDirectory) -> Diagnosis:
+def remark(finding: Finding, directory: DataDirectory) -> Diagnosis:
     """Explain one of the directory's notes."""
-    left_out = next((one for one in found.left_out if one.file == finding.file), None)
-    has = f" It has {left_out.described()} that the log lacks." if left_out else ""
+    left_out = next((one for one in directory.left_out if one.file == finding.file), None)
+    contents = ""
+    if left_out:
+        contents = f" It has {left_out.described()} that the log lacks."
     if finding.kind == "put-aside":
-        return Diagnosis(finding, f"The node started without it.{has}", "Keep it until the cause is clear.")
+        return Diagnosis(finding, f"The node started without it.{contents}", "Keep it until the cause is clear.")
     if finding.kind == "empty":
         return Diagnosis(finding, "The node ignores it. A full disk leaves such files.", "Check the space on the disk.")
-    return Diagnosis(finding, f"The node ignores it.{has}", "")
+    return Diagnosis(finding, f"The node ignores it.{contents}", "")

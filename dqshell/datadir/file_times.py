@@ -14,34 +14,43 @@ _EARLIEST = 1e9  # a machine without a clock begins in 1970
 
 
 def plausible(times: Sequence[float]) -> list[float]:
-    """Times in the order in which they were taken, made to never run backwards.
+    """Correct a series of times, given in the order in which they were taken, so that it never runs backwards.
 
     Most of them are in order, and are trusted. Any other becomes the next trusted one, by which it had passed.
     """
     present = now()
-    trusted = _longest_order(times, [at for at, time in enumerate(times) if _EARLIEST <= time <= present + SLACK])
+    possible = [place for place, time in enumerate(times) if _EARLIEST <= time <= present + SLACK]
+    trusted = _longest_order(times, possible)
     if not trusted:  # our own clock may be the wrong one
         return list(accumulate(times, max))
-    found: list[float] = []
-    for at, time in enumerate(times):
-        following = bisect_right(trusted, at - 1)
-        earliest = found[-1] if found else 0.0
-        latest = times[trusted[following]] if following < len(trusted) else max(present, earliest)
-        is_near = earliest - SLACK <= time and time >= _EARLIEST
-        found.append(min(max(time, earliest), latest) if is_near or following == len(trusted) else latest)
-    return found
+    corrected: list[float] = []
+    for place, time in enumerate(times):
+        following = bisect_right(trusted, place - 1)
+        earliest = corrected[-1] if corrected else 0.0
+        if following == len(trusted):  # no trusted time follows, so only the present limits this one
+            corrected.append(min(max(time, earliest), max(present, earliest)))
+            continue
+        latest = times[trusted[following]]
+        if time >= max(earliest - SLACK, _EARLIEST):
+            corrected.append(min(max(time, earliest), latest))
+        else:
+            corrected.append(latest)
+    return corrected
 
 
 def _longest_order(times: Sequence[float], places: Sequence[int]) -> list[int]:
-    """The greatest number of these places whose times do not run backwards."""
+    """The longest series of these places whose times do not run backwards.
+
+    This is the usual search for a longest increasing subsequence, with bisection.
+    """
     ends: list[int] = []  # for each length, the last place of the run that ends earliest
-    before: dict[int, int] = {}
-    for at in places:
-        length = bisect_right(ends, times[at], key=times.__getitem__)
+    before: dict[int, int] = {}  # for each place, the one before it in its run
+    for place in places:
+        length = bisect_right(ends, times[place], key=times.__getitem__)
         if length:
-            before[at] = ends[length - 1]
-        ends[length : length + 1] = [at]
-    found = ends[-1:]
-    while found and found[-1] in before:
-        found.append(before[found[-1]])
-    return found[::-1]
+            before[place] = ends[length - 1]
+        ends[length : length + 1] = [place]
+    series = ends[-1:]
+    while series and series[-1] in before:
+        series.append(before[series[-1]])
+    return series[::-1]

@@ -26,38 +26,27 @@ from .data_places import DataPlace
 from .diagnosis import ODD_ENTRY, WRONG_PAGES, Diagnosis, Diagnostician, odd_entry, remark
 from .page_file import Copies
 
-_SEGMENT = 8 << 20
+_SEGMENT = 8 << 20  # bytes that a node allocates for an open segment
 
 
 @dataclass
 class Inspection:
-    """The findings about one directory.
-
-    member     the node that it belongs to, if known
-    running    whether a node uses the directory; None if unclear
-    reason     why it seems so
-    databases  their sizes in bytes
-    newest     no other directory has a newer log
-    alone      the first and last entry that the newest directory does not have
-    notes      facts that are not damage
-    start      what libdqlite makes of the files
-    names      the product's names for the members, by address
-    strange    it has no member in common with the newest directory
-    """
+    """The findings about one directory."""
 
     place: DataPlace
-    found: DataDirectory
-    member: StoredMember | None
-    running: bool | None
-    reason: str
-    databases: dict[str, int]
+    found: DataDirectory  # its content
+    member: StoredMember | None  # the node that it belongs to, if known
+    running: bool | None  # whether a node uses the directory; None if unclear
+    reason: str  # why a node seems to use it, or ""
+    databases: dict[str, int]  # their sizes in bytes, by name
     damage: list[Diagnosis]
-    notes: list[Diagnosis]
-    start: Start
-    names: Mapping[str, str]
-    newest: bool = False
-    alone: tuple[int, int] | None = None
-    strange: bool = False
+    notes: list[Diagnosis]  # facts that are not damage
+    start: Start  # what libdqlite makes of the files
+    names: Mapping[str, str]  # the product's names for the members, by address
+    # `compare` fills in the rest.
+    newest: bool = False  # no other directory has a newer log
+    alone: tuple[int, int] | None = None  # the first and last entry that the newest directory does not have
+    strange: bool = False  # it has no member in common with the newest directory
 
 
 def inspect(
@@ -74,33 +63,35 @@ def inspect(
         sizes: SizeCollector = copies
         if reason:
             sizes = SizeCollector()
-            found = read_directory(files, sizes)
+            directory = read_directory(files, sizes)
         else:
-            found = read_and_check(files, copies, progress)
-        member = own_member(found, owner)
-        explain = Diagnostician(found, member, place.shown)
-        damage, start = explain.diagnose_all(), explain.start
-    found.files = place.files  # those of `steady` are closed now
-    damage += check_app_files(found, member, place.shown)
-    notes = [remark(finding, found) for finding in [*found.notes, *unknown_files(found)]]
-    notes += check_both_missing(found, owner, member)
+            directory = read_and_check(files, copies, progress)
+        member = own_member(directory, owner)
+        diagnostician = Diagnostician(directory, member, place.shown)
+        damage = diagnostician.diagnose_all()
+        start = diagnostician.start
+    directory.files = place.files  # those of `steady` are closed now
+    damage += check_app_files(directory, member, place.shown)
+    notes = [remark(finding, directory) for finding in [*directory.notes, *unknown_files(directory)]]
+    notes += check_both_missing(directory, owner, member)
     if not copies.complete:
         finding = Finding("", "unchecked", "SQLite did not check the databases")
         notes.append(Diagnosis(finding, "There is too little free space to copy them.", "Set TMPDIR to a larger disk."))
-    if found.snapshot:
-        compresses = product_of(owner, found, place.shown, cluster).compresses
-        for diagnosis, is_fatal in _check_format(found.snapshot, library(), compresses):
+    if directory.snapshot:
+        compresses = product_of(owner, directory, place.shown, cluster).compresses
+        for diagnosis, is_fatal in _check_format(directory.snapshot, library(), compresses):
             if is_fatal:
                 damage.append(diagnosis)
             else:
                 notes.append(diagnosis)
     running: bool | None = bool(reason)
     if place.path:
-        notes += _check_free_space(found)
+        notes += _check_free_space(directory)
         if not reason and member and not os.path.exists(os.path.join(place.path, LOCK)):
             reason = why_running(place.path, [member.address])  # older nodes have no lock
-            running = None if reason else False
-    return Inspection(place, found, member, running, reason, sizes.bytes, damage, notes, start, owner.names)
+            if reason:
+                running = None  # the program at that address may use another copy of this directory
+    return Inspection(place, directory, member, running, reason, sizes.bytes, damage, notes, start, owner.names)
 
 
 def _check_format(snapshot: Snapshot, version: str, compresses: bool) -> Iterator[tuple[Diagnosis, bool]]:
@@ -126,32 +117,46 @@ def read_and_check(files: Folder, copies: Copies, progress: ReportProgress) -> D
     Checksums do not show if a node wrote wrong data. libdqlite 1.17.0 to 1.18.1 does that if there are several
     databases: pages of one end up in the snapshot of another. Raises OSError.
     """
-    found = read_directory(files, copies)
-    if found.segments and found.last.index and not found.members and not found.damage and not found.segments[0].closed:
-        found.damage.append(Finding(found.segments[0].file, "gap", "all closed segments and snapshots are missing"))
-    flaws = copies.find_flaws(progress) if found.has_all_pages and found.last.index else {}
-    found.damage += [Finding(f"database {name}", WRONG_PAGES, f"SQLite says: {flaw}") for name, flaw in flaws.items()]
-    return found
+    directory = read_directory(files, copies)
+    if _has_only_open_segments(directory) and not directory.damage:
+        directory.damage.append(
+            Finding(directory.segments[0].file, "gap", "all closed segments and snapshots are missing")
+        )
+    if not (directory.has_all_pages and directory.last.index):  # there is no whole database to check
+        return directory
+    flaws = copies.find_flaws(progress)
+    directory.damage += [
+        Finding(f"database {name}", WRONG_PAGES, f"SQLite says: {flaw}") for name, flaw in flaws.items()
+    ]
+    return directory
 
 
-def own_member(found: DataDirectory, owner: Owner) -> StoredMember | None:
+def _has_only_open_segments(directory: DataDirectory) -> bool:
+    """Whether the log has lost its beginning. A whole log begins with the members, in an entry or in a snapshot."""
+    if not directory.segments or directory.segments[0].closed:
+        return False
+    return directory.last.index > 0 and not directory.members
+
+
+def own_member(directory: DataDirectory, owner: Owner) -> StoredMember | None:
     """The node that a directory belongs to, if known."""
-    if len(found.members) == 1:
-        return found.members[0]
-    by_address = (one for one in found.members if one.address == owner.address)
-    return next((one for one in found.members if one.id == owner.id), next(by_address, None))
+    if len(directory.members) == 1:
+        return directory.members[0]
+    by_address = (member for member in directory.members if member.address == owner.address)
+    return next((member for member in directory.members if member.id == owner.id), next(by_address, None))
 
 
-def has_several_voters(found: DataDirectory) -> bool:
+def has_several_voters(directory: DataDirectory) -> bool:
     """Whether a majority may lack the last entries. Nothing in a directory tells."""
-    return sum(member.role == VOTER for member in found.members) > 1
+    return sum(member.role == VOTER for member in directory.members) > 1
 
 
-def _check_free_space(found: DataDirectory) -> Iterator[Diagnosis]:
-    """Nodes allocate 8 MB for each new segment, and write a whole snapshot before they delete an old one."""
-    disk = os.statvfs(found.path)
+def _check_free_space(directory: DataDirectory) -> Iterator[Diagnosis]:
+    """Yield a note if the disk is too full for the node to continue."""
+    disk = os.statvfs(directory.path)
     free = disk.f_bavail * disk.f_frsize
-    needed = 2 * _SEGMENT + max([one.size for one in found.snapshots], default=0)
+    # Nodes allocate segments in advance, and write a whole snapshot before they delete an old one.
+    needed = 2 * _SEGMENT + max([snapshot.size for snapshot in directory.snapshots], default=0)
     if free < needed:
         finding = Finding("", "full", f"the disk has {readable_size(free)} of free space")
         yield Diagnosis(finding, f"The node needs {readable_size(needed)} to continue.", "Make room before it starts.")
@@ -161,42 +166,47 @@ def compare(inspections: Sequence[Inspection]) -> Inspection:
     """Mark the newest directory, and note what the others have that it lacks. Returns the newest."""
     newest = newest_of(inspections)
     addresses = {member.address for member in newest.found.members}
-    for one in inspections:
-        one.newest = age(one.found) == age(newest.found)
-        one.alone = only_in(one.found, newest.found)
-        own = {member.address for member in one.found.members}
-        one.strange = bool(own and addresses) and own.isdisjoint(addresses)
-    kin = [one for one in inspections if not one.strange]
-    for one, odd in zip(kin, find_odd_entries([one.found for one in kin]), strict=True):
+    for inspection in inspections:
+        inspection.newest = age(inspection.found) == age(newest.found)
+        inspection.alone = only_in(inspection.found, newest.found)
+        own = {member.address for member in inspection.found.members}
+        inspection.strange = bool(own and addresses) and own.isdisjoint(addresses)
+    # The log of another cluster differs anyway, and must not outvote the others.
+    same_cluster = [inspection for inspection in inspections if not inspection.strange]
+    for inspection, odd in zip(
+        same_cluster, find_odd_entries([inspection.found for inspection in same_cluster]), strict=True
+    ):
         if odd:
-            one.damage.append(odd_entry(odd))
+            inspection.damage.append(odd_entry(odd))
     return newest
 
 
 def newest_of(inspections: Sequence[Inspection]) -> Inspection:
     """The first one with the newest log."""
-    return max(inspections, key=lambda one: age(one.found))
+    return max(inspections, key=lambda inspection: age(inspection.found))
 
 
-def age(found: DataDirectory) -> Position:
+def age(directory: DataDirectory) -> Position:
     """The position that nodes compare in an election: the greater term wins, then the greater index.
 
     dqlite's own recovery (raft_recover) ends the log with an entry of term 1. Then the terms before it count.
     """
-    return Position(max([found.last.term, *(one.term for one in found.terms)]), found.last.index)
+    return Position(max([directory.last.term, *(start.term for start in directory.terms)]), directory.last.index)
 
 
-def only_in(one: DataDirectory, newest: DataDirectory) -> tuple[int, int] | None:
+def only_in(directory: DataDirectory, newest: DataDirectory) -> tuple[int, int] | None:
     """The entries that only the first directory has. Two logs are equal up to any entry with the same term in both."""
-    index = one.last.index
+    index = directory.last.index
     while index > 0:
-        own, other = one.term_at(index), newest.term_at(index)
+        own, other = directory.term_at(index), newest.term_at(index)
         if own is None or (other is None and index <= newest.last.index):
             break  # the entry is in a snapshot, which has no terms
         if own == other:
             break
         index -= 1
-    return (index + 1, one.last.index) if index < one.last.index else None
+    if index >= directory.last.index:
+        return None
+    return index + 1, directory.last.index
 
 
 def find_odd_entries(directories: Sequence[DataDirectory]) -> list[Finding | None]:
@@ -206,19 +216,22 @@ def find_odd_entries(directories: Sequence[DataDirectory]) -> list[Finding | Non
     Raft rules this out, and no node notices it. But if the disk of a leader with libdqlite 1.11.1 is full, it sends an
     entry to the others, fails to write it itself, and uses its index again. Then one log lacks a transaction.
     """
-    for index in sorted(set().union(*(one.entries for one in directories))):
-        contents = [one.entries.get(index) for one in directories]
+    for index in sorted(set().union(*(directory.entries for directory in directories))):
+        contents = [directory.entries.get(index) for directory in directories]
         known = [content for content in contents if content]
         if len({term for term, _ in known}) == len(set(known)):  # each term has one content
             continue
-        what = f"entry {index} differs from the other directories, although its term is the same"
+        problem = f"entry {index} differs from the other directories, although its term is the same"
         findings: list[Finding | None] = []
-        for one, content in zip(directories, contents, strict=True):
-            is_odd = content is not None and known.count(content) < majority(len(known))
-            findings.append(Finding(_file_of(one, index), ODD_ENTRY, what) if is_odd else None)
+        for directory, content in zip(directories, contents, strict=True):
+            if content is not None and known.count(content) < majority(len(known)):
+                findings.append(Finding(_file_of(directory, index), ODD_ENTRY, problem))
+            else:
+                findings.append(None)
         return findings
     return [None] * len(directories)
 
 
-def _file_of(found: DataDirectory, index: int) -> str:
-    return next((one.file for one in found.segments if one.first <= index <= one.last), "")
+def _file_of(directory: DataDirectory, index: int) -> str:
+    """The segment that has this entry, or ""."""
+    return next((segment.file for segment in directory.segments if segment.first <= index <= segment.last), "")

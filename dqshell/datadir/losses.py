@@ -20,24 +20,27 @@ def describe_losses(source: str, directories: Mapping[str, tuple[int, DataDirect
 
     `directories`: the id of the node and the content of each, by its shown name. `source`: the one that is used.
     """
-    found = directories[source][1]
-    lines = _some("damaged", [f"{source}/{one.file}: {one.what}" for one in found.damage])
-    lines += _some("unknown file", [f"{source}/{one.file}, which is not used" for one in unknown_files(found)])
-    voters = _voters(found)
-    whole = _whole_voters(found, directories.values())
+    used = directories[source][1]
+    lines = _labelled_lines("damaged", [f"{source}/{finding.file}: {finding.what}" for finding in used.damage])
+    lines += _labelled_lines(
+        "unknown file", [f"{source}/{finding.file}, which is not used" for finding in unknown_files(used)]
+    )
+    voters = _voters(used)
+    whole = _whole_voters(used, directories.values())
+    # An entry is committed when a majority has it. So any majority of whole logs has all committed entries.
     is_complete = len(whole) >= majority(len(voters))
 
-    lost = _lost_in_source(source, found)
+    lost = _lost_in_source(source, used)
     dropped = []
     for shown, (_, other) in directories.items():
-        if alone := only_in(other, found):
-            if age(other) > age(found):  # a newer log is passed over only if it is damaged
+        if alone := only_in(other, used):
+            if age(other) > age(used):  # a newer log is passed over only if it is damaged
                 lost.append(f"lost: {entries(*alone)} of {shown}, whose data is damaged")
             else:
                 dropped.append(f"dropped: entries {alone[0]} to {alone[1]} of {shown}, which were not committed")
         # Without a majority of whole logs, what cannot be read in another one may have been committed.
-        if other is not found and not is_complete:
-            lost += _perhaps_lost_in(shown, other, found)
+        if other is not used and not is_complete:
+            lost += _perhaps_lost_in(shown, other, used)
 
     voters_read = voters & {id for id, _ in directories.values()}
     if is_complete and not lost:
@@ -52,8 +55,8 @@ def _lost_in_source(shown: str, source: DataDirectory) -> list[str]:
     lost = []
     if source.lost:
         lost.append(f"lost: {source.lost.described()}, because of the damage")
-    lost += [f"lost: {one.described()} in {shown}/{one.file}, which the log lacks" for one in source.left_out]
-    kinds = {one.kind for one in source.damage}
+    lost += [f"lost: {part.described()} in {shown}/{part.file}, which the log lacks" for part in source.left_out]
+    kinds = {finding.kind for finding in source.damage}
     if WRONG_PAGES in kinds:
         lost.append("perhaps lost: rows of the damaged databases, which stay damaged")
     if ODD_ENTRY in kinds:
@@ -66,35 +69,44 @@ def _perhaps_lost_in(shown: str, other: DataDirectory, source: DataDirectory) ->
     lost = []
     if other.lost and other.lost.last > source.end:
         lost.append(f"perhaps lost: {entries(source.end + 1, other.lost.last)}, which are damaged in {shown}")
-    return lost + [f"perhaps lost: {one.described()} in {shown}/{one.file}" for one in other.dropped]
+    return lost + [f"perhaps lost: {dropped.described()} in {shown}/{dropped.file}" for dropped in other.dropped]
 
 
-def lacks_of_a_backup(found: DataDirectory, database: str) -> list[str]:
+def lacks_of_a_backup(directory: DataDirectory, database: str) -> list[str]:
     """What the copy of a database from this directory lacks because of damage."""
-    lacks = [found.lost.described(database)] if found.lost else []
-    lacks += [f"{one.described(database)} in {one.file}" for one in found.dropped if database in one.transactions]
-    if found.snapshot and any(one.file == found.snapshot.file for one in found.damage):
-        lacks.append(f"perhaps pages of {found.snapshot.file}")
+    lacks = []
+    if directory.lost:
+        lacks.append(directory.lost.described(database))
+    lacks += [
+        f"{dropped.described(database)} in {dropped.file}"
+        for dropped in directory.dropped
+        if database in dropped.transactions
+    ]
+    if directory.snapshot and any(finding.file == directory.snapshot.file for finding in directory.damage):
+        lacks.append(f"perhaps pages of {directory.snapshot.file}")
     return lacks
 
 
-def unused_files(found: DataDirectory, database: str) -> list[str]:
+def unused_files(directory: DataDirectory, database: str) -> list[str]:
     """Name the files that a copy of a database does not use, although they may have a part of it."""
-    others = {one.file: one for one in found.left_out if database in one.transactions and one not in found.dropped}
-    lines = [f"{name}, which has {one.described(database)} that the log lacks" for name, one in others.items()]
-    return _some("not used", lines + [one.file for one in unknown_files(found) if one.file not in others])
+    # The dropped ones are damage, which `lacks_of_a_backup` names.
+    put_aside = [part for part in directory.left_out if part not in directory.dropped]
+    others = {part.file: part for part in put_aside if database in part.transactions}
+    lines = [f"{name}, which has {part.described(database)} that the log lacks" for name, part in others.items()]
+    lines += [finding.file for finding in unknown_files(directory) if finding.file not in others]
+    return _labelled_lines("not used", lines)
 
 
-def _voters(found: DataDirectory) -> set[int]:
-    return {member.id for member in found.members if member.role == VOTER}
+def _voters(directory: DataDirectory) -> set[int]:
+    return {member.id for member in directory.members if member.role == VOTER}
 
 
-def _whole_voters(found: DataDirectory, read: Iterable[tuple[int, DataDirectory]]) -> set[int]:
+def _whole_voters(directory: DataDirectory, read: Iterable[tuple[int, DataDirectory]]) -> set[int]:
     """The voters whose whole log was read. The newest log of any majority of them contains everything committed."""
-    return {id for id, one in read if id in _voters(found) and not one.lost and not one.dropped}
+    return {id for id, other in read if id in _voters(directory) and not other.lost and not other.dropped}
 
 
-def _some(label: str, texts: Sequence[str]) -> list[str]:
+def _labelled_lines(label: str, texts: Sequence[str]) -> list[str]:
     """A line for each of the first texts, and one with the number of the others."""
     lines = [f"{label}: {text}" for text in texts[:_SHOWN]]
     if len(texts) > _SHOWN:

@@ -41,7 +41,7 @@ class PackedFolder(Folder):
 
     def __init__(self, path: str, first: int = LAST, last: int = LAST) -> None:
         super().__init__(path)
-        self._range = first, last
+        self._range = first, last  # the first and the last entry that are wanted
 
     def during(self, first: int, last: int) -> PackedFolder:
         """The same archive with other entries."""
@@ -50,49 +50,60 @@ class PackedFolder(Folder):
     def missing(self) -> tuple[int, int] | None:
         """The first and the last entry of the gap before these, if there is one."""
         runs = self.runs()
-        at = self._choose(runs)
-        return (runs[at - 1][-1].last + 1, runs[at][0].first - 1) if at else None
+        position = self._choose_run(runs)
+        if not position:
+            return None
+        return runs[position - 1][-1].last + 1, runs[position][0].first - 1
 
     def check_base(self) -> None:
         """Raise Error if these entries follow a gap, and have no snapshot."""
         runs = self.runs()
-        run = runs[self._choose(runs)]
+        run = runs[self._choose_run(runs)]
         if run[0].first > 1 and not self.bases(run):
             first, last = self.missing() or (1, run[0].first - 1)
-            opening = shell_command("dqshell", "sql", "--at", str(first - 1))
-            before = f" {opening} has what was before the gap." if first > 1 else ""
+            advice = "Run dqshell archive again: it copies what the node still has."
+            if first > 1:
+                opening = shell_command("dqshell", "sql", "--at", str(first - 1))
+                advice += f" {opening} has what was before the gap."
             raise Error(
                 f"{self.path} has a gap: without {entries(first, last)}, no later moment can be rebuilt",
-                advice=f"Run dqshell archive again: it copies what the node still has.{before}",
+                advice=advice,
             )
 
     def has_before(self, first: int) -> bool:
         """Whether there are entries before this one, without a gap between them."""
         return any(run[0].first < first <= run[-1].last + 1 for run in self.runs())
 
-    def _choose(self, runs: list[list[ClosedSegment]]) -> int:
-        """Which run has the entries."""
-        return max([at for at, run in enumerate(runs) if run[0].first <= self._range[1]], default=0)
+    def _choose_run(self, runs: list[list[ClosedSegment]]) -> int:
+        """The position of the run that has the wanted entries: the last one that does not begin after them."""
+        return max([position for position, run in enumerate(runs) if run[0].first <= self._range[1]], default=0)
 
     def names(self) -> list[str]:
+        """The files that a node would have: the snapshot before the wanted entries, and all from there to the last."""
         first, last = self._range
         runs = self.runs()
-        run = runs[self._choose(runs)]
+        run = runs[self._choose_run(runs)]
         snapshots = self.bases(run)
-        base = max([one.index for one in snapshots if one.index <= first], default=0)
+        # The databases are rebuilt from the newest snapshot before the first wanted entry.
+        base = max([snapshot.index for snapshot in snapshots if snapshot.index <= first], default=0)
         if not base and snapshots:
             last = max(last, snapshots[0].index)  # which tells what older pages contained
-        begin = next((at for at, one in enumerate(run) if one.last >= base), len(run))
-        chosen = [one for one in run[max(begin - 1, 0) :] if one.first <= last]  # one more, for its time
-        end = max([base, *(one.last for one in chosen)])
-        names = [one.file for one in chosen if one.file]
-        names += [name for one in snapshots if base <= one.index <= end for name in (one.file, one.file + META)]
-        return sorted([*names, *(name for name in super().names() if name.startswith("metadata"))])
+        begin = next((position for position, segment in enumerate(run) if segment.last >= base), len(run))
+        begin = max(begin - 1, 0)  # one more segment, for its time
+        chosen = [segment for segment in run[begin:] if segment.first <= last]
+        end = max([base, *(segment.last for segment in chosen)])
+
+        names = [segment.file for segment in chosen if segment.file]
+        for snapshot in snapshots:
+            if base <= snapshot.index <= end:
+                names += [snapshot.file, snapshot.file + META]
+        names += [name for name in super().names() if name.startswith("metadata")]
+        return sorted(names)
 
     def open(self, name: str) -> BinaryIO:
         try:
             file = super().open(name + SUFFIX)
-        except FileNotFoundError:
+        except FileNotFoundError:  # not every file is packed
             return super().open(name)
         with file:
             return unpack(file)
@@ -105,7 +116,9 @@ class PackedFolder(Folder):
 
     def modified(self, name: str) -> float:
         marks = self.marks(name)
-        return marks[-1].time if marks else super().modified(name)
+        if not marks:
+            return super().modified(name)
+        return marks[-1].time  # the packed file was written later than the node's
 
     def marks(self, name: str) -> list[Mark]:
         """Up to which entries a file was written, and when."""
@@ -119,7 +132,7 @@ class PackedFolder(Folder):
         return self.head(name).size
 
     def head(self, name: str) -> FileHeader:
-        """Raises OSError, also if it is damaged."""
+        """Read the first lines of a packed file. Raises OSError, also if they are damaged."""
         with super().open(name + SUFFIX) as file:
             try:
                 return read_head(file)
@@ -128,49 +141,53 @@ class PackedFolder(Folder):
 
     def segments(self) -> list[ClosedSegment]:
         """All segments, without those whose entries a longer one has, too."""
-        found: list[ClosedSegment] = []
-        for one in sorted(closed_segments(self._packed()), key=lambda one: (one.first, -one.last)):
-            if not found or one.last > found[-1].last:
-                found.append(one)
-        return found
+        kept: list[ClosedSegment] = []
+        for segment in sorted(
+            closed_segments(self._packed_names()), key=lambda segment: (segment.first, -segment.last)
+        ):
+            if not kept or segment.last > kept[-1].last:
+                kept.append(segment)
+        return kept
 
     def runs(self) -> list[list[ClosedSegment]]:
         """The segments, without a gap between those of each run.
 
         If a node had only a snapshot, the last run is a segment without entries and without a file.
         """
-        segments, snapshots = self.segments(), self.snapshots()
-        if snapshots and snapshots[-1].index > (segments[-1].last if segments else 0):
+        segments = self.segments()
+        snapshots = self.snapshots()
+        last = segments[-1].last if segments else 0
+        if snapshots and snapshots[-1].index > last:
             segments.append(ClosedSegment(snapshots[-1].index + 1, snapshots[-1].index, ""))
         return runs(segments)
 
     def snapshots(self) -> list[SnapshotName]:
         """All complete snapshots, by their entry."""
-        return sorted(complete_snapshots(set(self._packed())), key=lambda one: one.index)
+        return sorted(complete_snapshots(set(self._packed_names())), key=lambda snapshot: snapshot.index)
 
-    def _packed(self) -> list[str]:
+    def _packed_names(self) -> list[str]:
         return [name.removesuffix(SUFFIX) for name in super().names() if name.endswith(SUFFIX)]
 
     def entry_before(self, time: float) -> int:
         """The last entry that was certainly written by this time, or 0."""
         times = self.times(self.segments())
-        at = bisect_right(list(times.values()), time)
-        return list(times)[at - 1] if at else 0
+        position = bisect_right(list(times.values()), time)
+        return list(times)[position - 1] if position else 0
 
     def entry_after(self, time: float) -> int:
         """The first entry that may be the last one by this time, or one after all."""
         times = self.times(self.segments())
-        at = bisect_left(list(times.values()), time)
-        return list(times)[at] if at < len(times) else LAST
+        position = bisect_left(list(times.values()), time)
+        return list(times)[position] if position < len(times) else LAST
 
     def times(self, segments: Iterable[ClosedSegment]) -> dict[int, float]:
         """The times by which some entries of these segments were written, without those of a wrong clock."""
-        found = {}
+        times = {}
         for segment in segments:
             with suppress(OSError):  # the damage is reported if the segment is needed
-                found.update({mark.entry: mark.time for mark in self.marks(segment.file)})
-        return dict(zip(found, plausible(list(found.values())), strict=True))
+                times.update({mark.entry: mark.time for mark in self.marks(segment.file)})
+        return dict(zip(times, plausible(list(times.values())), strict=True))
 
     def bases(self, run: Sequence[ClosedSegment]) -> list[SnapshotName]:
         """The snapshots that this run continues."""
-        return [one for one in self.snapshots() if run[0].first - 1 <= one.index <= run[-1].last]
+        return [snapshot for snapshot in self.snapshots() if run[0].first - 1 <= snapshot.index <= run[-1].last]

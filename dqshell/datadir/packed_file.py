@@ -48,56 +48,60 @@ _IN_MEMORY = 1 << 20  # bytes; larger files are unpacked to the disk
 
 @dataclass(frozen=True)
 class Mark:
-    """Up to `entry`, all was on the node's disk at this `time`, in seconds since 1970.
+    """The record that the log was on the node's disk up to a certain entry at a certain time.
 
-    `term`: of this entry. `sum`: a checksum of the data of all entries from `since` to it, the first of which has
-    changed a database. With these, an archive recognises the log that it continues.
+    By `term`, `since` and `sum`, an archive recognises the log that it continues.
     """
 
-    entry: int
-    time: float
-    term: int
-    since: int
-    sum: int
+    entry: int  # its index
+    time: float  # in seconds since 1970
+    term: int  # of this entry
+    since: int  # the first entry that `sum` covers; it has changed a database
+    sum: int  # a checksum of the data of all entries from `since` to `entry`
 
 
 @dataclass(frozen=True)
 class FileHeader:
-    """The first lines of a file. `size`: the bytes of its content. `outline` and `parts` may be empty."""
+    """The first lines of a packed file."""
 
-    version: int
-    size: int
+    version: int  # of the format
+    size: int  # of the unpacked content, in bytes
     marks: list[Mark]
-    outline: bytes
-    parts: list[int]
+    outline: bytes  # what the entries of a segment write; may be empty
+    parts: list[int]  # the CRC-32 of each part of the content; may be empty
 
 
 def pack(file: BinaryIO, size: int, pieces: Iterable[bytes], marks: Sequence[Mark], outline: bytes = b"") -> None:
     """Compress `pieces`, which have `size` bytes, into a file. Raises OSError."""
     head = b"%b%d %d\n" % (_FORMAT, VERSION, size)
-    head += "".join(f"{one.entry} {one.time:.3f} {one.term} {one.since} {one.sum}\n" for one in marks).encode()
+    head += "".join(f"{mark.entry} {mark.time:.3f} {mark.term} {mark.since} {mark.sum}\n" for mark in marks).encode()
     if outline:
         head += b"outline %b\n" % b64encode(outline)
-    parts = [0] * (-(-size // _PART) if outline and size > _PART else 0)
-    file.write(_completed(head, parts))  # as long as it will be
+    parts: list[int] = []
+    if outline and size > _PART:
+        parts = [0] * -(-size // _PART)  # the division rounds up
+    # The checksums of the parts are known only at the end. Zeros take the same room, and are overwritten then.
+    file.write(_complete_header(head, parts))
     compressor = lzma.LZMACompressor(check=lzma.CHECK_CRC32, filters=[_METHOD])
-    at = 0
+    offset = 0
     for piece in pieces:
         look()
         file.write(compressor.compress(piece))
         rest = memoryview(piece)
         while parts and rest:
-            some, rest = rest[: _PART - at % _PART], rest[_PART - at % _PART :]
-            parts[at // _PART] = crc32(some, parts[at // _PART])
-            at += len(some)
+            room = _PART - offset % _PART  # in the present part
+            chunk, rest = rest[:room], rest[room:]
+            parts[offset // _PART] = crc32(chunk, parts[offset // _PART])
+            offset += len(chunk)
     file.write(compressor.flush())
     file.seek(0)
-    file.write(_completed(head, parts))
+    file.write(_complete_header(head, parts))
 
 
-def _completed(head: bytes, parts: Sequence[int]) -> bytes:
+def _complete_header(head: bytes, parts: Sequence[int]) -> bytes:
+    """Add the checksums of the parts, the checksum of the header itself, and the empty line that ends it."""
     if parts:
-        head += b"parts %b\n" % b" ".join([b"%08x" % one for one in parts])
+        head += b"parts %b\n" % b" ".join([b"%08x" % crc for crc in parts])
     return head + _checksum_line(head) + b"\n"
 
 
@@ -111,16 +115,25 @@ def unpack(file: BinaryIO) -> BinaryIO:
 
 
 def unpack_as_needed(file: BinaryIO) -> BinaryIO:
-    """The same, but unpack only as far as it is read, if the file allows that. Then `file` must stay open, and reading
-    raises OSError if it is damaged."""
+    """The content of a compressed file, which is unpacked only as far as it is read, if the file allows that.
+
+    Then `file` must stay open, and reading raises OSError if it is damaged.
+    """
     head = read_head(file)
-    return BufferedReader(_Unpacking(file, head)) if head.parts else _unpack_all(file, head.size)
+    if not head.parts:  # then nothing checks the content before its end
+        return _unpack_all(file, head.size)
+    return BufferedReader(_Unpacking(file, head))
+
+
+def _buffer_for(size: int) -> BinaryIO:
+    """An empty file for content of this size: in memory if it is small, otherwise on the disk."""
+    return scratch_file() if size > _IN_MEMORY else BytesIO()
 
 
 def _unpack_all(file: BinaryIO, size: int) -> BinaryIO:
-    content = scratch_file() if size > _IN_MEMORY else BytesIO()
+    content = _buffer_for(size)
     try:
-        for piece in _decompressed(file):
+        for piece in _decompress_parts(file):
             _append(content, piece)
         if content.tell() != size:
             raise OSError(f"it is damaged: {content.tell()} bytes instead of {size}")
@@ -137,14 +150,17 @@ def _append(content: BinaryIO, data: bytes) -> None:
         data = data[content.write(data) :]
 
 
-def _decompressed(file: BinaryIO) -> Iterator[bytes]:
+def _decompress_parts(file: BinaryIO) -> Iterator[bytes]:
     """Yield the content in parts of the same size, and then its rest. Raises OSError."""
-    decompressor, part = lzma.LZMADecompressor(), b""
+    decompressor = lzma.LZMADecompressor()
+    part = b""
     while not decompressor.eof:
         look()
-        piece = file.read(_PIECE) if decompressor.needs_input else b""
-        if not piece and decompressor.needs_input:
-            raise OSError("it is damaged: the file ends too early")
+        piece = b""
+        if decompressor.needs_input:
+            piece = file.read(_PIECE)
+            if not piece:
+                raise OSError("it is damaged: the file ends too early")
         try:
             part += decompressor.decompress(piece, _PART - len(part))
         except lzma.LZMAError as error:
@@ -159,9 +175,10 @@ class _Unpacking(RawIOBase):
 
     def __init__(self, file: BinaryIO, head: FileHeader) -> None:
         self._head = head
-        self._parts = _decompressed(file)
-        self._content = scratch_file() if head.size > _IN_MEMORY else BytesIO()
-        self._at = self._end = 0
+        self._parts = _decompress_parts(file)
+        self._content = _buffer_for(head.size)
+        self._position = 0  # of the reader
+        self._end = 0  # of what is unpacked and checked
 
     def close(self) -> None:
         self._content.close()
@@ -174,20 +191,20 @@ class _Unpacking(RawIOBase):
         return True
 
     def seek(self, offset: int, whence: int = 0) -> int:
-        self._at = offset + (0, self._at, self._head.size)[whence]
-        return self._at
+        self._position = offset + (0, self._position, self._head.size)[whence]
+        return self._position
 
     def readinto(self, buffer: Any) -> int:
-        while self._end < min(self._at + len(buffer), self._head.size):
+        while self._end < min(self._position + len(buffer), self._head.size):
             part = next(self._parts, b"")
             if not part or crc32(part) != self._head.parts[self._end // _PART]:
                 raise OSError("it is damaged: a checksum is wrong")
             _append(self._content, part)
             self._end += len(part)
-        self._content.seek(self._at)
+        self._content.seek(self._position)
         data = self._content.read(len(buffer))
         buffer[: len(data)] = data
-        self._at += len(data)
+        self._position += len(data)
         return len(data)
 
 
@@ -198,17 +215,21 @@ def read_head(file: BinaryIO) -> FileHeader:
         version, size = map(int, first.removeprefix(_FORMAT).split())
         if not first.startswith(_FORMAT) or not 1 <= version <= VERSION:
             raise OSError("it is damaged, or has a newer format")
+        # The header ends with an empty line, or with the file.
         lines = list(iter(lambda: file.readline(_LONGEST_LINE) or b"\n", b"\n"))
         if version > 1 and (not lines or lines.pop() != _checksum_line(b"".join([first, *lines]))):
             raise OSError("it is damaged: the checksum of its first lines is wrong")
-        parts = [int(one, 16) for one in _take(lines, b"parts ").split()]
-        outline = b64decode(_take(lines, b"outline "))
+        # The optional lines are taken from the end, so that only the marks remain.
+        parts = [int(crc, 16) for crc in _pop_line(lines, b"parts ").split()]
+        outline = b64decode(_pop_line(lines, b"outline "))
         marks = [Mark(int(entry), float(time), *map(int, rest)) for entry, time, *rest in map(bytes.split, lines)]
     except (ValueError, TypeError):
         raise OSError("it is damaged: its first lines are wrong") from None
     return FileHeader(version, size, marks, outline, parts)
 
 
-def _take(lines: list[bytes], word: bytes) -> bytes:
+def _pop_line(lines: list[bytes], word: bytes) -> bytes:
     """Remove the last line if it begins with this word, and return its rest."""
-    return lines.pop()[len(word) :] if lines and lines[-1].startswith(word) else b""
+    if lines and lines[-1].startswith(word):
+        return lines.pop()[len(word) :]
+    return b""

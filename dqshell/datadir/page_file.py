@@ -23,13 +23,13 @@ _STEPS = 1_000_000  # steps of SQLite's virtual machine between two checks for a
 
 
 class PageFile:
-    """A database in a `file`. Consecutive pages are written together."""
+    """Writes the pages of a database into a file. Consecutive pages are written together, which is faster."""
 
     def __init__(self, file: BinaryIO) -> None:
         self.file = file
-        self.size = 0  # according to the database
-        self.end = 0  # of the last page
-        self.waiting: list[bytes] = []
+        self.size = 0  # in bytes, according to the first page
+        self.end = 0  # the offset after the last byte that was written
+        self.waiting: list[bytes] = []  # consecutive pages that are not written yet
         self.next = 1  # the number after the waiting pages
 
     def clear(self) -> None:
@@ -49,19 +49,20 @@ class PageFile:
         self.next = number + 1
 
     def flush(self) -> None:
+        """Write the waiting pages. Raises OSError."""
         if self.waiting:
             data = b"".join(self.waiting)
-            at = (self.next - 1 - len(self.waiting)) * len(self.waiting[0])
+            offset = (self.next - 1 - len(self.waiting)) * len(self.waiting[0])
             self.waiting.clear()
-            self.put(data, at)
+            self.put(data, offset)
 
-    def put(self, data: bytes, at: int) -> None:
+    def put(self, data: bytes, offset: int) -> None:
         """Write to this offset. Raises OSError."""
         while data:  # a disk that fills up accepts only a part
-            written = os.pwrite(self.file.fileno(), data, at)
-            at += written
+            written = os.pwrite(self.file.fileno(), data, offset)
+            offset += written
             data = data[written:]
-        self.end = max(self.end, at)
+        self.end = max(self.end, offset)
 
     def finish(self) -> None:
         """Truncate the file to the database's size, and leave WAL mode, because there is no WAL. Raises OSError."""
@@ -73,7 +74,7 @@ class PageFile:
 class Copies(SizeCollector):
     """Collects all databases in temporary files, so that SQLite can check them.
 
-    Uses at most half of the free disk space. `complete`: that was enough.
+    It uses at most half of the free disk space. If that is too little, it goes on with the sizes alone.
     """
 
     def __init__(self) -> None:
@@ -81,12 +82,12 @@ class Copies(SizeCollector):
         self.budget = -1  # bytes that may still be written; -1: not known yet
         self.files: dict[str, PageFile] = {}
         self.connections: dict[str, sqlite3.Connection] = {}
-        self.complete = True
+        self.complete = True  # there was room for all pages so far
 
     def restart(self) -> None:
         super().restart()
-        for one in self.files.values():
-            one.clear()
+        for copy in self.files.values():
+            copy.clear()
 
     def wants(self, _database: str, number: int) -> bool:
         return self.complete or number == 1
@@ -95,36 +96,37 @@ class Copies(SizeCollector):
         super().take(database, number, page)
         if not self.complete:
             return
-        one = self.files.get(database)
+        copy = self.files.get(database)
         try:
-            if one is None:
+            if copy is None:
                 file, self.connections[database] = scratch_database()
-                one = self.files[database] = PageFile(file)
+                copy = self.files[database] = PageFile(file)
                 if self.budget < 0:
                     self.budget = free_space(file) // 2
+                # Each copy keeps files open, of which a process may have only so many.
                 self.complete = len(self.files) <= _MOST_FILES
-            before = one.end
-            one.write(number, page)
+            before = copy.end
+            copy.write(number, page)
         except (OSError, sqlite3.Error):
             self.complete = False
             return
-        if one.end > before:
-            self.budget -= one.end - before
+        if copy.end > before:  # a page that replaces another one needs no space
+            self.budget -= copy.end - before
             self.complete = self.budget > 0
 
     def find_flaws(self, progress: ReportProgress) -> dict[str, str]:
         """SQLite's first finding for each damaged database. Raises Interrupted."""
-        found = {}
-        for database, one in self.files.items():
-            if self.complete and one.size:
+        first_flaws = {}
+        for database, copy in self.files.items():
+            if self.complete and copy.size:
                 try:
-                    one.finish()
+                    copy.finish()
                     flaws = find_flaws(self.connections[database], progress, "quick_check(1)")
                 except (OSError, sqlite3.Error) as error:
                     flaws = [str(error)]
                 if flaws:
-                    found[database] = " ".join(flaws[0].removeprefix("*** in database main ***").split())
-        return found
+                    first_flaws[database] = " ".join(flaws[0].removeprefix("*** in database main ***").split())
+        return first_flaws
 
     def rows(self, database: str, sql: str) -> list[tuple[Any, ...]]:
         """Query a database after `find_flaws`. Returns nothing if that is impossible."""
@@ -136,8 +138,8 @@ class Copies(SizeCollector):
     def close(self) -> None:
         for connection in self.connections.values():
             connection.close()
-        for one in self.files.values():
-            one.file.close()
+        for copy in self.files.values():
+            copy.file.close()
 
 
 def check(path: str, progress: ReportProgress) -> None:
@@ -151,37 +153,39 @@ def check(path: str, progress: ReportProgress) -> None:
 
 def check_integrity(connection: sqlite3.Connection, path: str, progress: ReportProgress) -> None:
     """Let SQLite check the file. Raises Error with its findings, Interrupted, sqlite3.Error."""
-    if found := find_flaws(connection, progress, "integrity_check(10)"):
-        raise Error(f"{path} fails SQLite's integrity check: {'; '.join(found)}")
+    if flaws := find_flaws(connection, progress, "integrity_check(10)"):
+        raise Error(f"{path} fails SQLite's integrity check: {'; '.join(flaws)}")
 
 
 def find_flaws(connection: sqlite3.Connection, progress: ReportProgress, check: str) -> list[str]:
     """SQLite's findings. `check`: the PRAGMA that does the check. Raises Interrupted, sqlite3.Error."""
 
-    def tell() -> bool:
+    def report() -> bool:
         """Report progress. Returns whether SQLite must stop."""
         progress("checking it")
         return forget()
 
-    connection.set_progress_handler(tell, _STEPS)
+    connection.set_progress_handler(report, _STEPS)
     try:
-        found = [str(row[0]) for row in connection.execute(f"PRAGMA {check}")]
+        flaws = [str(row[0]) for row in connection.execute(f"PRAGMA {check}")]
     except sqlite3.OperationalError as error:
         if str(error) == "interrupted":
             raise Interrupted("interrupted") from None
         raise
-    return [] if found == ["ok"] else found
+    if flaws == ["ok"]:
+        return []
+    return flaws
 
 
-def open_database(path: str, how: str = "mode=ro", timeout: float = 5.0) -> sqlite3.Connection:
+def open_database(path: str, options: str = "mode=ro", timeout: float = 5.0) -> sqlite3.Connection:
     """Open an SQLite file that exists. Texts that are not UTF-8 are kept. Raises sqlite3.Error."""
-    uri = f"file:{quote(os.path.abspath(path))}?{how}"
+    uri = f"file:{quote(os.path.abspath(path))}?{options}"
     connection = sqlite3.connect(uri, timeout=timeout, uri=True, isolation_level=None, check_same_thread=False)
     connection.text_factory = lambda data: data.decode("utf-8", "surrogateescape")
     return connection
 
 
-def scratch_database(how: str = "mode=ro") -> tuple[BinaryIO, sqlite3.Connection]:
+def scratch_database(options: str = "mode=ro") -> tuple[BinaryIO, sqlite3.Connection]:
     """A new file without a name, and a connection that uses it as a database once it is written. Raises OSError,
     sqlite3.Error.
 
@@ -190,7 +194,7 @@ def scratch_database(how: str = "mode=ro") -> tuple[BinaryIO, sqlite3.Connection
     descriptor, path = mkstemp(prefix="dqshell-", dir=scratch_directory())
     file = open(descriptor, "r+b", buffering=0)  # noqa: SIM115
     try:
-        return file, open_database(path, how)
+        return file, open_database(path, options)
     except BaseException:
         file.close()
         raise

@@ -52,7 +52,7 @@ def replace(directory: str, source: Folder, log: RecoveredLog, texts: Mapping[st
     """
     directory = os.path.realpath(directory)
     before = _unused_name(directory, BEFORE)
-    done = False
+    is_exchanged = False
     try:
         with _claimed(directory):
             try:
@@ -62,15 +62,15 @@ def replace(directory: str, source: Folder, log: RecoveredLog, texts: Mapping[st
                 _verify(new, log)
                 os.rename(new, before)  # so that the exchange gives the old directory its final name
                 exchange(directory, before)
-                done = True
+                is_exchanged = True
             finally:
                 # `exchange` can also fail after it has exchanged the names. Then the mark has come along.
-                done = done or os.path.exists(os.path.join(directory, UNFINISHED))
+                is_exchanged = is_exchanged or os.path.exists(os.path.join(directory, UNFINISHED))
                 _clean_up(directory)
     except (OSError, Cancelled) as cause:
         error = _as_error(cause, directory, before)
-        if not done:
-            raise error.amended(detail=_unchanged(directory, before)) from None
+        if not is_exchanged:
+            raise error.amended(detail=_describe_unchanged(directory, before)) from None
         state = f"{directory} is recovered; the old directory is {_first_existing(before, before + ASIDE)}"
         raise error.amended(Effect.APPLIED, detail=state) from None
     return before
@@ -80,7 +80,7 @@ def put_back(directory: str) -> None:
     """Restore a directory's name if a process was killed while it exchanged names step by step. Raises Error."""
     directory = os.path.realpath(directory)
     if not os.path.lexists(directory):
-        for path in _beside(directory, BEFORE, ASIDE)[:1]:
+        for path in _directories_beside(directory, BEFORE, ASIDE)[:1]:
             with explained("rename", path):
                 os.rename(path, directory)
 
@@ -88,11 +88,11 @@ def put_back(directory: str) -> None:
 def _clean_up(directory: str) -> None:
     """Remove incomplete directories, and the mark of a completed one. Failures do no harm."""
     with suppress(OSError):
-        for path in _beside(directory, BEFORE):
+        for path in _directories_beside(directory, BEFORE):
             # It is renamed first: half removed and without its mark, it would pass for an old directory.
             if os.path.exists(os.path.join(path, UNFINISHED)):
                 os.rename(path, _unused_name(directory, NEW))
-        for path in _beside(directory, NEW):
+        for path in _directories_beside(directory, NEW):
             shutil.rmtree(path, ignore_errors=True)
         os.unlink(os.path.join(directory, UNFINISHED))
 
@@ -107,7 +107,7 @@ def _as_error(cause: OSError | Cancelled, directory: str, before: str) -> Error:
     return Error(f"cannot {action} {cause.filename or before}: {reason_of(cause)}", advice=advice)
 
 
-def _unchanged(directory: str, before: str) -> str:
+def _describe_unchanged(directory: str, before: str) -> str:
     """The state of a directory whose name was not exchanged with `before`."""
     if os.path.lexists(before + ASIDE) and not os.path.lexists(directory):  # see `put_back`
         return f"{directory} has the name {before + ASIDE} now, and gets its own back when you run this again"
@@ -137,7 +137,7 @@ def undo(directory: str, before: str) -> str:
             error = cannot("rename", before, cause)
             # Each of these steps can fail after the names were exchanged. Only the disk tells whether they were.
             if not _is_at(directory, restored):
-                raise error.amended(detail=_unchanged(directory, before)) from None
+                raise error.amended(detail=_describe_unchanged(directory, before)) from None
             raise _after_undo(error, directory, before, undone) from None
     return undone
 
@@ -171,6 +171,7 @@ def _claimed(directory: str) -> Iterator[None]:
             advice="Copy it to a neighbouring directory, recover the copy, and copy the files back.",
         )
     with ExitStack() as stack:
+        # Another dqshell locks the directory, and a node its lock file.
         for path in (directory, os.path.join(directory, LOCK)):
             try:
                 descriptor = os.open(path, os.O_RDONLY)
@@ -192,7 +193,9 @@ def mark_of(before: str) -> str:
 
 def copies_before(directory: str) -> list[str]:
     """The old versions of a directory, the latest first."""
-    return [path for path in _beside(directory, BEFORE) if not os.path.exists(os.path.join(path, UNFINISHED))]
+    return [
+        path for path in _directories_beside(directory, BEFORE) if not os.path.exists(os.path.join(path, UNFINISHED))
+    ]
 
 
 def is_put_aside(name: str) -> bool:
@@ -200,43 +203,43 @@ def is_put_aside(name: str) -> bool:
     return any(mark in name for mark in (NEW, BEFORE, UNDONE))
 
 
-def _beside(directory: str, mark: str, end: str = "") -> list[str]:
+def _directories_beside(directory: str, mark: str, end: str = "") -> list[str]:
     """The directories beside it with this mark in their names, the latest first."""
     parent, name = os.path.split(os.path.realpath(directory))
     pattern = re.compile(re.escape(name + mark) + r"\d{8}-\d{6}(-\d+)?" + re.escape(end))
     try:
-        found = sorted(filter(pattern.fullmatch, os.listdir(parent)), reverse=True)
+        neighbours = sorted(filter(pattern.fullmatch, os.listdir(parent)), reverse=True)
     except OSError:
         return []
-    return [os.path.join(parent, one) for one in found]
+    return [os.path.join(parent, neighbour) for neighbour in neighbours]
 
 
-def exchange(one: str, other: str) -> None:
+def exchange(path: str, other: str) -> None:
     """Exchange the names of two directories. Raises OSError."""
     renameat2 = getattr(ctypes.CDLL(None, use_errno=True), "renameat2", None)  # glibc has it
     code = 0
     if renameat2 is None:
         code = errno.ENOSYS
-    elif renameat2(_HERE, os.fsencode(one), _HERE, os.fsencode(other), _EXCHANGE) != 0:
+    elif renameat2(_HERE, os.fsencode(path), _HERE, os.fsencode(other), _EXCHANGE) != 0:
         code = ctypes.get_errno()
     if code in _NOT_SUPPORTED:
-        _exchange_in_steps(one, other)
+        _exchange_in_steps(path, other)
     elif code:
-        raise OSError(code, os.strerror(code), one)
-    sync_directory(os.path.dirname(one))
+        raise OSError(code, os.strerror(code), path)
+    sync_directory(os.path.dirname(path))
 
 
-def _exchange_in_steps(one: str, other: str) -> None:
+def _exchange_in_steps(path: str, other: str) -> None:
     """For file systems that cannot exchange names at once, such as NFS, and ZFS before 2.2.
 
-    If this is killed halfway, `one` does not exist, and both directories are beside it.
+    If this is killed halfway, `path` does not exist, and both directories are beside it.
     """
     aside = other + ASIDE
-    os.rename(one, aside)
+    os.rename(path, aside)
     try:
-        os.rename(other, one)
+        os.rename(other, path)
     except BaseException:
-        os.rename(aside, one)
+        os.rename(aside, path)
         raise
     os.rename(aside, other)
 
@@ -248,25 +251,34 @@ def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Ma
     names = os.listdir(directory)
     data = _data_files(names)
     first = min(data, key=lambda name: (not name.startswith("metadata"), name), default=None)
-    model = os.path.join(directory, first) if first else None  # new files get its owner and mode
+    # New files get the owner and mode of one that the node wrote, so that it can use them after a recovery as root.
+    model = os.path.join(directory, first) if first else None
     for name in names:
         if name not in data and name not in texts and name != UNFINISHED:
             _copy(os.path.join(directory, name), os.path.join(new, name))
     for name, text in texts.items():
-        there = os.path.join(directory, name)
         if text is not None:
-            _write(os.path.join(new, name), text.encode(), there if os.path.exists(there) else model)
-    ours = type(source) is Folder and os.path.realpath(source.path) == directory  # no archive of either kind
+            old = os.path.join(directory, name)
+            own_model = old if os.path.exists(old) else model
+            _write(os.path.join(new, name), text.encode(), own_model)
+    _write_log(new, directory, source, log, model)
+    _copy_access(new, directory)
+    sync_directory(new)
+
+
+def _write_log(new: str, directory: str, source: Folder, log: RecoveredLog, model: str | None) -> None:
+    """Put the files of the recovered log into the new directory. `model` gives new files their owner and mode."""
+    is_same_directory = (
+        type(source) is Folder and os.path.realpath(source.path) == directory
+    )  # no archive of either kind
     for kept in log.kept:
         old, path = os.path.join(directory, kept.source), os.path.join(new, kept.name)
-        if ours and not kept.size and _link(old, path):  # a whole file can be shared, which needs no space
+        if is_same_directory and not kept.size and _link(old, path):  # a whole file can be shared, which needs no space
             continue
         with source.open(kept.source) as file:
-            _copy_content(file, path, old if ours else model, kept.size)
+            _copy_content(file, path, old if is_same_directory else model, kept.size)
     for name, content in log.written.items():
         _write(os.path.join(new, name), content, model)
-    _take_access(new, directory)
-    sync_directory(new)
 
 
 def _verify(new: str, log: RecoveredLog) -> None:
@@ -289,6 +301,7 @@ def _data_files(names: Iterable[str]) -> set[str]:
 
 
 def _link(old: str, new: str) -> bool:
+    """Give a file a second name. Returns False if the file system does not allow that."""
     try:
         os.link(old, new)
     except OSError as error:
@@ -308,7 +321,7 @@ def _copy(old: str, new: str) -> None:
         os.mkdir(new)
         for name in os.listdir(old):
             _copy(os.path.join(old, name), os.path.join(new, name))
-        _take_access(new, old)
+        _copy_access(new, old)
         sync_directory(new)
     elif stat.S_ISREG(mode):
         with open(old, "rb") as source:
@@ -328,30 +341,31 @@ def _copy_content(source: BinaryIO, new: str, model: str | None, size: int | Non
             target.write(piece)
         target.flush()
         if model:
-            _take_access(new, model)
+            _copy_access(new, model)
         os.fsync(target.fileno())
 
 
 def _write(path: str, content: bytes, model: str | None) -> None:
+    """Write a new file, and sync it. It gets the owner and mode of `model`."""
     with open(path, "xb") as file:
         file.write(content)
         file.flush()
         if model:
-            _take_access(path, model)
-            os.utime(path)
+            _copy_access(path, model)
+            os.utime(path)  # the times of the model were copied, too
         os.fsync(file.fileno())
 
 
-def _take_access(path: str, model: str) -> None:
+def _copy_access(path: str, model: str) -> None:
     """Copy owner, mode, access lists and labels from another file or directory."""
     _copy_owner(path, model)
     shutil.copystat(model, path)
 
 
 def _copy_owner(path: str, model: str) -> None:
-    there = os.lstat(model)
-    if (there.st_uid, there.st_gid) != (os.geteuid(), os.getegid()):
-        os.chown(path, there.st_uid, there.st_gid, follow_symlinks=False)
+    status = os.lstat(model)
+    if (status.st_uid, status.st_gid) != (os.geteuid(), os.getegid()):
+        os.chown(path, status.st_uid, status.st_gid, follow_symlinks=False)
 
 
 def _unused_name(directory: str, mark: str) -> str:

@@ -34,53 +34,52 @@ from .recover_directory import mark_of
 
 @dataclass
 class Home:
-    """A data directory and its node. `path`: "" if it is in an archive. `id` is 0 if unknown. `shown`: the path as the
-    user wrote it. `names`: the product's names for the members, by id. `tables`: those of its database."""
+    """A data directory that takes part in a recovery, and the node that it belongs to."""
 
-    path: str
-    shown: str
-    found: DataDirectory
+    path: str  # "" if it is in an archive
+    shown: str  # the path as the user wrote it
+    directory: DataDirectory  # its content
     owner: Owner
-    id: int
-    names: Mapping[int, str] = field(default_factory=dict)
-    tables: Tables = field(default_factory=dict)
+    id: int  # of its node; 0 if unknown
+    names: Mapping[int, str] = field(default_factory=dict)  # the product's names for the members, by id
+    tables: Tables = field(default_factory=dict)  # those of the product's database
 
     @property
     def has_sound_databases(self) -> bool:
         """Whether SQLite finds no damage in the databases, and the log agrees with the other directories."""
-        return not any(finding.kind in (WRONG_PAGES, ODD_ENTRY) for finding in self.found.damage)
+        return not any(finding.kind in (WRONG_PAGES, ODD_ENTRY) for finding in self.directory.damage)
 
     @property
     def position(self) -> str:
-        last = self.found.last
-        return f"entry {last.index} of term {last.term}" if last.index else "empty"
+        """Where its log ends, in words."""
+        last = self.directory.last
+        if not last.index:
+            return "empty"
+        return f"entry {last.index} of term {last.term}"
 
 
 @dataclass
 class Recovery:
-    """The newest log, in `source`, is put into the directory `target`. `before`: the present members. `after`: those of
-    the new cluster, with the target's node as the only voter, which leads immediately, and the remaining ones as
-    stand-bys. Lost members are spares if the product must remove them itself.
+    """The plan of a recovery: the newest log is put into the directory of a remaining node, with new members.
 
-    losses     data that is or may be lost
-    dangers    reasons not to do it
-    running    reasons to believe that a node runs; each is a danger
-    corrected  the product's own files that were changed, too; None if that failed, or was not tried yet
+    That node is the only voter of the new cluster, so it leads immediately. The other remaining nodes are stand-bys.
+    Lost members stay as spares if the product must remove them itself.
     """
 
     product: Product
-    homes: list[Home]
-    source: Home
-    target: Home
-    before: tuple[StoredMember, ...]
-    after: tuple[StoredMember, ...]
-    losses: list[str] = field(default_factory=list)
-    dangers: list[str] = field(default_factory=list)
-    running: list[str] = field(default_factory=list)
-    corrected: list[str] | None = None
+    homes: list[Home]  # all directories that were read
+    source: Home  # the one whose log is used
+    target: Home  # the one that is replaced
+    before: tuple[StoredMember, ...]  # the present members
+    after: tuple[StoredMember, ...]  # those of the new cluster, the voter first
+    losses: list[str] = field(default_factory=list)  # data that is or may be lost
+    dangers: list[str] = field(default_factory=list)  # reasons not to do it
+    running: list[str] = field(default_factory=list)  # reasons to believe that a node runs; each is a danger
+    corrected: list[str] | None = None  # the product's files that were changed, too; None until that has succeeded
 
     @property
     def kept(self) -> list[StoredMember]:
+        """The remaining members, with their new addresses and roles."""
         return [member for member in self.after if member.role != SPARE]
 
     @property
@@ -97,21 +96,27 @@ class Recovery:
 
     @property
     def for_the_product(self) -> Recovered:
+        """The facts that the product needs to correct its files, and to name its next steps."""
+        # The source comes last, so that its names win.
         names = {id: name for home in [*self.homes, self.source] for id, name in home.names.items()}
         return Recovered(self.target.path, self.kept, self.lost, [new for _, new in self.moved], names)
 
     def lines(self) -> list[str]:
         """The whole plan as text."""
-        members = ", ".join(f"{one.address} ({ROLE_NAMES[one.role]})" for one in self.kept)
+        members = ", ".join(f"{member.address} ({ROLE_NAMES[member.role]})" for member in self.kept)
         lines = [f"newest data: {self.source.shown}, {self.source.position}"]
         lines += [f"also read: {home.shown}, {home.position}" for home in self.homes if home is not self.source]
         lines.append(f"new cluster: {members}")
         lines += [f"new address: {new.address} instead of {old.address}" for old, new in self.moved]
         if self.lost:
-            spares = f"; spares until {self.product.title} removes them" if self.product.keeps_lost else ""
-            lines.append(f"left out: {', '.join(member.address for member in self.lost)}{spares}")
-        data = f" with the data of {self.source.shown}" if self.source is not self.target else ""
-        lines.append(f"to be written: {self.target.shown}{data}; the old directory is kept beside it")
+            left_out = ", ".join(member.address for member in self.lost)
+            if self.product.keeps_lost:
+                left_out += f"; spares until {self.product.title} removes them"
+            lines.append(f"left out: {left_out}")
+        written = self.target.shown
+        if self.source is not self.target:
+            written += f" with the data of {self.source.shown}"
+        lines.append(f"to be written: {written}; the old directory is kept beside it")
         if INFO in (texts := self.texts()):
             lines.append(f"{INFO} gets: ID {self.after[0].id}, address {self.after[0].address}")
         if JOIN in texts:
@@ -121,20 +126,25 @@ class Recovery:
     def texts(self) -> dict[str, str | None]:
         """The files of go-dqlite's app that change."""
         target = self.target
+        if not belongs_to_app(target.directory, target.owner):
+            return {}
         with explained("read", target.shown, sudo=True):
-            return new_app_files(target.found.files, self.after) if belongs_to_app(target.found, target.owner) else {}
+            return new_app_files(target.directory.files, self.after)
 
 
 def read_home(place: DataPlace, progress: ReportProgress = str) -> Home:
     """Read a data directory. Raises Error."""
     owner = owner_of(place.files)
     with explained("read", place.shown, sudo=True), closing(Copies()) as copies:
-        found = read_and_check(place.files, copies, progress)
+        directory = read_and_check(place.files, copies, progress)
         tables, names = _product_tables(copies, owner)
-    member = own_member(found, owner)
-    shown = os.path.realpath(place.path) if os.path.basename(place.shown) in (".", "..") else place.shown
-    by_id = {one.id: names[one.address] for one in found.members if one.address in names}
-    return Home(place.path, shown, found, owner, member.id if member else owner.id, by_id, tables)
+    own = own_member(directory, owner)
+    id = own.id if own else owner.id
+    shown = place.shown
+    if os.path.basename(shown) in (".", ".."):  # the directory is replaced, so "." would mean the old one afterwards
+        shown = os.path.realpath(place.path)
+    by_id = {member.id: names[member.address] for member in directory.members if member.address in names}
+    return Home(place.path, shown, directory, owner, id, by_id, tables)
 
 
 def _product_tables(copies: Copies, owner: Owner) -> tuple[Tables, dict[str, str]]:
@@ -144,7 +154,9 @@ def _product_tables(copies: Copies, owner: Owner) -> tuple[Tables, dict[str, str
         tables = tables_of(copies.rows(family.database, tables_sql(family.member_tables)))
         if sql := family.members_sql(tables):
             with suppress(ValueError, TypeError, AttributeError):
-                names |= {one.address: one.name for one in map(family.member, copies.rows(family.database, sql))}
+                names |= {
+                    member.address: member.name for member in map(family.member, copies.rows(family.database, sql))
+                }
             return tables, names
     return {}, names
 
@@ -155,45 +167,45 @@ def plan(homes: Sequence[Home], keep: Sequence[str], moves: Mapping[str, str], c
     `keep` and the keys of `moves` name members by address, id, name, or a prefix. `cluster`: the product that the
     user named. Raises InterfaceError, Refused.
     """
-    source = _source(homes)
-    before = source.found.members
+    source = _choose_source(homes)
+    before = source.directory.members
     by_address = {member.address: member for member in before}
     moving = {by_address[find_member(before, wanted, source.names)].id: address for wanted, address in moves.items()}
     kept = [by_address[find_member(before, wanted, source.names)] for wanted in keep]
     if len({member.id for member in kept}) < len(kept):
         raise InterfaceError("a node is named twice")
-    if unkept := [one.address for one in before if one.id in moving and one not in kept]:
+    if unkept := [old.address for old in before if old.id in moving and old not in kept]:
         raise InterfaceError(f"{unkept[0]} has a new address, but is not among those that are kept")
     _assign_owners(homes, kept, before)
-    target = _target(homes, source, kept)
-    product = product_of(target.owner, target.found, target.shown, cluster)
+    target = _choose_target(homes, source, kept)
+    product = product_of(target.owner, target.directory, target.shown, cluster)
     after = _new_members(kept, moving, target.id)
     if product.keeps_lost:
-        after += tuple(StoredMember(one.id, one.address, SPARE) for one in before if one not in kept)
+        after += tuple(StoredMember(old.id, old.address, SPARE) for old in before if old not in kept)
     _check_addresses(after)
     recovery = Recovery(product, list(homes), source, target, before, after)
-    recovery.losses = describe_losses(source.shown, {home.shown: (home.id, home.found) for home in homes})
+    recovery.losses = describe_losses(source.shown, {home.shown: (home.id, home.directory) for home in homes})
     recovery.running = running(homes)
     recovery.dangers = _dangers(recovery)
     return recovery
 
 
-def _source(homes: Sequence[Home]) -> Home:
+def _choose_source(homes: Sequence[Home]) -> Home:
     """The directory whose log is used. Adds contradictions between the logs to their damage. Raises Error."""
-    for home, odd in zip(homes, find_odd_entries([home.found for home in homes]), strict=True):
+    for home, odd in zip(homes, find_odd_entries([home.directory for home in homes]), strict=True):
         if odd:
-            home.found.damage.append(odd)
+            home.directory.damage.append(odd)
     # Sound data comes before new data: no node starts from a damaged snapshot, and wrong pages would spread to all.
-    source = max(homes, key=lambda home: (home.found.has_all_pages, home.has_sound_databases, age(home.found)))
-    if not source.found.last.index:
+    source = max(homes, key=lambda home: (home.directory.has_all_pages, home.has_sound_databases, age(home.directory)))
+    if not source.directory.last.index:
         raise Error(f"{source.shown} has no entry and no snapshot: it is not a node's data, or a new node's")
-    if not source.found.has_all_pages:
+    if not source.directory.has_all_pages:
         raise Error(
             f"the snapshot in {source.shown} is damaged, and no node can start with it",
             advice="Save what can be read: "
             + shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", source.shown),
         )
-    if not source.found.members:
+    if not source.directory.members:
         raise Error(f"{source.shown} does not say who the members are")
     return source
 
@@ -201,15 +213,15 @@ def _source(homes: Sequence[Home]) -> Home:
 def _new_members(kept: Sequence[StoredMember], moving: Mapping[int, str], voter: int) -> tuple[StoredMember, ...]:
     """The kept members with their new addresses and roles. The only `voter` comes first."""
     members = []
-    for one in sorted(kept, key=lambda one: one.id != voter):
-        role = VOTER if one.id == voter else STANDBY
-        members.append(StoredMember(one.id, moving.get(one.id, one.address), role))
+    for member in sorted(kept, key=lambda member: member.id != voter):
+        role = VOTER if member.id == voter else STANDBY
+        members.append(StoredMember(member.id, moving.get(member.id, member.address), role))
     return tuple(members)
 
 
 def _check_addresses(members: Sequence[StoredMember]) -> None:
     """Raise InterfaceError if two members have the same address."""
-    addresses = [one.address for one in members]
+    addresses = [member.address for member in members]
     for address in addresses:
         if addresses.count(address) > 1:
             advice = "Choose another one with --move."
@@ -219,8 +231,10 @@ def _check_addresses(members: Sequence[StoredMember]) -> None:
 def _assign_owners(homes: Sequence[Home], kept: Sequence[StoredMember], before: Sequence[StoredMember]) -> None:
     """Assign directories to nodes by their order. Programs that use libdqlite directly do not record the owner, and
     info.yaml may be wrong."""
-    if len(homes) == 1 and homes[0].owner.kind == APP and homes[0].id not in [member.id for member in before]:
-        homes[0].id = 0
+    if len(homes) == 1 and homes[0].owner.kind == APP:
+        is_member = any(member.id == homes[0].id for member in before)
+        if not is_member:  # info.yaml is wrong, so --keep decides
+            homes[0].id = 0
     unknown = [home for home in homes if not home.id]
     taken = {home.id for home in homes}
     free = [member for member in kept if member.id not in taken]
@@ -233,7 +247,7 @@ def _assign_owners(homes: Sequence[Home], kept: Sequence[StoredMember], before: 
         home.id = member.id
 
 
-def _target(homes: Sequence[Home], source: Home, kept: Sequence[StoredMember]) -> Home:
+def _choose_target(homes: Sequence[Home], source: Home, kept: Sequence[StoredMember]) -> Home:
     """The directory of a node that is kept, preferably the newest."""
     ids = {member.id for member in kept}
     for home in sorted(homes, key=lambda home: home is not source):
@@ -254,25 +268,25 @@ def _dangers(recovery: Recovery) -> list[str]:
     dangers = []
     if recovery.moved and (objection := recovery.product.move_objection(recovery.source.tables)[0]):
         dangers.append(objection)
-    if recovery.source.found.damage:
+    if recovery.source.directory.damage:
         dangers.append(f"{recovery.source.shown} is damaged")
-    return dangers + [f"a node runs: {why}" for why in recovery.running]
+    return dangers + [f"a node runs: {reason}" for reason in recovery.running]
 
 
 def running(homes: Sequence[Home]) -> list[str]:
     """Reasons to believe that a node of these directories, or another member on this machine, is running."""
-    addresses = dict.fromkeys(member.address for home in homes for member in home.found.members)
+    addresses = dict.fromkeys(member.address for home in homes for member in home.directory.members)
     reasons = [why_running(home.path, addresses) for home in homes if home.path]
-    return [why for why in dict.fromkeys(reasons) if why]
+    return [reason for reason in dict.fromkeys(reasons) if reason]
 
 
 def carry_out(recovery: Recovery) -> str:
     """Carry out the recovery. Returns the path of the target's old directory. Raises as `recover_directory.replace`
     does."""
     with explained("read", recovery.source.shown, sudo=True):
-        log = recover_log(recovery.source.found, recovery.after)
+        log = recover_log(recovery.source.directory, recovery.after)
     target = recovery.target
-    before = recover_directory.replace(target.path, recovery.source.found.files, log, recovery.texts())
+    before = recover_directory.replace(target.path, recovery.source.directory.files, log, recovery.texts())
     with suppress(OSError):  # then the next steps say how to do it
         recovery.corrected = recovery.product.correct_files(recovery.for_the_product, mark_of(before))
     return before
@@ -280,30 +294,34 @@ def carry_out(recovery: Recovery) -> str:
 
 def next_steps(recovery: Recovery) -> Iterator[str]:
     """The next steps, in order."""
-    product, target, done = recovery.product, recovery.target, recovery.for_the_product
+    product = recovery.product
+    target = recovery.target
+    recovered = recovery.for_the_product
     first, *others = recovery.kept
-    named = done.named
+    named = recovered.named
     start = product.service(target.path).start
     how_to_start = f": {start}" if start else ""
-    yield from product.steps_before_start(done, recovery.corrected is not None)
+    yield from product.steps_before_start(recovered, recovery.corrected is not None)
     yield f"Start {named(first)}{how_to_start}. It leads within seconds."
     if others and recovery.moved and target.owner.kind == APP:
         # go-dqlite's app refuses to start, or finds no other node, if these files have old addresses.
         yield f"Copy {os.path.join(target.path, CLUSTER)} into the data directory of {named(*others)}."
-        for moved in done.moved:
+        for moved in recovered.moved:
             if moved.id != first.id:
                 yield f"Write '{address_line(moved.address)}' into {INFO} of {named(moved)}."
     if others:
-        yield from product.steps_for_others(done)
+        yield from product.steps_for_others(recovered)
         yield f"Start {named(*others)}, with the data as it is."
     if lost := recovery.lost:
         yield f"Delete the data of {named(*lost)} before {plural(len(lost), 'it starts', 'they start')} again."
-    yield from product.steps_for_lost(done)
+    yield from product.steps_for_lost(recovered)
     if product is PLAIN and target.owner.kind == BARE:  # no program assigns the roles
         here = ("dqshell", "-s", first.address)
-        for one in others:
-            yield f"When it has caught up, run: {shell_command(*here, 'assign', one.address, 'voter')}"
+        for member in others:
+            yield f"When it has caught up, run: {shell_command(*here, 'assign', member.address, 'voter')}"
         yield f"Add new nodes: {shell_command(*here, 'add', 'ADDRESS', '--id', 'ID', '--role', 'voter')}"
     else:
-        how = f": {product.add_command()}" if product.add_command() else ", as the program does it"
-        yield f"Add new nodes{how}. The product makes voters of them."
+        how_to_add = ", as the program does it"
+        if command := product.add_command():
+            how_to_add = f": {command}"
+        yield f"Add new nodes{how_to_add}. The product makes voters of them."

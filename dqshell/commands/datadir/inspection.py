@@ -27,6 +27,7 @@ from ..framework.parsing import Command, Kind
 
 _WIDTH = 79
 _MOST_FILES = 10  # damaged files that are described
+_SNAPSHOT_KEYS = ("file", "index", "size", "compressed", "wal", "sound")
 
 
 @click.command(cls=Command)
@@ -56,161 +57,193 @@ def inspect(call: Call, *directories: str, format: str | None) -> ExitCode:
                 inspections.append(read(place, installed_version, console.progress, cluster))
             except OSError as error:
                 raise cannot("read", place.shown, error, sudo=True) from None
-        # With damage, the names of the files do not tell which entries can be read.
-        reaches = [None if one.found.damage else reach_of(one.place.files) for one in inspections]
+        reaches = [_reach(inspection) for inspection in inspections]
     newest = compare(inspections)
     if format is not None:
         rows = list(map(_row, inspections, reaches))
         console.show(list(rows[0]), [list(row.values()) for row in rows])
     else:
-        for one, reach in zip(inspections, reaches, strict=True):
-            for line in _lines(one, reach):
+        for inspection, reach in zip(inspections, reaches, strict=True):
+            for line in _report(inspection, reach):
                 console.line(line)
             console.line("")
         if len(inspections) > 1:
-            for line in _comparison(inspections, newest):
+            for line in _describe_differences(inspections, newest):
                 console.line(line)
         product = product_of(owner_of(newest.place.files), newest.found, newest.place.shown, cluster)
         if command := product.recover_command(newest.place.path):
             console.line("If a majority is lost for good, run this on the machine with the newest data:")
             console.line(f"  {command}")
-    return ExitCode.FAILED if any(one.damage for one in inspections) else ExitCode.OK
+    return ExitCode.FAILED if any(inspection.damage for inspection in inspections) else ExitCode.OK
 
 
-def _row(one: Inspection, reach: Reach | None) -> dict[str, Cell]:
-    found, member = one.found, one.member
+def _reach(inspection: Inspection) -> Reach | None:
+    """How far back the history of a directory goes; None if that is unknown."""
+    if inspection.found.damage:  # then the names of the files do not tell which entries can be read
+        return None
+    return reach_of(inspection.place.files)
+
+
+def _row(inspection: Inspection, reach: Reach | None) -> dict[str, Cell]:
+    """The row for one directory, if a format is chosen. All rows have the same columns."""
+    directory = inspection.found
+    node: dict[str, Cell] = {"id": None, "address": None, "role": None}
+    if own := inspection.member:
+        node.update(_member_fields(own.id, own.address, own.role))
+    only_here = None
+    if inspection.alone:
+        first, last = inspection.alone
+        only_here = f"{first}-{last}"
     return {
-        "directory": one.place.shown,
-        "newest": one.newest,
-        "id": str(member.id) if member else None,
-        "address": member.address if member else None,
-        "role": ROLE_NAMES[member.role] if member else None,
-        "running": one.running,
-        "term": found.metadata.term if found.metadata else None,
-        "last_term": found.last.term,
-        "last_index": found.last.index,
-        "first_index": found.first,
-        "members": [
-            _object(id=str(each.id), address=each.address, role=ROLE_NAMES[each.role]) for each in one.found.members
-        ],
-        "snapshots": [
-            _object(**{name: getattr(each, name) for name in ("file", "index", "size", "compressed", "wal", "sound")})
-            for each in found.snapshots
-        ],
-        "databases": [_object(name=name, size=size) for name, size in sorted(one.databases.items())],
-        "damage": [_diagnosis(each) for each in one.damage],
-        "notes": [_diagnosis(each) for each in one.notes],
-        "only_here": f"{one.alone[0]}-{one.alone[1]}" if one.alone else None,
-        "starts": not one.start.fails_at,
+        "directory": inspection.place.shown,
+        "newest": inspection.newest,
+        **node,
+        "running": inspection.running,
+        "term": directory.metadata.term if directory.metadata else None,
+        "last_term": directory.last.term,
+        "last_index": directory.last.index,
+        "first_index": directory.first,
+        "members": [_member_fields(member.id, member.address, member.role) for member in directory.members],
+        "snapshots": [{key: getattr(snapshot, key) for key in _SNAPSHOT_KEYS} for snapshot in directory.snapshots],
+        "databases": [_object(name=name, size=size) for name, size in sorted(inspection.databases.items())],
+        "damage": [_diagnosis_fields(diagnosis) for diagnosis in inspection.damage],
+        "notes": [_diagnosis_fields(note) for note in inspection.notes],
+        "only_here": only_here,
+        "starts": not inspection.start.fails_at,
         "certain_from": reach.certain if reach else None,
     }
+
+
+def _member_fields(id: int, address: str, role: int) -> Fields:
+    # The id is a text, because readers of JSON round numbers of 64 bits.
+    return _object(id=str(id), address=address, role=ROLE_NAMES[role])
 
 
 def _object(**fields: str | int | None) -> Fields:
     return fields
 
 
-def _diagnosis(one: Diagnosis) -> Fields:
-    found = one.finding
+def _diagnosis_fields(diagnosis: Diagnosis) -> Fields:
+    finding = diagnosis.finding
     return _object(
-        file=found.file, byte=found.at, kind=found.kind, what=found.what, means=one.means, advice=one.advice or None
+        file=finding.file,
+        byte=finding.at,
+        kind=finding.kind,
+        what=finding.what,
+        means=diagnosis.means,
+        advice=diagnosis.advice or None,
     )
 
 
-def _lines(one: Inspection, reach: Reach | None) -> Iterator[str]:
-    found = one.found
-    yield one.place.shown
-    yield _fact("node", _node(one))
-    unconfirmed = "; the last ones may be unconfirmed" if has_several_voters(found) else ""
-    yield _fact("last entry", f"{found.last.index}, in term {found.last.term}{unconfirmed}")
+def _report(inspection: Inspection, reach: Reach | None) -> Iterator[str]:
+    """Yield the report on one directory, line by line."""
+    directory = inspection.found
+    yield inspection.place.shown
+    yield _labelled_line("node", _describe_node(inspection))
+    last_entry = f"{directory.last.index}, in term {directory.last.term}"
+    if has_several_voters(directory):
+        last_entry += "; the last ones may be unconfirmed"
+    yield _labelled_line("last entry", last_entry)
     members = [
-        (each.address, ROLE_NAMES[each.role], f"{each.id:x}", one.names.get(each.address, "")) for each in found.members
+        (member.address, ROLE_NAMES[member.role], f"{member.id:x}", inspection.names.get(member.address, ""))
+        for member in directory.members
     ]
-    yield from _facts("members", members)
-    yield from _facts("databases", [(name, readable_size(size)) for name, size in sorted(one.databases.items())])
-    yield from _facts("snapshots", _snapshots(one))
-    yield _fact("log", _log(one))
-    yield from _facts("past", [[line] for line in wrap(str(reach or ""), _WIDTH - len(_fact("", "")))])
-    for note in one.notes:
+    yield from _labelled_rows("members", members)
+    databases = [(name, readable_size(size)) for name, size in sorted(inspection.databases.items())]
+    yield from _labelled_rows("databases", databases)
+    yield from _labelled_rows("snapshots", _snapshot_rows(inspection))
+    yield _labelled_line("log", _describe_log(inspection))
+    width = _WIDTH - len(_labelled_line("", ""))  # what is left beside the labels
+    yield from _labelled_rows("past", [[line] for line in wrap(str(reach or ""), width)])
+    for note in inspection.notes:
         yield ""
-        yield f"  note: {note.finding.file}" if note.finding.file else "  note"
+        if note.finding.file:
+            yield f"  note: {note.finding.file}"
+        else:
+            yield "  note"
         yield from _paragraph(f"{_sentence(note.finding.what)} {note.means} {note.advice}", "    ")
-    yield from _damage_and_losses(one)
+    yield from _damage_and_losses(inspection)
 
 
-def _damage_and_losses(one: Inspection) -> Iterator[str]:
-    found = one.found
+def _damage_and_losses(inspection: Inspection) -> Iterator[str]:
+    """Yield the lines about damaged files, the entries that are lost, and how to save the rest."""
+    directory = inspection.found
     by_file: dict[str, list[Diagnosis]] = {}
-    for each in one.damage:
-        by_file.setdefault(each.finding.file, []).append(each)
+    for diagnosis in inspection.damage:
+        by_file.setdefault(diagnosis.finding.file, []).append(diagnosis)
     for first, *more in islice(by_file.values(), _MOST_FILES):
         yield ""
-        yield from _damage(first, len(more))
+        yield from _describe_damage(first, len(more))
     if len(by_file) > _MOST_FILES:
         yield ""
         yield f"  DAMAGE in {counted(len(by_file) - _MOST_FILES, 'more file')}; -f json lists all"
-    if found.lost:
+    if directory.lost:
         yield ""
-        yield f"  Lost: {found.lost.described()}"
-    for dropped in found.dropped[:_MOST_FILES]:
+        yield f"  Lost: {directory.lost.described()}"
+    for dropped in directory.dropped[:_MOST_FILES]:
         yield ""
         yield f"  Not in the log: {dropped.described()} of {dropped.file}"
-    if any(each.is_loss for each in one.damage) and found.last.index:
+    if any(diagnosis.is_loss for diagnosis in inspection.damage) and directory.last.index:
         yield ""
-        yield f"  To get the data out, up to entry {found.last.index}:"
-        command = shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", one.place.shown)
+        yield f"  To get the data out, up to entry {directory.last.index}:"
+        command = shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", inspection.place.shown)
         yield f"    {command}"
 
 
-def _snapshots(one: Inspection) -> list[tuple[str, str, str]]:
-    """The newest snapshots. Nodes keep two."""
+def _snapshot_rows(inspection: Inspection) -> list[tuple[str, str, str]]:
+    """The rows for the snapshots, newest first. Nodes keep two."""
     rows = []
-    for each in one.found.snapshots[: -_MOST_FILES - 1 : -1]:
-        flaw = "not for dqlite 1.18.3 and 1.18.4" if each.wal else ""
-        rows.append((f"up to entry {each.index}", readable_size(each.size), flaw))
+    for snapshot in reversed(inspection.found.snapshots[-_MOST_FILES:]):
+        flaw = "not for dqlite 1.18.3 and 1.18.4" if snapshot.wal else ""
+        rows.append((f"up to entry {snapshot.index}", readable_size(snapshot.size), flaw))
     return rows
 
 
-def _node(one: Inspection) -> str:
-    known = f"{one.member.address}, {ROLE_NAMES[one.member.role]}" if one.member else "unknown"
-    if one.running:
-        return f"{known}; RUNNING: {one.reason}"
-    if one.running is None:
-        return f"{known}; it runs, unless this is a copy: {one.reason}"
+def _describe_node(inspection: Inspection) -> str:
+    """Say which node the directory belongs to, and whether it runs."""
+    known = "unknown"
+    if inspection.member:
+        known = f"{inspection.member.address}, {ROLE_NAMES[inspection.member.role]}"
+    if inspection.running:
+        return f"{known}; RUNNING: {inspection.reason}"
+    if inspection.running is None:
+        return f"{known}; it runs, unless this is a copy: {inspection.reason}"
     return f"{known}; stopped"
 
 
-def _log(one: Inspection) -> str:
-    found = one.found
-    segments = [each for each in found.segments if each.last >= each.first]
+def _describe_log(inspection: Inspection) -> str:
+    """Say which entries the segments have, and how large they are."""
+    directory = inspection.found
+    segments = [segment for segment in directory.segments if segment.last >= segment.first]
     if not segments:
         return "empty"
-    size = readable_size(sum(each.end for each in segments))
-    return f"entries {found.first} to {found.last.index}  {size} in {counted(len(segments), 'file')}"
+    size = readable_size(sum(segment.end for segment in segments))
+    return f"entries {directory.first} to {directory.last.index}  {size} in {counted(len(segments), 'file')}"
 
 
-def _fact(name: str, text: str) -> str:
-    return f"  {name:<12}{text}"
+def _labelled_line(label: str, text: str) -> str:
+    return f"  {label:<12}{text}"
 
 
-def _facts(name: str, rows: Sequence[Sequence[str]]) -> Iterator[str]:
-    """A fact of several rows, whose cells are aligned."""
+def _labelled_rows(label: str, rows: Sequence[Sequence[str]]) -> Iterator[str]:
+    """Yield a line for each row, with aligned cells. Only the first line has the label."""
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    for at, row in enumerate(rows):
-        yield _fact("" if at else name, "  ".join(map(str.ljust, row, widths)).rstrip())
+    for row in rows:
+        yield _labelled_line(label, "  ".join(map(str.ljust, row, widths)).rstrip())
+        label = ""
 
 
-def _damage(one: Diagnosis, more: int) -> Iterator[str]:
+def _describe_damage(diagnosis: Diagnosis, more: int) -> Iterator[str]:
     """Describe the first damage in a file. `more`: the number of other damaged places in it."""
-    title = f"  DAMAGE in {one.finding.file}"
-    if one.finding.at is not None:
-        title += f", byte {one.finding.at}"
+    title = f"  DAMAGE in {diagnosis.finding.file}"
+    if diagnosis.finding.at is not None:
+        title += f", byte {diagnosis.finding.at}"
     if more:
         title += f", and in {counted(more, 'more place')}"
     yield title
-    yield from _paragraph(f"{_sentence(one.finding.what)} {one.means}", "    ")
-    yield from _paragraph(one.remedy, "    ")
-    for line in one.to_type:  # not wrapped, so that it can be copied
+    yield from _paragraph(f"{_sentence(diagnosis.finding.what)} {diagnosis.means}", "    ")
+    yield from _paragraph(diagnosis.remedy, "    ")
+    for line in diagnosis.to_type:  # not wrapped, so that it can be copied
         yield f"      {line}"
 
 
@@ -222,20 +255,21 @@ def _paragraph(text: str, indent: str) -> list[str]:
     return wrap(text, _WIDTH, initial_indent=indent, subsequent_indent=indent, break_on_hyphens=False)
 
 
-def _comparison(inspections: Sequence[Inspection], newest: Inspection) -> Iterator[str]:
-    if all(one.newest for one in inspections):
+def _describe_differences(inspections: Sequence[Inspection], newest: Inspection) -> Iterator[str]:
+    """Yield the lines that say which directory is the newest, and how each other one differs from it."""
+    if all(inspection.newest for inspection in inspections):
         yield "All end with the same entry: none is newer."
     else:
-        yield f"newest: {', '.join(one.place.shown for one in inspections if one.newest)}"
-    sound = [one for one in inspections if not one.damage]
-    if sound and any(one.newest and one.damage for one in inspections):
+        yield f"newest: {', '.join(inspection.place.shown for inspection in inspections if inspection.newest)}"
+    sound = [inspection for inspection in inspections if not inspection.damage]
+    if sound and any(inspection.newest and inspection.damage for inspection in inspections):
         yield f"newest without damage: {newest_of(sound).place.shown}"
-    for one in inspections:
-        if one.strange:
-            yield f"{one.place.shown} has none of its members: it may belong to another cluster"
-        elif one.alone:
-            first, last = one.alone
+    for inspection in inspections:
+        if inspection.strange:
+            yield f"{inspection.place.shown} has none of its members: it may belong to another cluster"
+        elif inspection.alone:
+            first, last = inspection.alone
             which = f"entries {first} to {last}" if last > first else f"entry {first}"
-            yield f"{one.place.shown} has {which}, which the newest lacks: never confirmed by a majority"
-        elif not one.newest:
-            yield f"{one.place.shown} has nothing that the newest lacks"
+            yield f"{inspection.place.shown} has {which}, which the newest lacks: never confirmed by a majority"
+        elif not inspection.newest:
+            yield f"{inspection.place.shown} has nothing that the newest lacks"

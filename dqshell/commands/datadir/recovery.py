@@ -55,22 +55,23 @@ def recover(
       sudo dqshell -C microk8s recover --keep 10.0.0.1:19001
       dqshell recover --undo /var/lib/app
     """
-    found = directories or call.data_directories()
+    paths = directories or call.data_directories()
     nodes = [node for part in ",".join(keep).split(",") if (node := part.strip())]
-    moves = dict(map(_move, move))
+    moves = dict(map(_parse_move, move))
     if undo:
-        if nodes or moves or len(found) > 1:
+        if nodes or moves or len(paths) > 1:
             raise InterfaceError("--undo takes one directory, and neither --keep nor --move")
-        _undo(call.console, found[0], dry_run)
+        _undo(call.console, paths[0], dry_run)
         return
     if not nodes:
         raise InterfaceError("name the remaining nodes: --keep NODE,NODE")
     console = call.console
     if not dry_run:
-        for directory in found:
+        # An earlier run may have been killed while the directory had another name.
+        for directory in paths:
             recover_directory.put_back(directory)
-    with find_data(found) as places:
-        homes = [_read(console, place) for place in places]
+    with find_data(paths) as places:
+        homes = [_read_home(console, place) for place in places]
         _check_product(homes, call.product, force)
         recovery = plan(homes, nodes, moves, call.product)
         _show_plan(console, recovery, dry_run, force)
@@ -89,8 +90,8 @@ def _show_plan(console: Console, recovery: Recovery, dry_run: bool, force: bool)
         console.notice(f"forced, although {danger}")
 
 
-def _move(text: str) -> tuple[str, str]:
-    """A node and its new address. Raises InterfaceError."""
+def _parse_move(text: str) -> tuple[str, str]:
+    """Split a value of --move into the node and its new address. Raises InterfaceError."""
     node, _, address = text.partition("=")
     if not node or not address:
         raise InterfaceError(f"--move: expected NODE=ADDRESS, not {text!r}")
@@ -98,16 +99,18 @@ def _move(text: str) -> tuple[str, str]:
     return node, address
 
 
-def _read(console: Console, place: DataPlace) -> Home:
+def _read_home(console: Console, place: DataPlace) -> Home:
     console.progress(f"reading {place.shown}")
     return read_home(place, console.progress)
 
 
 def _carry_out(console: Console, recovery: Recovery, force: bool) -> None:
+    """Ask for confirmation, write the new directory, and say what is left to do."""
     shown = recovery.target.shown
     console.confirm(f"Write this to {shown}")
-    if not force and (why := running(recovery.homes)):
-        raise Refused(f"not done: a node was started in the meantime: {why[0]}", advice="Stop it, and start again.")
+    # The question may have waited for a long time, so look again.
+    if not force and (reasons := running(recovery.homes)):
+        raise Refused(f"not done: a node was started in the meantime: {reasons[0]}", advice="Stop it, and start again.")
     console.progress("writing, and reading again")
     before = carry_out(recovery)
     show_steps(console, f"recovered: {shown}", list(next_steps(recovery)))
@@ -121,17 +124,17 @@ def _undo(console: Console, directory: str, dry_run: bool) -> None:
     """Restore a directory as it was before its last recovery."""
     if not dry_run:
         recover_directory.put_back(directory)
-    found = recover_directory.copies_before(directory)
-    if not found:
+    copies = recover_directory.copies_before(directory)
+    if not copies:
         raise InterfaceError(
             f"{directory} was not recovered here: there is no {os.path.realpath(directory)}.before-..."
         )
-    now = _read(console, DataPlace(directory, directory))
-    before = _read(console, DataPlace(found[0], _as_named(directory, found[0])))
+    now = _read_home(console, DataPlace(directory, directory))
+    before = _read_home(console, DataPlace(copies[0], _as_named(directory, copies[0])))
     console.line(f"now: {now.shown}, {now.position}")
     console.line(f"then: {before.shown}, {before.position}")
-    if why := running([now]):
-        raise Refused(f"not done: a node runs: {why[0]}", advice="Stop it first.")
+    if reasons := running([now]):
+        raise Refused(f"not done: a node runs: {reasons[0]}", advice="Stop it first.")
     if dry_run:
         return
     console.notice("it lacks all later changes")
@@ -158,7 +161,10 @@ def _restore_product_files(console: Console, now: Home, before: Home) -> None:
 def _as_named(directory: str, path: str) -> str:
     """The path of a neighbouring directory, written in the same way as the user wrote `directory`."""
     parent, name = os.path.split(directory.rstrip("/"))
-    return os.path.join(parent, os.path.basename(path)) if os.path.basename(path).startswith(f"{name}.") else path
+    neighbour = os.path.basename(path)
+    if not neighbour.startswith(f"{name}."):  # the user wrote "." or a link, for example
+        return path
+    return os.path.join(parent, neighbour)
 
 
 def _warn_shell(console: Console, old: str) -> None:
@@ -171,10 +177,11 @@ def _warn_shell(console: Console, old: str) -> None:
 
 
 def _remedy(recovery: Recovery) -> str:
+    """The advice for a recovery that is refused because of its dangers."""
     if recovery.running:
-        stop = recovery.product.service(recovery.target.path).stop
-        how = f": {stop}" if stop else ""
-        return f"Stop all nodes first{how}. --force does it anyway."
+        if stop := recovery.product.service(recovery.target.path).stop:
+            return f"Stop all nodes first: {stop}. --force does it anyway."
+        return "Stop all nodes first. --force does it anyway."
     if recovery.moved and (instead := recovery.product.move_objection(recovery.source.tables)[1]):
         return instead
     return "--force does it anyway."
@@ -182,10 +189,10 @@ def _remedy(recovery: Recovery) -> str:
 
 def _check_product(homes: Sequence[Home], cluster: str | None, force: bool) -> None:
     """Raise Refused for a product that keeps its members elsewhere, too."""
-    newest = max(homes, key=lambda home: age(home.found))
-    product = product_of(newest.owner, newest.found, newest.shown, cluster)
-    what = f"{newest.shown} belongs to a product that keeps its members elsewhere, too"
+    newest = max(homes, key=lambda home: age(home.directory))
+    product = product_of(newest.owner, newest.directory, newest.shown, cluster)
+    problem = f"{newest.shown} belongs to a product that keeps its members elsewhere, too"
     if command := product.recover_command(newest.path):
-        raise Refused(what, advice=f"Use its own command, on the machine with the newest data: {command}")
+        raise Refused(problem, advice=f"Use its own command, on the machine with the newest data: {command}")
     if not force and (advice := product.recovery_objection()):
-        raise Refused(what, advice=advice)
+        raise Refused(problem, advice=advice)
