@@ -33,6 +33,7 @@ UPGRADES = {product.transport: product.upgrade for product in _KNOWN if product.
 
 
 def by_name(name: str | None) -> Product | None:
+    """The product that -C names so; None for any other name."""
     return next((product for product in ALL if product.name == name), None)
 
 
@@ -43,7 +44,9 @@ def by_transport(transport: str) -> Product | None:
 
 def by_tables(tables: Collection[str], assumed: Product | None = None) -> Product | None:
     """The product that has these tables in a database. `assumed` wins if they fit it as well as any other."""
-    candidates = _KNOWN if assumed is None else (assumed, *_KNOWN)
+    candidates = list(_KNOWN)
+    if assumed is not None:
+        candidates.insert(0, assumed)
     best = max(candidates, key=lambda product: product.resemblance(tables))  # the first of those that fit equally
     return best if best.resemblance(tables) else None
 
@@ -70,7 +73,8 @@ def by_path(family: Product, path: str, compresses: bool = True) -> Product:
 
 def survey(variables: Mapping[str, str]) -> tuple[list[Profile], list[tuple[Profile, Denied]]]:
     """The products whose clusters can be reached here, and those whose files we may not read, with the reason."""
-    here, denied = [], []
+    here = []
+    denied = []
     for profile in PROFILES:
         try:
             profile.find(variables)

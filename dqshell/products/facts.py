@@ -14,16 +14,11 @@ Tables = Mapping[str, Collection[str]]
 
 @dataclass(frozen=True)
 class UpgradeRequest:
-    """How an HTTPS server in front of dqlite hands a connection over.
+    """The request with which an HTTPS server in front of dqlite is asked to hand a connection over."""
 
-    paths        where to ask for it; the first one that is not answered with 404 is used
-    tls_1_3      the server accepts no older TLS
-    checks_host  it refuses a Host header that is not its own address, without saying so
-    """
-
-    paths: tuple[str, ...]
-    tls_1_3: bool = False
-    checks_host: bool = False
+    paths: tuple[str, ...]  # where to ask; the first one that is not answered with 404 is used
+    tls_1_3: bool = False  # the server accepts no older TLS
+    checks_host: bool = False  # it refuses a Host header that is not its own address, without saying so
 
 
 @dataclass(frozen=True)
@@ -36,21 +31,17 @@ class Service:
 
     @classmethod
     def snap(cls, name: str) -> Service:
+        """The commands for a product that is installed as this snap."""
         return cls(*(shell_command("snap", verb, name) for verb in ("start", "stop", "restart")))
 
 
 @dataclass(frozen=True)
 class Heartbeat:
-    """How long ago a member has last answered the product's heartbeat. All values are seconds.
+    """How long ago a member has last answered the product's heartbeat. All values are seconds."""
 
-    age           by the leader's clock, or by that of this machine if it is later
-    threshold     the age from which the product counts the member as offline
-    clock_offset  how far the clock of this machine is ahead of the leader's
-    """
-
-    age: float
-    threshold: float
-    clock_offset: float = 0.0
+    age: float  # by the leader's clock, or by that of this machine if it is later
+    threshold: float  # the age from which the product counts the member as offline
+    clock_offset: float = 0.0  # how far the clock of this machine is ahead of the leader's
 
 
 @dataclass(frozen=True)
@@ -63,12 +54,9 @@ class FailureDomain:
 
 @dataclass(frozen=True)
 class MemberState:
-    """What a product knows about a member, and dqlite does not. None stands for what its tables do not tell.
+    """What a product knows about a member, and dqlite does not. None stands for what its tables do not tell."""
 
-    `is_evacuated`: the product has moved its workloads away, usually because its machine is about to go down.
-    """
-
-    is_evacuated: bool = False
+    is_evacuated: bool = False  # its workloads were moved away, usually because its machine is about to go down
     heartbeat: Heartbeat | None = None
     failure_domain: FailureDomain | None = None
 
@@ -80,44 +68,29 @@ class MemberState:
 
 @dataclass(frozen=True)
 class Listed:
-    """A member in one of a product's own lists.
-
-    id           dqlite's id for it, if the product goes by that
-    is_pending   it has begun to join, and not finished
-    version      numbers that grow with the schema and the API, by column; all members must have the same
-    certificate  its own, as PEM; "" if unknown
-    row          its id in the product's table
-    roles        the numbers of the roles that the product gave it
-    state        whether it is evacuated or offline, and its failure domain
-    """
+    """A member in one of a product's own lists."""
 
     name: str
     address: str
-    id: int | None = None
-    is_pending: bool = False
+    id: int | None = None  # dqlite's id for it, if the product goes by that
+    is_pending: bool = False  # it has begun to join, and not finished
+    # Numbers that grow with the schema and the API, by column; all members must have the same.
     version: Mapping[str, int] = field(default_factory=dict)
-    certificate: str = ""
-    roles: frozenset[int] = frozenset()
-    row: int = 0
-    state: MemberState = MemberState()
+    certificate: str = ""  # its own, as PEM; "" if unknown
+    roles: frozenset[int] = frozenset()  # the numbers of the roles that the product gave it
+    row: int = 0  # its id in the product's table
+    state: MemberState = MemberState()  # whether it is evacuated or offline, and its failure domain
 
 
 @dataclass(frozen=True)
 class Recovered:
-    """A recovery, as far as a product must know it.
+    """A recovery, as far as a product must know it."""
 
-    directory  the data directory that is written
-    kept       the remaining members with their new addresses and roles; the first one leads
-    lost       the others
-    moved      the remaining members that have a new address
-    names      the product's names for all of them, by id
-    """
-
-    directory: str
-    kept: Sequence[StoredMember]
-    lost: Sequence[StoredMember]
-    moved: Sequence[StoredMember]
-    names: Mapping[int, str]
+    directory: str  # the data directory that is written
+    kept: Sequence[StoredMember]  # the remaining members with their new addresses and roles; the first one leads
+    lost: Sequence[StoredMember]  # the members that are left out
+    moved: Sequence[StoredMember]  # the remaining members that have a new address
+    names: Mapping[int, str]  # the product's names for all of them, by id
 
     def name(self, member: StoredMember) -> str:
         """The product's name for a member, or a placeholder."""
@@ -127,6 +100,8 @@ class Recovered:
         """The addresses of these members, with their names."""
         described = []
         for member in members:
-            name = self.names.get(member.id)
-            described.append(f"{member.address} ({name})" if name else member.address)
+            if name := self.names.get(member.id):
+                described.append(f"{member.address} ({name})")
+            else:
+                described.append(member.address)
         return ", ".join(described)

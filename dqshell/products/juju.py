@@ -30,6 +30,8 @@ _PAIRS = {
 
 
 class Juju(Product):
+    """A controller of Juju, which lists its members in the table controller_node."""
+
     database = "controller"
     data = "dqlite"
     signs = (frozenset(["controller_node"]), frozenset(["change_log", "change_log_namespace"]))
@@ -56,21 +58,23 @@ class Juju(Product):
                 return {"servers": listed, "transport": "tcp"}  # a single controller does not use TLS
         except ConfigurationError as error:
             raise Absent(error.message) from None
-        return {"servers": listed, "transport": "tls", **_pair(directory)}
+        return {"servers": listed, "transport": "tls", **_find_key_pair(directory)}
 
     def members_sql(self, tables: Tables) -> str:
+        # The name of this column depends on the release.
         for address in "dqlite_bind_address", "bind_address":
             if has_columns(tables, "controller_node", f"controller_id dqlite_node_id {address}"):
                 return f"SELECT controller_id, {address}, dqlite_node_id FROM controller_node ORDER BY controller_id"
         return ""
 
     def member(self, row: Sequence[Any]) -> Listed:
-        """The address has no port. Older releases wrote the id with a sign."""
+        """Read a row of controller_node. Its address has no port."""
         controller, host, id = row
-        name, address = f"{_PREFIX}{controller}", str(host or "")
+        name = f"{_PREFIX}{controller}"
+        address = str(host or "")
         if not id:
             return Listed(name, address, is_pending=True)
-        return Listed(name, address, int(id) % 2**64)
+        return Listed(name, address, int(id) % 2**64)  # older releases wrote the id with a sign
 
     def models_sql(self, tables: Tables) -> str:
         if not has_columns(tables, "model", "uuid name"):
@@ -97,10 +101,10 @@ def _is_loopback(address: str) -> bool:
         return False
 
 
-def _pair(directory: str) -> dict[str, Setting]:
+def _find_key_pair(directory: str) -> dict[str, Setting]:
     """The controller's certificate and key, from the first file that has them. Raises Absent, Denied."""
-    if found := _pair_in(f"{directory}/runtime.conf"):
-        return found
+    if pair := _key_pair_in(f"{directory}/runtime.conf"):
+        return pair
     agents = f"{directory}/agents"
     try:
         names = sorted(name for name in os.listdir(agents) if name.startswith(("machine-", "controller-")))
@@ -110,12 +114,13 @@ def _pair(directory: str) -> dict[str, Setting]:
         raise Denied(f"{agents}: {reason_of(error)}") from None
     for file in _PAIRS:
         for name in names:
-            if found := _pair_in(f"{agents}/{name}/{file}"):
-                return found
+            if pair := _key_pair_in(f"{agents}/{name}/{file}"):
+                return pair
     raise Absent(f"{agents}: no controller among the agents")
 
 
-def _pair_in(path: str) -> dict[str, Setting]:
+def _key_pair_in(path: str) -> dict[str, Setting]:
+    """The settings for the certificate and the key in this file; empty if it does not have both. Raises Denied."""
     import yaml
 
     if not exists(path):
@@ -129,11 +134,11 @@ def _pair_in(path: str) -> dict[str, Setting]:
         return {}
     cert, key = (content.get(name) for name in _PAIRS[os.path.basename(path)])
     if isinstance(cert, str) and isinstance(key, str):
-        return {"cert": _in_memory("cert", cert), "key": _in_memory("key", key)}
+        return {"cert": _file_in_memory("cert", cert), "key": _file_in_memory("key", key)}
     return {}
 
 
-def _in_memory(name: str, text: str) -> str:
+def _file_in_memory(name: str, text: str) -> str:
     """The path of a file that contains this text, exists only in memory, and disappears with the program.
 
     `dqshell config` shows settings, so a setting must not contain the key itself. The key must not be written to disk,

@@ -15,6 +15,8 @@ from .product import Product, force_if
 
 
 class Kubernetes(Product):
+    """A distribution of Kubernetes that keeps its objects in the table `kine` of k8s-dqlite."""
+
     database = "k8s"
     signs = (frozenset(["kine"]),)
 
@@ -23,12 +25,13 @@ class Kubernetes(Product):
         return "tls"
 
     def look(self, directory: str) -> dict[str, Setting]:
-        """Nodes and clients share one certificate."""
+        """The settings from the files in the data directory. Nodes and clients share one certificate."""
         nodes, cert, key = (f"{directory}/{name}" for name in ("cluster.yaml", "cluster.crt", "cluster.key"))
         demand(nodes, cert, key)
         return {"servers": f"file://{nodes}", "cert": cert, "key": key}
 
     def is_secret(self, table: str, column: str, row: Mapping[str, object]) -> bool:
+        # Each row has one object of Kubernetes, and the name of the row tells its kind.
         is_value = table == "kine" and column in ("value", "old_value")
         return is_value and str(row.get("name")).startswith("/registry/secrets/")
 
@@ -56,7 +59,7 @@ class _Canonical(Kubernetes):
     def add_command(self) -> str:
         return "k8s get-join-token"
 
-    def steps_before_start(self, done: Recovered, is_corrected: bool) -> Iterator[str]:
+    def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[str]:
         yield "Canonical Kubernetes has a second cluster. For its command, run: dqshell -C k8sd inspect"
 
 

@@ -44,6 +44,8 @@ _CERTIFICATES = (
 
 
 class _Family(Product):
+    """What LXD and Incus, which is a fork of it, have in common."""
+
     database = "db.bin"
     upgrade = UpgradeRequest(("/internal/database",), tls_1_3=True)
     data = "database/global"
@@ -94,6 +96,7 @@ class _Family(Product):
     def members_sql(self, tables: Tables) -> str:
         if not has_columns(tables, "nodes", "id name address"):
             return ""
+        # NULL stands for each column that this release lacks, so that `member` always gets rows of the same shape.
         versions = "NULL, NULL, NULL"
         if has_columns(tables, "nodes", "schema api_extensions state"):
             versions = "schema, api_extensions, state"
@@ -105,10 +108,14 @@ class _Family(Product):
 
     def member(self, row: Sequence[Any]) -> Listed:
         id, name, address, schema, extensions, state, roles, certificate, domain_id, domain_name, *heartbeat = row
-        if certificate and certificate.startswith("{"):
+        if certificate and certificate.startswith("{"):  # from the table identities
             certificate = json.loads(certificate).get("cert")
-        version = {} if schema is None else {"schema": int(schema), "api_extensions": int(extensions)}
-        domain = None if domain_id is None else FailureDomain(int(domain_id), str(domain_name))
+        version = {}
+        if schema is not None:
+            version = {"schema": int(schema), "api_extensions": int(extensions)}
+        domain = None
+        if domain_id is not None:
+            domain = FailureDomain(int(domain_id), str(domain_name))
         return Listed(
             str(name),
             str(address),
@@ -149,7 +156,7 @@ class _Family(Product):
         return f"{self.title} adds it again within seconds. {super().cure_for_missing(member, nodes)}"
 
     def forget_command(self, member: Listed, is_lost: bool) -> str:
-        """`cluster remove` answers that there is no such member."""
+        """The command that deletes the row of a pending member, for which `cluster remove` finds no such member."""
         return self.dqshell(self.database, f"DELETE FROM nodes WHERE id = {member.row} AND state = {_PENDING}")
 
     def cure_for_unlisted(self, address: str) -> str:
@@ -165,35 +172,39 @@ class _Family(Product):
             f"Use `{self.admin} cluster edit` on this machine.",
         )
 
-    def correct_files(self, done: Recovered, mark: str) -> list[str]:
-        """After a recovery, a node leads that may have been a stand-by. With its old role in local.db, the product
-        refuses `cluster list`, `add` and `remove`. Its own recovery replaces these rows, too."""
-        path = _beside(done.directory)
+    def correct_files(self, recovery: Recovered, mark: str) -> list[str]:
+        """Write the new members into local.db, as the product's own recovery does.
+
+        After a recovery, a node leads that may have been a stand-by. With its old role in local.db, the product refuses
+        `cluster list`, `add` and `remove`.
+        """
+        path = _local_db_of(recovery.directory)
         shutil.copy2(path, path + mark)
-        there = os.stat(path)
-        os.chown(path + mark, there.st_uid, there.st_gid)
-        _replace_raft_nodes(path, [(one.id, one.address, one.role, done.names.get(one.id, "")) for one in done.kept])
+        status = os.stat(path)
+        os.chown(path + mark, status.st_uid, status.st_gid)  # `copy2` does not copy the owner
+        rows = [(member.id, member.address, member.role, recovery.names.get(member.id, "")) for member in recovery.kept]
+        _replace_raft_nodes(path, rows)
         return [path]
 
     def restore_files(self, directory: str, mark: str) -> None:
-        path = _beside(directory)
+        path = _local_db_of(directory)
         if os.path.exists(path + mark):
             _replace_raft_nodes(path, _raft_nodes(path + mark))
 
-    def steps_before_start(self, done: Recovered, is_corrected: bool) -> Iterator[str]:
-        first = done.kept[0]
+    def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[str]:
+        first = recovery.kept[0]
         homes = sorted(self.directories)
-        if not any(f"{home}/" in os.path.realpath(done.directory) for home in homes):
-            what = "database" if os.path.exists(_beside(done.directory)) else self.data
-            yield f"If this is a copy, put it back on {done.named(first)} as {what} in {' or '.join(homes)}."
+        if not any(f"{home}/" in os.path.realpath(recovery.directory) for home in homes):
+            folder = "database" if os.path.exists(_local_db_of(recovery.directory)) else self.data
+            yield f"If this is a copy, put it back on {recovery.named(first)} as {folder} in {' or '.join(homes)}."
         if not is_corrected:
             sql = f"DELETE FROM raft_nodes WHERE id <> {first.id}; UPDATE raft_nodes SET role = 0"
             command = shell_command("sqlite3", f"{homes[0]}/database/{_LOCAL}", sql)
             yield f"Run there, while it is stopped: {command}"
 
-    def steps_for_lost(self, done: Recovered) -> Iterator[str]:
-        for one in done.lost:
-            remove = self.remove_command(done.name(one), one.address, is_lost=True)
+    def steps_for_lost(self, recovery: Recovered) -> Iterator[str]:
+        for member in recovery.lost:
+            remove = self.remove_command(recovery.name(member), member.address, is_lost=True)
             yield f"Run at once, before it is listed again: {remove}"
 
 
@@ -213,8 +224,10 @@ class _Incus(_Family):
     compresses = False
 
     def demotes(self, members: Sequence[Listed], addresses: Sequence[str]) -> str:
-        losing = [one.address for one in members if _SPECIAL_ROLE in one.roles and one.address in addresses]
-        return f"{' and '.join(losing)} cannot vote with the role database-client" if losing else ""
+        losing = [member.address for member in members if _SPECIAL_ROLE in member.roles and member.address in addresses]
+        if not losing:
+            return ""
+        return f"{' and '.join(losing)} cannot vote with the role database-client"
 
 
 def _certificate_sql(tables: Tables) -> str:
@@ -236,7 +249,8 @@ def _heartbeat_sql(tables: Tables) -> str:
 
 
 def _unix_time_sql(expression: str) -> str:
-    """SQLite has unixepoch() only since 3.38. The number is the Julian day of 1970-01-01."""
+    """The expression for a time in seconds since 1970."""
+    # SQLite has unixepoch() only since 3.38. The number is the Julian day of 1970-01-01.
     return f"(julianday({expression}) - 2440587.5) * 86400"
 
 
@@ -261,7 +275,7 @@ def _failure_domain_sql(tables: Tables) -> str:
     return f"coalesce(failure_domain_id, 0), coalesce({name}, failure_domain_id, 'default')"
 
 
-def _beside(directory: str) -> str:
+def _local_db_of(directory: str) -> str:
     """The local.db of a data directory."""
     return os.path.join(os.path.dirname(os.path.realpath(directory)), _LOCAL)
 
@@ -270,7 +284,7 @@ def _beside(directory: str) -> str:
 def _local_file(files: Folder) -> Iterator[str]:
     """The path of a data directory's local.db, or of a copy if that is in an archive. Raises OSError."""
     if files.path:
-        yield _beside(files.path)
+        yield _local_db_of(files.path)
         return
     from tempfile import NamedTemporaryFile
 
@@ -287,18 +301,18 @@ def _raft_nodes(path: str) -> list[tuple[int, str, int, str]]:
 
 
 def _replace_raft_nodes(path: str, rows: Sequence[tuple[int, str, int, str]]) -> None:
-    with _opened(path, "rw") as local, local:
+    with _connect(path, "rw") as local, local:
         local.execute("DELETE FROM raft_nodes")
         local.executemany("INSERT INTO raft_nodes (id, address, role, name) VALUES (?, ?, ?, ?)", rows)
 
 
 def _query(path: str, sql: str) -> list[Any]:
-    with _opened(path, "ro") as local:
+    with _connect(path, "ro") as local:
         return local.execute(sql).fetchall()
 
 
 @contextmanager
-def _opened(path: str, mode: str) -> Iterator[sqlite3.Connection]:
+def _connect(path: str, mode: str) -> Iterator[sqlite3.Connection]:
     """Open an SQLite file that exists. Turns SQLite's errors into OSError."""
     import sqlite3
 

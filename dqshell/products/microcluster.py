@@ -33,6 +33,8 @@ _PATCH = "patch.global.sql"  # the daemon runs it at its start, and deletes it
 
 
 class Microcluster(Product):
+    """A product that is made with the library microcluster."""
+
     database = "db.bin"
     upgrade = UpgradeRequest(("/core/internal/database", "/cluster/internal/database"), checks_host=True)
     data = "database"
@@ -57,18 +59,23 @@ class Microcluster(Product):
         return {"servers": f"file://{nodes}", **member_pair(directory)}
 
     def own_address(self, files: Folder) -> str:
+        if not files.path:  # it is in an archive
+            return ""
         try:
-            return _location(_beside(files.path, _DAEMON)).address if files.path else ""
+            return _read_member(_state_file(files.path, _DAEMON)).address
         except OSError:
             return ""
 
     def local_members(self, files: Folder) -> list[Listed]:
-        return [_location(path) for path in _trusted(files.path)] if files.path else []
+        if not files.path:
+            return []
+        return [_read_member(path) for path in _truststore_files(files.path)]
 
     def members_sql(self, tables: Tables) -> str:
-        table = _table(tables)
+        table = _members_table(tables)
         if not has_columns(tables, table, "id name address role certificate"):
             return ""
+        # NULL stands for each column that this release lacks.
         versions = ", ".join(column if column in tables[table] else "NULL" for column in _VERSIONS)
         return f"SELECT id, name, address, role, certificate, {versions} FROM {table} ORDER BY id"
 
@@ -88,15 +95,18 @@ class Microcluster(Product):
         )
 
     def service(self, directory: str) -> Service:
-        return Service.snap(self.tool) if self.name else Service()
+        if not self.name:  # we do not know which product it is
+            return Service()
+        return Service.snap(self.tool)
 
     def add_command(self) -> str:
         return f"{self.tool} cluster add NAME"
 
     def remove_command(self, name: str, address: str, is_lost: bool) -> str:
-        return shell_command(*self._remove(), *force_if(is_lost), "--", name or "NAME")
+        return shell_command(*self._remove_words(), *force_if(is_lost), "--", name or "NAME")
 
-    def _remove(self) -> tuple[str, ...]:
+    def _remove_words(self) -> tuple[str, ...]:
+        """The first words of the command that removes a member."""
         return self.tool, "cluster", "remove"
 
     def about_roles(self) -> str:
@@ -110,7 +120,7 @@ class Microcluster(Product):
         return f"To let it join again, or if it is gone for good, run: {remove}"
 
     def upgrade_sql(self, tables: Tables, member: Listed, newest: Listed) -> str:
-        table = _table(tables)
+        table = _members_table(tables)
         columns = ", ".join(member.version)
         newer = f"(SELECT {columns} FROM {table} WHERE id = {newest.row})"
         return f"UPDATE {table} SET ({columns}) = {newer} WHERE id = {member.row}"
@@ -125,27 +135,27 @@ class Microcluster(Product):
             return "", ""
         return "this old release keeps addresses in its database, which is not changed", "Keep the old addresses."
 
-    def correct_files(self, done: Recovered, mark: str) -> list[str]:
+    def correct_files(self, recovery: Recovered, mark: str) -> list[str]:
         """Write new addresses wherever microcluster's own recovery does."""
-        if not done.moved:
+        if not recovery.moved:
             return []
-        daemon, truststore, patch = (_beside(done.directory, name) for name in (_DAEMON, _TRUSTSTORE, _PATCH))
-        if not all(done.names.get(one.id) for one in done.moved):
+        daemon, truststore, patch = (_state_file(recovery.directory, name) for name in (_DAEMON, _TRUSTSTORE, _PATCH))
+        if not all(recovery.names.get(member.id) for member in recovery.moved):
             raise OSError(errno.ENOENT, "the name of a member is unknown", truststore)
         shutil.copy2(daemon, daemon + mark)
         shutil.copytree(truststore, truststore + mark)  # the daemon stumbles over other files inside it
         with open(patch + mark, "wb") as kept:
             if os.path.exists(patch):  # otherwise, an empty copy tells `restore_files` to delete it
                 kept.write(small_files.read(patch))
-        for one in done.moved:
-            _write_address(f"{truststore}/{done.name(one)}.yaml", one.address)
-        if done.kept[0] in done.moved:
-            _write_address(daemon, done.kept[0].address)
-        small_files.append(patch, f"\n{_moving_sql(done)}\n".encode())
+        for member in recovery.moved:
+            _write_address(f"{truststore}/{recovery.name(member)}.yaml", member.address)
+        if recovery.kept[0] in recovery.moved:
+            _write_address(daemon, recovery.kept[0].address)
+        small_files.append(patch, f"\n{_moving_sql(recovery)}\n".encode())
         return [daemon, truststore, patch]
 
     def restore_files(self, directory: str, mark: str) -> None:
-        daemon, truststore, patch = (_beside(directory, name) for name in (_DAEMON, _TRUSTSTORE, _PATCH))
+        daemon, truststore, patch = (_state_file(directory, name) for name in (_DAEMON, _TRUSTSTORE, _PATCH))
         if os.path.exists(patch + mark):  # the last copy that `correct_files` makes
             shutil.copyfile(daemon + mark, daemon)
             shutil.copytree(truststore + mark, truststore, dirs_exist_ok=True)
@@ -153,32 +163,37 @@ class Microcluster(Product):
             if not os.path.getsize(patch):
                 os.unlink(patch)
 
-    def steps_before_start(self, done: Recovered, is_corrected: bool) -> Iterator[str]:
-        first = done.kept[0]
-        if done.moved and not is_corrected:
-            where = f"in the state directory of {done.named(first)}"
-            if first in done.moved:
+    def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[str]:
+        first = recovery.kept[0]
+        if recovery.moved and not is_corrected:
+            where = f"in the state directory of {recovery.named(first)}"
+            if first in recovery.moved:
                 yield f"Write '{_address_line(first.address)}' into {_DAEMON} {where}."
-            for one in done.moved:
-                yield f"Write '{_address_line(one.address)}' into {_TRUSTSTORE}/{done.name(one)}.yaml {where}."
-            yield f"Write this into {_PATCH} {where}: {_moving_sql(done)}"
-        if self.directories and f"{self.directories[0]}/" not in os.path.realpath(done.directory):
-            what = "database"
-            if done.moved and is_corrected:
-                what = f"database, {_DAEMON}, {_TRUSTSTORE} and {_PATCH}"
-            yield f"If this is a copy, put {what} back into {self.directories[0]} on {done.named(first)}."
+            for member in recovery.moved:
+                file = f"{_TRUSTSTORE}/{recovery.name(member)}.yaml"
+                yield f"Write '{_address_line(member.address)}' into {file} {where}."
+            yield f"Write this into {_PATCH} {where}: {_moving_sql(recovery)}"
+        if self.directories and f"{self.directories[0]}/" not in os.path.realpath(recovery.directory):
+            copied = "database"
+            if recovery.moved and is_corrected:
+                copied = f"database, {_DAEMON}, {_TRUSTSTORE} and {_PATCH}"
+            yield f"If this is a copy, put {copied} back into {self.directories[0]} on {recovery.named(first)}."
 
-    def steps_for_others(self, done: Recovered) -> Iterator[str]:
-        first, *others = done.kept
-        if done.moved:
-            yield f"Copy the files of {_beside(done.directory, _TRUSTSTORE)} into that of {done.named(*others)}."
-        for one in done.moved:
-            if one != first:
-                yield f"Write '{_address_line(one.address)}' into {_DAEMON} of {done.named(one)}."
+    def steps_for_others(self, recovery: Recovered) -> Iterator[str]:
+        first, *others = recovery.kept
+        if recovery.moved:
+            truststore = _state_file(recovery.directory, _TRUSTSTORE)
+            yield f"Copy the files of {truststore} into that of {recovery.named(*others)}."
+        for member in recovery.moved:
+            if member != first:
+                yield f"Write '{_address_line(member.address)}' into {_DAEMON} of {recovery.named(member)}."
 
-    def steps_for_lost(self, done: Recovered) -> Iterator[str]:
-        """A removal ends with calls to all other members. If one fails, only a heartbeat cleans the truststore."""
-        steps = list(super().steps_for_lost(done))
+    def steps_for_lost(self, recovery: Recovered) -> Iterator[str]:
+        """Yield the removal of each lost member, with a warning about the errors that it prints.
+
+        A removal ends with calls to all other members. If one fails, only a heartbeat cleans the truststore.
+        """
+        steps = list(super().steps_for_lost(recovery))
         for step in steps[:-1]:
             yield f"Expect an error about another lost member; it works all the same. {step}"
         yield from steps[-1:]
@@ -190,7 +205,7 @@ class _MicroCloud(Microcluster):
     def add_command(self) -> str:
         return "microcloud add"
 
-    def _remove(self) -> tuple[str, ...]:
+    def _remove_words(self) -> tuple[str, ...]:
         return "microcloud", "remove"
 
     def recover_command(self, directory: str) -> str:
@@ -201,17 +216,20 @@ class _K8sd(Microcluster):
     def add_command(self) -> str:
         return "k8s get-join-token NAME"
 
-    def _remove(self) -> tuple[str, ...]:
+    def _remove_words(self) -> tuple[str, ...]:
         return "k8s", "remove-node"
 
     def recover_command(self, directory: str) -> str:
-        """Releases up to 1.35 insist on the directory of k8s-dqlite, and would recover that, too. Later ones have
-        neither option."""
+        """The command of k8sd for a recovery, with the options of the installed release."""
         usual = self.directories[0]
-        state = os.path.dirname(os.path.realpath(directory)) if directory else usual
+        state = usual
+        if directory:
+            state = os.path.dirname(os.path.realpath(directory))
         words = ["/snap/k8s/current/bin/k8sd", "cluster-recover", f"--state-dir={state}"]
         # The root directory of the machine, which is not ours if its disk is mounted here.
         machine = state.removesuffix(usual) if state.endswith(usual) else ""
+        # These releases insist on the directory of k8s-dqlite, and would recover that, too. Later ones have neither
+        # option.
         if _k8s_release(machine) <= (1, 35):
             words += [f"--k8s-dqlite-state-dir={machine}{K8S_DQLITE}", "--skip-k8s-dqlite"]
         return shell_command(*words)
@@ -220,36 +238,41 @@ class _K8sd(Microcluster):
 def _k8s_release(machine: str) -> tuple[int, ...]:
     """The release of the snap k8s below the root directory `machine`; () if unknown."""
     try:
-        about = small_files.read(f"{machine}/snap/k8s/current/meta/snap.yaml")
+        snap_yaml = small_files.read(f"{machine}/snap/k8s/current/meta/snap.yaml")
     except OSError:
         return ()
-    found = re.search(rb"^version: *['\"]?v?(\d+)\.(\d+)", about, re.MULTILINE)
-    return tuple(map(int, found.groups())) if found else ()
+    version = re.search(rb"^version: *['\"]?v?(\d+)\.(\d+)", snap_yaml, re.MULTILINE)
+    if not version:
+        return ()
+    return int(version[1]), int(version[2])
 
 
-def _table(tables: Collection[str]) -> str:
+def _members_table(tables: Collection[str]) -> str:
     return _MEMBERS if _MEMBERS in tables else _OLD_MEMBERS
 
 
-def _moving_sql(done: Recovered) -> str:
-    return " ".join(
-        f"UPDATE {_MEMBERS} SET address = {text_literal(one.address)} WHERE name = {text_literal(done.name(one))};"
-        for one in done.moved
-    )
+def _moving_sql(recovery: Recovered) -> str:
+    """The statements that write the new addresses into the table of members."""
+    statements = []
+    for member in recovery.moved:
+        address = text_literal(member.address)
+        name = text_literal(recovery.name(member))
+        statements.append(f"UPDATE {_MEMBERS} SET address = {address} WHERE name = {name};")
+    return " ".join(statements)
 
 
-def _beside(directory: str, name: str) -> str:
+def _state_file(directory: str, name: str) -> str:
     """A file in the state directory that a data directory is in."""
     return os.path.join(os.path.dirname(os.path.realpath(directory)), name)
 
 
-def _trusted(directory: str) -> list[str]:
+def _truststore_files(directory: str) -> list[str]:
     """The files in the truststore beside a data directory. Raises OSError."""
-    truststore = _beside(directory, _TRUSTSTORE)
+    truststore = _state_file(directory, _TRUSTSTORE)
     return [f"{truststore}/{name}" for name in sorted(os.listdir(truststore)) if name.endswith(".yaml")]
 
 
-def _location(path: str) -> Listed:
+def _read_member(path: str) -> Listed:
     """The name and the address in daemon.yaml, or in a file of the truststore. Raises OSError."""
     import yaml
 
@@ -261,12 +284,12 @@ def _location(path: str) -> Listed:
 
 
 def _address_line(address: str) -> str:
-    """YAML would take the bracket of IPv6 for a list."""
+    """The line of YAML with an address. One with IPv6 is quoted, because its bracket would begin a list."""
     return f'address: "{address}"' if address.startswith("[") else f"address: {address}"
 
 
 def _write_address(path: str, address: str) -> None:
-    """Replace the address in such a file. Raises OSError."""
+    """Replace the address in daemon.yaml, or in a file of the truststore. Raises OSError."""
     line = _address_line(address).encode()
     text = re.sub(rb"(?m)^address:.*$", lambda _: line, small_files.read(path, small_files.YAML))
     with open(path, "wb") as file:
@@ -275,16 +298,16 @@ def _write_address(path: str, address: str) -> None:
         os.fsync(file.fileno())
 
 
-def _state(snap: str) -> tuple[str]:
+def _state_directories(snap: str) -> tuple[str]:
     return (f"/var/snap/{snap}/common/state",)
 
 
 MICROCLUSTER = Microcluster("", "the product", "PRODUCT")
 """Stands for a product of this family if nothing tells which."""
 
-MICROCLOUD = _MicroCloud("microcloud", "MicroCloud", "microcloud", _state("microcloud"))
-MICROOVN = Microcluster("microovn", "MicroOVN", "microovn", _state("microovn"))
-MICROCEPH = Microcluster("microceph", "MicroCeph", "microceph", _state("microceph"), own_table="disks")
+MICROCLOUD = _MicroCloud("microcloud", "MicroCloud", "microcloud", _state_directories("microcloud"))
+MICROOVN = Microcluster("microovn", "MicroOVN", "microovn", _state_directories("microovn"))
+MICROCEPH = Microcluster("microceph", "MicroCeph", "microceph", _state_directories("microceph"), own_table="disks")
 K8SD = _K8sd(
     "k8sd",
     "Canonical Kubernetes",

@@ -22,26 +22,18 @@ _REFERENCE = re.compile(r"(^|_)(id|uuid|type|name)$")
 
 @dataclass(frozen=True)
 class Product:
-    """A program that runs dqlite. A family of products is a subclass, and overrides what it knows.
+    """A program that runs dqlite. A family of products is a subclass, and overrides what it knows."""
 
-    name         for -C
-    tool         the command with which operators manage it
-    directories  where it may keep its files
-    variable     the environment variable that names that directory instead
-    own_table    a table that the others of its family lack
-    keeps        which of its clusters this is, if it has two
-    home         its directory on this machine, once `here` has found it
-    """
+    name: str  # for -C
+    title: str  # its name in messages
+    tool: str = ""  # the command with which operators manage it
+    directories: tuple[str, ...] = ()  # where it may keep its files
+    variable: str = ""  # the environment variable that names that directory instead
+    own_table: str = ""  # a table that the others of its family lack
+    keeps: str = ""  # which of its clusters this is, if it has two
+    home: str = ""  # its directory on this machine, once `here` has found it
 
-    name: str
-    title: str
-    tool: str = ""
-    directories: tuple[str, ...] = ()
-    variable: str = ""
-    own_table: str = ""
-    keeps: str = ""
-    home: str = ""
-
+    # The rest is the same for a whole family.
     database: ClassVar[str] = ""
     upgrade: ClassVar[UpgradeRequest | None] = None
     data: ClassVar[str] = ""  # dqlite's directory, relative to the product's
@@ -101,6 +93,7 @@ class Product:
         return replace(self, home=home)
 
     def _find(self, variables: Mapping[str, str]) -> tuple[str, dict[str, Setting]]:
+        """The first of its directories in which `look` succeeds, and the settings from there. Raises Absent, Denied."""
         directories = self._places(variables)
         failure: Exception = Absent(f"no {' or '.join(directories)}")
         for directory in directories:
@@ -115,19 +108,22 @@ class Product:
         raise failure
 
     def _places(self, variables: Mapping[str, str]) -> list[str]:
-        named = variables.get(self.variable)
-        return [named] if named else [root(variables) + path for path in self.directories]
+        """The directories in which it may keep its files on this machine."""
+        if named := variables.get(self.variable):
+            return [named]
+        return [root(variables) + path for path in self.directories]
 
     def data_directory(self, home: str) -> str:
+        """The directory of dqlite's files below the product's `home`."""
         return os.path.join(home, self.data).rstrip("/")
 
     def data_directories(self, variables: Mapping[str, str]) -> list[str]:
         """The directories of dqlite's files on this machine, whether the node runs or not. Raises Absent, Denied."""
         places = [self.data_directory(place) for place in self._places(variables)]
-        found = [place for place in places if exists(place)]
-        if not found:
+        existing = [place for place in places if exists(place)]
+        if not existing:
             raise Absent(f"no {' or '.join(places)}")
-        return found
+        return existing
 
     def is_beside(self, files: Folder) -> bool:
         """Whether the family's file is beside this data directory."""
@@ -153,12 +149,16 @@ class Product:
         """0 if a database with these tables is not of this family, 2 if it is surely this product's, otherwise 1."""
         if not any(sign.issubset(tables) for sign in self.signs):
             return 0
-        return 2 if self.own_table and self.own_table in tables else 1
+        if self.own_table and self.own_table in tables:
+            return 2
+        return 1
 
     def is_noise(self, table: str, changed: Iterable[str]) -> bool:
         """Whether the product changes these columns all the time, as with heartbeats."""
+        if table in self.noise:
+            return True
         columns = [f"{table}.{column}" for column in changed]
-        return table in self.noise or (bool(columns) and all(column in self.noise for column in columns))
+        return bool(columns) and all(column in self.noise for column in columns)
 
     def is_secret(self, table: str, column: str, row: Mapping[str, object]) -> bool:
         """Whether this column of a row is known to contain a password, a token or a private key."""
@@ -173,7 +173,7 @@ class Product:
         return ""
 
     def member(self, row: Sequence[Any]) -> Listed:
-        """A row of that query. Raises ValueError, TypeError."""
+        """Read a row of the query from `members_sql`. Raises ValueError, TypeError."""
         raise NotImplementedError
 
     def models_sql(self, tables: Tables) -> str:
@@ -189,23 +189,23 @@ class Product:
         return shell_command("dqshell", "-C", self.name, *words)
 
     def service(self, directory: str) -> Service:
-        """`directory`: its own, or one below."""
+        """The commands that start and stop it. `directory` is its own, or one below, and tells how it is installed."""
         return Service()
 
     def add_command(self) -> str:
-        """Begins the joining of a new member."""
+        """The command with which a new member begins to join."""
         return ""
 
     def remove_command(self, name: str, address: str, is_lost: bool) -> str:
-        """Removes a member. `name`: "" if unknown. `is_lost`: without its help."""
+        """The command that removes a member, whose `name` may be "". If it `is_lost`, it is not asked to help."""
         return ""
 
     def restore_command(self, name: str) -> str:
-        """Ends the evacuation of a member."""
+        """The command that ends the evacuation of a member."""
         return ""
 
     def recover_command(self, directory: str) -> str:
-        """Recovers its cluster, if `dqshell recover` must not. `directory`: "" for the usual one."""
+        """Its own command for a recovery, if `dqshell recover` must not do it. `directory`: "" for the usual one."""
         return ""
 
     # Advice for a running cluster.
@@ -223,7 +223,7 @@ class Product:
         return f"If it is gone for good, run: {self.remove_command(member.name, member.address, is_lost=True)}"
 
     def forget_command(self, member: Listed, is_lost: bool) -> str:
-        """Removes a member that is pending."""
+        """The command that removes a member that has not finished joining."""
         return self.remove_command(member.name, member.address, is_lost)
 
     def cure_for_unlisted(self, address: str) -> str:
@@ -244,7 +244,7 @@ class Product:
         """Why a recovery cannot give its members new addresses, and what to do instead; both "" if it can."""
         return "", ""
 
-    def correct_files(self, done: Recovered, mark: str) -> list[str]:
+    def correct_files(self, recovery: Recovered, mark: str) -> list[str]:
         """Make its files beside the data directory agree with a recovery. Returns those that were changed.
 
         Keeps the old ones, with `mark` after their names. Raises OSError.
@@ -254,18 +254,18 @@ class Product:
     def restore_files(self, directory: str, mark: str) -> None:
         """Undo `correct_files`. Raises OSError."""
 
-    def steps_before_start(self, done: Recovered, is_corrected: bool) -> Iterator[str]:
+    def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[str]:
         """What to do after a recovery, before the leader starts. `is_corrected`: `correct_files` has succeeded."""
         yield from ()
 
-    def steps_for_others(self, done: Recovered) -> Iterator[str]:
+    def steps_for_others(self, recovery: Recovered) -> Iterator[str]:
         """What to do before the other remaining members start."""
         yield from ()
 
-    def steps_for_lost(self, done: Recovered) -> Iterator[str]:
+    def steps_for_lost(self, recovery: Recovered) -> Iterator[str]:
         """What to do when the cluster runs again, so that the product forgets the lost members."""
-        for one in done.lost:
-            if command := self.remove_command(done.names.get(one.id, ""), one.address, is_lost=True):
+        for member in recovery.lost:
+            if command := self.remove_command(recovery.names.get(member.id, ""), member.address, is_lost=True):
                 yield f"Run: {command}"
 
 
