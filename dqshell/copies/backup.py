@@ -38,40 +38,31 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Manifest:
-    """The description of a backup.
+    """The description of a backup, which is stored beside it as PATH.json."""
 
-    database  its name
-    node      the address of the node that it came from
-    role      the node's role: "leader", "voter", ...
-    time      when it was requested (UTC, ISO 8601)
-    size      in bytes
-    sha256    in hex
-    dqshell   the version of dqshell
-    """
-
-    database: str
-    node: str
-    role: str
-    time: str
-    size: int
-    sha256: str
-    dqshell: str
+    database: str  # its name
+    node: str  # the address of the node that it came from
+    role: str  # the node's role: "leader", "voter", ...
+    time: str  # when it was requested (UTC, ISO 8601)
+    size: int  # in bytes
+    sha256: str  # in hex
+    dqshell: str  # the version of dqshell
 
 
 def publish(
-    main: Draft, note: Draft, progress: ReportProgress, database: str, node: str, role: str, at: float
+    main: Draft, manifest_file: Draft, progress: ReportProgress, database: str, node: str, role: str, at: float
 ) -> Manifest:
-    """Give a backup and its manifest, which is written into `note`, their names. `at`: its time, in seconds since 1970.
+    """Write the manifest of a backup into `manifest_file`, and give both files their names.
 
-    Raises Error; then neither has a name.
+    `at` is the time of the backup, in seconds since 1970. Raises Error; then neither has a name.
     """
-    size, digest = _measured(main.partial, progress)
+    size, digest = _size_and_digest(main.partial, progress)
     time = strftime("%Y-%m-%dT%H:%M:%SZ", gmtime(at))
     manifest = Manifest(database, node, role, time, size, digest, __version__)
-    note.file.write(f"{json.dumps(asdict(manifest), indent=2)}\n".encode())
-    note.sync()
+    manifest_file.file.write(f"{json.dumps(asdict(manifest), indent=2)}\n".encode())
+    manifest_file.sync()  # a full disk must show before the backup has its name
     main.publish()
-    note.publish()
+    manifest_file.publish()
     return manifest
 
 
@@ -94,17 +85,18 @@ def back_up(
         if os.path.lexists(log):  # SQLite would use it for the new file, and damage that
             raise Refused(f"{log} is in the way", advice="Choose another name for the backup, or remove that.")
     begun = time()
-    with Draft(path) as main, Draft(path + ".json") as note:
+    with Draft(path) as main, Draft(path + ".json") as manifest_file:
+        # SQLite finds a WAL by this name.
         wal_path = main.partial + "-wal"
         try:
-            wal = _private(wal_path)
+            wal = _create_private(wal_path)
             try:
                 fetch(
                     connection, database, main.file, wal, progress, leader_of, rows_to=main.partial, followers=followers
                 )
             finally:
                 close(wal)
-            _merge(main.partial, progress)
+            _merge_wal(main.partial, progress)
             # A SELECT with a wrong database name leaves an empty file.
             if not any(os.pread(main.file.fileno(), 4, SCHEMA_VERSION)):
                 raise no_database(connection, database)
@@ -112,10 +104,10 @@ def back_up(
             for leftover in (wal_path, main.partial + "-shm", main.partial + "-journal"):
                 if os.path.lexists(leftover):
                     os.unlink(leftover)
-        return publish(main, note, progress, database, connection.address, role, begun)
+        return publish(main, manifest_file, progress, database, connection.address, role, begun)
 
 
-def _private(path: str) -> BinaryIO:
+def _create_private(path: str) -> BinaryIO:
     """Create a file that only its owner can read and write."""
     with explained("write", path):
         if os.path.lexists(path):
@@ -123,7 +115,7 @@ def _private(path: str) -> BinaryIO:
         return open(path, "x+b", opener=lambda path, flags: os.open(path, flags, 0o600))
 
 
-def _merge(path: str, progress: ReportProgress) -> None:
+def _merge_wal(path: str, progress: ReportProgress) -> None:
     """Merge the WAL into the main file, and remove it. Raises Error."""
     try:
         with closing(sqlite3.connect(path, isolation_level=None)) as connection:
@@ -172,18 +164,18 @@ def extract(place: DataPlace, database: str, path: str, progress: ReportProgress
     from ..storage.directory import read_directory
 
     begun = time()
-    with Draft(path) as main, Draft(path + ".json") as note:
+    with Draft(path) as main, Draft(path + ".json") as manifest_file:
         pages = _Extraction(database, main.file)
         progress(f"reading {place.shown}")
         with explained("copy", place.shown):
             if isinstance(place.files, PackedFolder):
                 place.files.check_base()
             with steady(place.files) as (files, why_running):
-                found = read_directory(files, pages)
-            found.files = place.files
+                directory = read_directory(files, pages)
+            directory.files = place.files  # those of `steady` are closed now
             if database in pages.bytes and not pages.bytes[database]:
-                what = f"{place.shown} has nothing in the database {database!r}: it was deleted, or never used"
-                raise ProgrammingError(what)
+                problem = f"{place.shown} has nothing in the database {database!r}: it was deleted, or never used"
+                raise ProgrammingError(problem)
             if database not in pages.bytes:
                 names = ", ".join(sorted(pages.bytes)) or "none"
                 raise ProgrammingError(f"{place.shown} has no database {database!r}", advice=f"Its databases: {names}.")
@@ -193,10 +185,10 @@ def extract(place: DataPlace, database: str, path: str, progress: ReportProgress
             salvage = shell_command("sqlite3", "--", path, ".recover")
             advice = f"Try another member's directory. This prints the rows that are left as SQL: {salvage}"
             raise Error(f"{path} has a damaged copy of {database}: {damage}", advice=advice)
-        member = own_member(found, owner_of(place.files))
+        member = own_member(directory, owner_of(place.files))
         node = member.address if member else place.shown
         state = "running" if why_running else "stopped"
-        return publish(main, note, progress, database, node, state, begun), found
+        return publish(main, manifest_file, progress, database, node, state, begun), directory
 
 
 def _damage_of(path: str, progress: ReportProgress) -> str:
@@ -231,14 +223,14 @@ def verify(path: str, progress: ReportProgress) -> Manifest:
     """Compare a backup with its manifest, and let SQLite check it. Returns the manifest. Raises Error if anything is
     wrong."""
     manifest = read_manifest(path)
-    size, digest = _measured(path, progress)
+    size, digest = _size_and_digest(path, progress)
     if (size, digest) != (manifest.size, manifest.sha256):
-        what = f"sha256 {digest}"
+        problem = f"sha256 {digest}"
         if size != manifest.size:
-            what = f"{size} bytes, {manifest.size} when it was made"
+            problem = f"{size} bytes, {manifest.size} when it was made"
         forget = shell_command("rm", "--", f"{path}.json")
         raise Error(
-            f"{path} is not the original backup: {what}",
+            f"{path} is not the original backup: {problem}",
             advice="It was changed since, or damaged. If you have changed it yourself, for example with VACUUM, remove "
             f"its description, and restore it again:\n{forget}",
         )
@@ -246,7 +238,7 @@ def verify(path: str, progress: ReportProgress) -> Manifest:
     return manifest
 
 
-def _measured(path: str, progress: ReportProgress) -> tuple[int, str]:
+def _size_and_digest(path: str, progress: ReportProgress) -> tuple[int, str]:
     """The size of a file in bytes, and its SHA-256 in hex. Raises Error."""
     digest = sha256()
     size = 0

@@ -45,7 +45,7 @@ def _query(leader: Connection, sql: str, params: Params = ()) -> Rows:
     return when_unlocked(leader, lambda: leader.query(sql, params))
 
 
-def _ask(leader: Connection, sql: str, *params: str) -> list[Any]:
+def _fetch_all(leader: Connection, sql: str, *params: str) -> list[Any]:
     return _query(leader, sql, params).fetchall()
 
 
@@ -80,7 +80,7 @@ def copy_pages(
     """
 
     def copy(source: Connection, size_sql: str, page_sql: str, table: str = "") -> None:
-        [(pages, page_size)] = _ask(source, size_sql)
+        [(pages, page_size)] = _fetch_all(source, size_sql)
         begun(source)
         wide = min(_WIDE, pages)
         sql = _PAGES.format(wide, ",".join(page_sql.format(table=table, number=number) for number in range(wide)))
@@ -115,7 +115,7 @@ def copy_rows(leader: Connection, freeze: Freeze, path: str, progress: Callable[
 
 
 class _RowCopy:
-    """One run of `copy_rows`."""
+    """Rebuilds the leader's database in a new SQLite file, from its schema and its rows."""
 
     def __init__(self, leader: Connection, copy: sqlite3.Connection, progress: Callable[[str], object]) -> None:
         self._leader = leader
@@ -124,58 +124,63 @@ class _RowCopy:
 
     def run(self, freeze: Freeze) -> None:
         leader = self._leader
-        [(version,)] = _ask(leader, "PRAGMA schema_version")
+        [(version,)] = _fetch_all(leader, "PRAGMA schema_version")
         objects, columns, queries = self._plan()
         if frozen := freeze(queries, version):
             with frozen.connection:
-                self._make(frozen.connection, objects, columns, frozen.queries)
+                self._build(frozen.connection, objects, columns, frozen.queries)
         else:
             with _transaction(leader):
-                objects, columns, queries = self._plan()
-                self._make(leader, objects, columns, [query.sql for query in queries])
+                objects, columns, queries = self._plan()  # again, because the schema may have changed since
+                self._build(leader, objects, columns, [query.sql for query in queries])
 
     def _plan(self) -> tuple[list[SchemaObject], dict[str, list[str]], list[SnapshotQuery]]:
         """The rows of the schema, the columns of each table, and the queries: for the settings, and for each table."""
-        schema = SchemaReader(lambda sql, params: _ask(self._leader, sql, *params))
+        schema = SchemaReader(lambda sql, params: _fetch_all(self._leader, sql, *params))
         objects = schema.objects()
         # sqlite_sequence comes last, because other INSERTs change it.
         tables = sorted(schema.stored_tables(), key=lambda table: table.name == "sqlite_sequence")
         columns = {table.name: _copied_columns(table) for table in tables}
         queries = [
-            SnapshotQuery(f"SELECT {', '.join(map(_SELECTED.format, own))} FROM main.{quoted(name)}", len(own))
-            for name, own in columns.items()
+            SnapshotQuery(
+                f"SELECT {', '.join(map(_SELECTED.format, table_columns))} FROM main.{quoted(name)}", len(table_columns)
+            )
+            for name, table_columns in columns.items()
         ]
         return objects, columns, [_ALL_SETTINGS, *queries]
 
-    def _make(
+    def _build(
         self, source: Connection, objects: list[SchemaObject], columns: dict[str, list[str]], queries: list[str]
     ) -> None:
+        """Write the settings, the tables with their rows, and the other objects into the copy."""
         copy = self._copy
         copy.create_function("from_hex", 1, bytes.fromhex)
-        [(*settings, version)] = _ask(source, queries[0])
+        [(*settings, version)] = _fetch_all(source, queries[0])
         for name, value in zip(_SETTINGS[:-1], settings, strict=True):
             copy.execute(f"PRAGMA {name}={value!r}")
         # With writable_schema, SQLite's own tables can be created like others.
         for setting in ("journal_mode=OFF", "synchronous=OFF", "ignore_check_constraints=ON", "writable_schema=ON"):
             copy.execute(f"PRAGMA {setting}")
         copy.execute("BEGIN")
-        creating = {one.name: one.sql for one in objects if one.kind == "table"}
+        creating = {table.name: table.sql for table in objects if table.kind == "table"}
         for name, select in zip(columns, queries[1:], strict=True):
             # SQLite has made sqlite_sequence by itself, with the first table that needs it.
             if not copy.execute("SELECT 1 FROM sqlite_master WHERE name = ?", [name]).fetchall():
                 copy.execute(creating[name])
             copy.execute(f"DELETE FROM {quoted(name)}")
-            self._fill(name, columns[name], _rows(source, select))
-        for one in objects:
-            if one.kind == "index" and one.sql:
-                copy.execute(one.sql)
+            self._fill(name, columns[name], _stream_rows(source, select))
+        # An index without SQL belongs to a constraint, and was made with its table.
+        for index in objects:
+            if index.kind == "index" and index.sql:
+                copy.execute(index.sql)
         # Views, triggers and virtual tables have no pages. So this SQLite need not know their functions and modules.
-        without_pages = [(one.kind, one.name, one.table, one.sql) for one in objects if not one.root]
+        without_pages = [(item.kind, item.name, item.table, item.sql) for item in objects if not item.root]
         copy.executemany("INSERT INTO sqlite_master VALUES (?, ?, ?, 0, ?)", without_pages)
-        copy.execute(f"PRAGMA schema_version={version}")
+        copy.execute(f"PRAGMA schema_version={version}")  # last, because each CREATE has counted it up
         copy.execute("COMMIT")
 
     def _fill(self, table: str, columns: list[str], rows: Iterator[Any]) -> None:
+        """Insert these rows into a table of the copy."""
         self._progress(f"copying the rows of {table} from {self._leader.address}")
         values = ", ".join(map(_INSERTED.format, range(1, len(columns) + 1)))
         # ABORT overrides the table's own rule, which might drop a row without an error.
@@ -191,7 +196,7 @@ def _copied_columns(table: Table) -> list[str]:
     return columns
 
 
-def _rows(source: Connection, sql: str) -> Iterator[Any]:
+def _stream_rows(source: Connection, sql: str) -> Iterator[Any]:
     for rows in _query(source, sql):
         look()
         yield from rows

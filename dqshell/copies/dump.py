@@ -1,6 +1,6 @@
 """Copy a node's database to this machine: its main file and its WAL.
 
-This is the only place that asks for a user's database on servers where DUMP may crash (see servers.shrinking):
+This is the only place that asks for a user's database on servers where DUMP may crash (see driver/quirks/shrinking.py):
 
     node      database                        how
     leader    large, and never vacuumed       DUMP
@@ -143,14 +143,14 @@ def _confirm_leader(connection: Connection, cluster: Target, progress: ReportPro
     Voters may need a moment to answer. Raises NotLeader after `cluster.wait` seconds, or when the leadership is lost.
     """
     begun = monotonic()
-    while doubt := _doubt(connection, cluster):
+    while doubt := _why_not_leader(connection, cluster):
         if connection.closed or monotonic() - begun > cluster.wait:
             raise _not_leading(connection, doubt)
         progress(f"waiting for a majority to confirm the leader: {doubt}")
         sleep(_PAUSE)
 
 
-def _doubt(connection: Connection, cluster: Target) -> str:
+def _why_not_leader(connection: Connection, cluster: Target) -> str:
     """Why the node may not be the leader; "" if a majority confirms it. Closes the connection if another node leads."""
     try:
         leader = connection.leader()
@@ -173,9 +173,9 @@ def _not_leading(connection: Connection, doubt: str) -> NotLeader:
 
 
 class NotSafe(EndangersServer):
-    """DUMP may crash the node. `is_passing`: that is so only for this node, and only for now."""
+    """DUMP may crash the node, so it was not sent."""
 
-    is_passing = False
+    is_passing = False  # whether that is so only for this node, and only for now
 
 
 class NotSafeNow(NotSafe):
@@ -193,7 +193,7 @@ class Lags(NotSafeNow):
 
 
 class _Copy:
-    """One run of `fetch`."""
+    """Chooses a safe way to copy one database from one node, and copies it. See the table at the top."""
 
     def __init__(
         self,
@@ -211,31 +211,37 @@ class _Copy:
         self._progress = progress
         self._begun = begun
         self._followers = followers
-        self._told = 0.0
+        self._told = 0.0  # when the progress was last reported
         self._silence = 3 * connection.timeout + 10  # seconds during a copy; enough to tell whether it is the network
 
     def run(self, must_lead: bool, unsafe: bool, rows_to: str, has_it: bool) -> tuple[int, int]:
-        """`must_lead`: the node's log has everything; make sure that its database has it, too."""
-        connection, database = self._connection, self._database
-        kind = identify(connection)
+        """Make the copy, and return the sizes of both files.
+
+        With `must_lead`, a node that runs no query is refused. That its log has everything is not enough: its database
+        must have it, too. For the other arguments, see `fetch`.
+        """
+        connection = self._connection
+        database = self._database
+        releases = identify(connection)
         connection.timeout = max(connection.timeout, PREPARING)
         self._progress(f"{connection.address} prepares the files of {database!r}")
         try:
-            if not apply_log(database, connection, kind):
+            if not apply_log(database, connection, releases):
                 raise no_database(connection, database)
             refusal = when_unlocked(connection, self._refusal_of_sql)
             leads = refusal is None
             if must_lead and refusal is not None:
                 raise _not_leading(connection, refusal.message)
-            if kind.may(CRASHES_ON_DUMP) and not unsafe:
+            if releases.may(CRASHES_ON_DUMP) and not unsafe:
                 if not leads:
                     self._check_follower()
-                elif sizes := self._by_sql(rows_to):
+                elif sizes := self._copy_by_sql(rows_to):
                     return sizes
-            may_confuse = kind.may(COMPARES_BEGINNINGS) and not leads and not has_it
+            # These releases may answer with another database, whose name begins in the same way.
+            may_confuse = releases.may(COMPARES_BEGINNINGS) and not leads and not has_it
             if may_confuse and found_by(database, connection.address, self._network) != database:
                 raise no_database(connection, database)
-            return self._by_dump()
+            return self._copy_by_dump()
         except OSError as error:
             raise cannot("write", str(self._files[0].name), error) from None
         finally:
@@ -250,7 +256,7 @@ class _Copy:
             raise Busy(answer.message, code=answer.code, node=self._connection.address)
         return answer
 
-    def _check(self, shape: Shape) -> None:
+    def _refuse_if_unsafe(self, shape: Shape) -> None:
         """Refuse a DUMP that is not known to be safe."""
         if shape.danger:
             raise self._refusal(shape.danger, f"A backup from the leader is safe. {shape.cure(self._database)}")
@@ -263,9 +269,12 @@ class _Copy:
         )
 
     def _check_follower(self) -> None:
-        """Only a leader runs SQL. Its answer holds for the nodes that follow it, and have caught up."""
+        """Refuse a DUMP from a follower, unless its leader shows that it is safe.
+
+        Only a leader runs SQL. Its answer holds for the nodes that follow it, and have caught up.
+        """
         follower = self._connection
-        why = ""
+        detail = ""
         _, mark = split_weight(follower.describe().weight)
         if mark in (RestartMark.COMMITTING, RestartMark.LOST_COMMIT):  # the lost commit may have been a VACUUM
             reason = "this node may have kept a commit that the others do not have"
@@ -273,7 +282,8 @@ class _Copy:
         try:
             if address := follower.leader().address:
                 with self._network.connect(address) as leader:
-                    if not any(one.address == follower.address and one.role == SPARE for one in leader.cluster()):
+                    spares = [member.address for member in leader.cluster() if member.role == SPARE]
+                    if follower.address not in spares:  # a spare gets no entries, so it may be at any moment
                         leader.open(self._database)
                         self._check_with(leader)
                         return
@@ -282,16 +292,18 @@ class _Copy:
         except DatabaseError as error:
             if not may_ask_another(error):
                 raise
-            why = f" ({error.message})"
-        reason = f"only a leader that this node follows can tell whether it has{why}"
+            detail = f" ({error.message})"
+        reason = f"only a leader that this node follows can tell whether it has{detail}"
         raise self._refusal(reason, _OTHER_WAYS, NotSafeNow)
 
     def _check_with(self, leader: Connection) -> None:
-        address, followers = self._connection.address, self._followers
+        """Ask the leader whether DUMP is safe, and wait until the follower has caught up if that matters."""
+        address = self._connection.address
+        followers = self._followers
         shape = Shape.of(leader)
         if shape.is_blank:
             raise no_database(self._connection, self._database)
-        self._check(shape)
+        self._refuse_if_unsafe(shape)
         if shape.was_never_vacuumed:
             return
         # An older leader could not delete the mark's database.
@@ -305,11 +317,12 @@ class _Copy:
         except TimedOut:
             advice = f"Run it again later, or allow more time with --wait. {_OTHER_WAYS}"
             raise self._refusal("this node has not caught up with the leader", advice, Lags) from None
-        self._check(Shape.of(leader))  # somebody may have run VACUUM while we waited
+        self._refuse_if_unsafe(Shape.of(leader))  # somebody may have run VACUUM while we waited
 
-    def _by_sql(self, rows_to: str) -> tuple[int, int] | None:
+    def _copy_by_sql(self, rows_to: str) -> tuple[int, int] | None:
         """Copy the leader's database with queries. Returns None if DUMP is to be used instead."""
-        leader, main = self._connection, self._files[0]
+        leader = self._connection
+        main = self._files[0]
         frozen = partial(freeze, self._connect_again, self._database)
         with _reading(leader):
             shape = Shape.of(leader)
@@ -320,7 +333,7 @@ class _Copy:
             elif shape.danger and rows_to:
                 copy_rows(leader, frozen, rows_to, self._progress)
             else:
-                self._check(shape)
+                self._refuse_if_unsafe(shape)
                 return None
         main.flush()
         return os.fstat(main.fileno()).st_size, 0
@@ -334,21 +347,22 @@ class _Copy:
         self._begun()
         source.timeout = self._silence
 
-    def _by_dump(self) -> tuple[int, int]:
+    def _copy_by_dump(self) -> tuple[int, int]:
         """Ask for the files. The answer has the size of the main file, its bytes, and then the same for the WAL."""
-        connection, files = self._connection, self._files
+        connection = self._connection
+        files = self._files
         sizes: list[int] = []
         done = 0
         file = files[0]
         for event in connection.dump(self._database):
-            connection.timeout = self._silence
+            connection.timeout = self._silence  # only the first byte may take as long as PREPARING
             if isinstance(event, bytes):
                 try:
                     done += file.write(event)
                 except OSError as error:
                     raise cannot("write", str(file.name), error) from None
                 self._tell(done, sizes[-1])
-            elif hasattr(event, "size"):
+            elif hasattr(event, "size"):  # the next file begins
                 if len(sizes) == len(files):
                     raise Error(f"{connection.address} sent more files than a database has")
                 if not sizes:
@@ -364,6 +378,7 @@ class _Copy:
         return sizes[0], sizes[1]
 
     def _tell(self, done: int, size: int) -> None:
+        """Report the progress, but not too often."""
         if monotonic() - self._told > _TELL:
             self._told = monotonic()
             self._progress(f"copying from {self._connection.address}: {readable_size(done)} of {readable_size(size)}")

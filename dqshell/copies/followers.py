@@ -1,7 +1,8 @@
 """Make sure that a follower has caught up before it is asked for a copy.
 
-The leader tells whether DUMP is safe now (see servers.shrinking). A follower that lags may still be at a moment when it
-was not. Only a write shows how far a follower is: a mark, in a database of its own that is deleted again.
+The leader tells whether DUMP is safe now (see driver/quirks/shrinking.py). A follower that lags may still be at a
+moment when it was not. Only a write shows how far a follower is: a mark, in a database of its own that is deleted
+again.
 """
 
 from __future__ import annotations
@@ -14,13 +15,13 @@ _HEARTBEATS = 1.0  # seconds; a follower that does not lag learns of a commit wi
 
 
 class Followers:
-    """The followers of a cluster, for one command. `readonly`: no mark may be written."""
+    """Waits for the followers of a cluster to catch up, and remembers for one command which ones have."""
 
     def __init__(self, cluster: Target, listener: Listener, readonly: bool) -> None:
-        self.readonly = readonly
+        self.readonly = readonly  # no mark may be written
         self._cluster = cluster
         self._listener = listener
-        self._reached: set[tuple[str, str, int]] = set()
+        self._reached: set[tuple[str, str, int]] = set()  # follower, database and version of its schema
 
     def wait_for(self, follower: str, leader: str, database: str, schema_version: int) -> None:
         """Wait until the follower has this version of the schema, which each VACUUM counts up, or a later one.

@@ -27,19 +27,15 @@ _OLDEST = (3, 37, 0)  # the first version with PRAGMA table_list
 
 
 class StoredTable:
-    """A table: its `name`, the SQL that creates it, and its number of rows.
+    """A table of the file, with what is needed to restore it."""
 
-    `columns`: those with their own data, in SQL, preceded by the rowid if no column represents it. `is_virtual`: it has
-    no data of its own. `is_shadow`: it belongs to a virtual table, which creates it.
-    """
-
-    def __init__(self, found: SchemaObject, is_shadow: bool, columns: Sequence[str] = (), count: int = 0) -> None:
-        self.name = found.name
-        self.sql = found.sql
-        self.is_shadow = is_shadow
-        self.is_virtual = found.is_virtual
-        self.columns = list(columns)
-        self.count = count
+    def __init__(self, definition: SchemaObject, is_shadow: bool, columns: Sequence[str] = (), count: int = 0) -> None:
+        self.name = definition.name
+        self.sql = definition.sql  # the statement that creates it
+        self.is_shadow = is_shadow  # it belongs to a virtual table, which creates it
+        self.is_virtual = definition.is_virtual  # it has no data of its own
+        self.columns = list(columns)  # in SQL: those with their own data, after the rowid if no column represents it
+        self.count = count  # of its rows
 
 
 class SqliteFile:
@@ -66,7 +62,7 @@ class SqliteFile:
                 _ask_sqlite(lambda: check_integrity(self._connection, path, progress), path)
             else:
                 check(path, progress)
-            self._describe()
+            self._read_schema()
             if not self.tables and _lacks_wal(path):
                 raise Error(
                     f"{path} is empty, and {path}-wal is not there, to which SQLite writes first",
@@ -89,7 +85,8 @@ class SqliteFile:
         while rows := _ask_sqlite(lambda: cursor.fetchmany(most), self.path):
             if fitted:
                 rows = [
-                    tuple(fitted[at][value] if at in fitted else value for at, value in enumerate(row)) for row in rows
+                    tuple(fitted[place][value] if place in fitted else value for place, value in enumerate(row))
+                    for row in rows
                 ]
             yield rows
 
@@ -105,10 +102,10 @@ class SqliteFile:
             for column in table.columns:
                 where = f"typeof({column}) = 'text' AND instr({column}, char(0))"
                 key = table.columns[0]
-                found = self._read(f"SELECT {key} FROM {quoted(table.name)} WHERE {where} LIMIT 1").fetchone()
-                if found:
+                row = self._read(f"SELECT {key} FROM {quoted(table.name)} WHERE {where} LIMIT 1").fetchone()
+                if row:
                     raise DataError(
-                        f"{self.path}: table {table.name}, the row with {key} = {found[0]!r}: the text in {column} "
+                        f"{self.path}: table {table.name}, the row with {key} = {row[0]!r}: the text in {column} "
                         "has a NUL character, where the protocol would cut it off",
                         advice="Change it, or store it as a BLOB. Nothing was restored.",
                     )
@@ -116,46 +113,49 @@ class SqliteFile:
                 self._check_column(table, table.columns[place], fitted)
 
     def _check_column(self, table: StoredTable, column: str, fitted: Fitted) -> None:
+        """Raise DataError for the first value that the declared type of this column does not accept."""
         key = table.columns[0]
         where = f"typeof({column}) NOT IN ('integer', 'null')"
-        for found, value in self._read(f"SELECT {key}, {column} FROM {quoted(table.name)} WHERE {where}"):
+        for key_value, value in self._read(f"SELECT {key}, {column} FROM {quoted(table.name)} WHERE {where}"):
             try:
-                fitted[value]
+                fitted[value]  # the look-up converts the value, or raises
             except DataError as error:
                 raise DataError(
-                    f"{self.path}: table {table.name}, the row with {key} = {found!r}: {error.message}",
+                    f"{self.path}: table {table.name}, the row with {key} = {key_value!r}: {error.message}",
                     advice="Servers crash when a client selects it. Change it in a copy of the file, and restore that.",
                 ) from None
 
-    def _describe(self) -> None:
+    def _read_schema(self) -> None:
+        """Read the size, the settings and the schema into the attributes."""
         pages, free, length = (self._read(f"PRAGMA {name}").fetchone()[0] for name in _SIZE)
         self.size = int(pages - free) * int(length)
         self.settings = {name: int(self._read(f"PRAGMA {name}").fetchone()[0]) for name in _SETTINGS}
         schema = SchemaReader(lambda sql, params: _ask_sqlite(self._read(sql, params).fetchall, self.path))
         everything = schema.objects()
-        objects = [one for one in everything if one.sql and not one.is_internal and one.table != TABLE]
-        tables = self._tables([one for one in objects if one.kind == "table"], schema)
+        # SQLite makes its own objects again. The table of commit tokens is ours, and no part of the user's data.
+        objects = [item for item in everything if item.sql and not item.is_internal and item.table != TABLE]
+        tables = self._read_tables([item for item in objects if item.kind == "table"], schema)
         self.tables = sorted(tables, key=lambda table: (table.is_shadow, table.is_virtual))
         counts = {fold(table.name): table.count for table in tables}
-        self.indexes = [(counts[fold(one.table)], one.sql) for one in objects if one.kind == "index"]
-        self.views = [one.sql for one in objects if one.kind == "view"]
-        self.triggers = [one.sql for one in objects if one.kind == "trigger"]
-        names = {one.name for one in everything}
+        self.indexes = [(counts[fold(item.table)], item.sql) for item in objects if item.kind == "index"]
+        self.views = [item.sql for item in objects if item.kind == "view"]
+        self.triggers = [item.sql for item in objects if item.kind == "trigger"]
+        names = {item.name for item in everything}
         self.has_sequence = "sqlite_sequence" in names
         self.has_statistics = "sqlite_stat1" in names
 
-    def _tables(self, objects: Sequence[SchemaObject], schema: SchemaReader) -> list[StoredTable]:
+    def _read_tables(self, objects: Sequence[SchemaObject], schema: SchemaReader) -> list[StoredTable]:
         shadows = {name for _, name, kind, *_ in self._read("PRAGMA main.table_list") if kind == "shadow"}
         stored = {table.name: table for table in schema.stored_tables()}
         tables = []
-        for found in objects:
-            if found.is_virtual:
-                tables.append(StoredTable(found, is_shadow=False))
+        for definition in objects:
+            if definition.is_virtual:
+                tables.append(StoredTable(definition, is_shadow=False))
                 continue
-            columns = _restored_columns(stored[found.name])
-            self._note_types(stored[found.name], columns)
-            [(count,)] = self._read(f"SELECT count(*) FROM {quoted(found.name)}").fetchall()
-            tables.append(StoredTable(found, found.name in shadows, columns, count))
+            columns = _restored_columns(stored[definition.name])
+            self._note_types(stored[definition.name], columns)
+            [(count,)] = self._read(f"SELECT count(*) FROM {quoted(definition.name)}").fetchall()
+            tables.append(StoredTable(definition, definition.name in shadows, columns, count))
         return tables
 
     def _note_types(self, table: Table, columns: Sequence[str]) -> None:
@@ -172,15 +172,17 @@ class SqliteFile:
 
 
 def _restored_columns(table: Table) -> list[str]:
-    """See StoredTable.columns. Raises DataError if they are too many."""
+    """The columns of a table that are restored, in SQL, with its rowid. Raises DataError if they are too many."""
     own = [quoted(column.name) for column in table.writable_columns]
     rowid = table.hidden_rowid
     if rowid and "_rowid_" in table.rowid_names:
         rowid = "_rowid_"  # in a message, nobody takes this name for that of a column
     columns = [rowid, *own] if rowid else own
     if len(columns) > MAX_PARAMS:
-        what = f"{len(own)} columns, and a rowid" if rowid else f"{len(own)} columns"
-        raise DataError(f"table {table.name} has {what}; no more than {MAX_PARAMS} can be restored")
+        width = f"{len(own)} columns"
+        if rowid:
+            width += ", and a rowid"
+        raise DataError(f"table {table.name} has {width}; no more than {MAX_PARAMS} can be restored")
     return columns
 
 
@@ -191,6 +193,7 @@ def _lacks_wal(path: str) -> bool:
 
 
 def _open(path: str) -> sqlite3.Connection:
+    """Open an SQLite file for reading, without creating any file beside it if it has no log. Raises Error."""
     if sqlite3.sqlite_version_info < _OLDEST:
         raise Error(f"Python's SQLite is {sqlite3.sqlite_version}, and this takes 3.37 or newer")
     with explained("read", path), open(path, "rb") as file:

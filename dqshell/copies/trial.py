@@ -25,10 +25,11 @@ def try_schema(leader: Connection, statements: Iterable[str], path: str, databas
 
 
 def _as_temporary(sql: str) -> str:
-    """SQLite stores a CREATE statement without the name of its schema, so "temp." can be put before the name."""
+    """Turn a CREATE statement into one for a temporary object. Raises ProgrammingError."""
     target = target_of(sql, "CREATE")
     if target is None:
         raise ProgrammingError("its definition is no CREATE statement", statement=sql)
+    # SQLite stores the statement without the name of its schema, so "temp." can be put before the name.
     return f"{sql[: target.begin]}temp.{sql[target.begin :]}"
 
 
