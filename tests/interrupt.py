@@ -24,9 +24,9 @@ def listening() -> Iterator[None]:
     finally:
         signal.signal(signal.SIGINT, before)
         signal.set_wakeup_fd(-1)
-        os.close(interrupts._ear.woken)
-        os.close(interrupts._ear.waker)
-        interrupts._ear = interrupts._Signals()
+        os.close(interrupts._signals.woken)
+        os.close(interrupts._signals.waker)
+        interrupts._signals = interrupts._Signals()
 
 
 class Interrupt(interrupts._Signals):
@@ -61,9 +61,9 @@ class Interrupt(interrupts._Signals):
     def __enter__(self) -> None:
         self._listening = listening()
         self._listening.__enter__()
-        ear = interrupts._ear
-        self.thread, self.woken, self.waker = ear.thread, ear.woken, ear.waker
-        interrupts._ear = self
+        signals = interrupts._signals
+        self.thread, self.woken, self.waker = signals.thread, signals.woken, signals.waker
+        interrupts._signals = self
 
     def __exit__(self, *_: object) -> None:
         self._listening.__exit__(None, None, None)

@@ -30,16 +30,17 @@ class Draft:
         self._published = False
         with ExitStack() as on_failure:
             with explained("write", self.partial):
-                self.file: BinaryIO = on_failure.enter_context(open(self.partial, "r+b", opener=_private))
+                self.file: BinaryIO = on_failure.enter_context(open(self.partial, "r+b", opener=_open_private))
             if not self._lock():
                 raise Refused(f"{self.partial} is being written by another process", advice="Wait until it is done.")
+            # Only with the lock is the file ours to empty or remove.
             on_failure.callback(os.unlink, self.partial)
             if not replace and os.path.lexists(path):
                 raise Refused(
                     f"{path} already exists, and is not replaced", advice="Choose another name, or remove it."
                 )
             self.file.truncate()
-            os.fchmod(self.file.fileno(), 0o600)
+            os.fchmod(self.file.fileno(), 0o600)  # a file that was left behind may have another mode
             on_failure.pop_all()
 
     def _lock(self) -> bool:
@@ -65,7 +66,7 @@ class Draft:
             os.fsync(self.file.fileno())
 
     def publish(self, private: bool = False) -> None:
-        """Sync the file to disk, and give it its name. `private`: it stays so, even if it may replace a file."""
+        """Sync the file to disk, and give it its name. If `private`, only its owner can read it even then."""
         with explained("write", self.path):
             if self._replace and not private:
                 _give_access(self.file.fileno(), self.path)
@@ -84,21 +85,22 @@ def close(file: BinaryIO) -> None:
 def _give_access(descriptor: int, path: str) -> None:
     """Copy owner, group and mode from the file at `path`, if it exists."""
     try:
-        there = os.stat(path)
+        status = os.stat(path)
     except FileNotFoundError:
         mask = os.umask(0o077)  # it can be read only by setting it
         os.umask(mask)
         os.fchmod(descriptor, 0o666 & ~mask)
         return
-    mode = there.st_mode & 0o777
+    mode = status.st_mode & 0o777
     try:
-        os.fchown(descriptor, there.st_uid, there.st_gid)
+        os.fchown(descriptor, status.st_uid, status.st_gid)
     except PermissionError:
         mode &= 0o707  # our group must not get the rights of its group
     os.fchmod(descriptor, mode)
 
 
-def _private(path: str, flags: int) -> int:
+def _open_private(path: str, flags: int) -> int:
+    """Open or create a file that only its owner can read. A symbolic link in its place is refused."""
     return os.open(path, flags | os.O_CREAT | os.O_NOFOLLOW, 0o600)
 
 
@@ -116,23 +118,23 @@ def sync_directory(path: str) -> None:
         os.close(descriptor)
 
 
-def cannot(do: str, path: str, error: OSError, sudo: bool = False) -> Error:
+def cannot(action: str, path: str, error: OSError, sudo: bool = False) -> Error:
     """Turn a system error about a file into one of ours. `sudo`: advise it if permission was denied."""
     is_denied = isinstance(error, PermissionError)
     if is_denied and str(error.filename).startswith(os.path.join(path, "")):  # one file of a directory
         path = error.filename
         sudo = True
     advice = "Try sudo." if sudo and is_denied else None
-    return Error(f"cannot {do} {path}: {reason_of(error)}", advice=advice)
+    return Error(f"cannot {action} {path}: {reason_of(error)}", advice=advice)
 
 
 @contextmanager
-def explained(do: str, path: str, sudo: bool = False) -> Iterator[None]:
-    """Do the same with any system error inside."""
+def explained(action: str, path: str, sudo: bool = False) -> Iterator[None]:
+    """Turn any system error inside the block into one of ours, as `cannot` does."""
     try:
         yield
     except OSError as error:
-        raise cannot(do, path, error, sudo) from None
+        raise cannot(action, path, error, sudo) from None
 
 
 def scratch_directory() -> str:

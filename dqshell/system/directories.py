@@ -17,7 +17,8 @@ def cache() -> str:
         try:
             os.makedirs(path, 0o700, exist_ok=True)
             # Nobody else may prepare the directory in memory for us.
-            if os.access(path, os.W_OK) and (path == state() or os.lstat(path).st_uid == os.geteuid()):
+            is_ours = path == state() or os.lstat(path).st_uid == os.geteuid()
+            if is_ours and os.access(path, os.W_OK):
                 return path
         except OSError:
             pass
@@ -34,14 +35,18 @@ def home() -> str:
 
     A user without a home directory gets the root directory, where writing usually fails with an error.
     """
-    return _expanded("~")
+    return _expand_home("~")
 
 
-def _expanded(path: str) -> str:
-    found = os.path.expanduser(path)
-    return found if os.path.isabs(found) else f"/{path[2:]}"
+def _expand_home(path: str) -> str:
+    expanded = os.path.expanduser(path)
+    if not os.path.isabs(expanded):  # the user has no home directory, and the "~" has stayed
+        return f"/{path[2:]}"
+    return expanded
 
 
 def _own_directory(variable: str, usual: str) -> str:
     base = os.environ.get(variable, "")
-    return os.path.join(base if os.path.isabs(base) else _expanded(usual), "dqshell")
+    if not os.path.isabs(base):  # the specification says to ignore a relative path
+        base = _expand_home(usual)
+    return os.path.join(base, "dqshell")

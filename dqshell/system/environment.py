@@ -22,12 +22,10 @@ class OutputFailed(OSError):
 
 
 class Environment:
-    """`stdin` yields bytes, because scripts may contain anything. `stdout` and `stderr` accept text, and write UTF-8.
+    """The standard streams and environment variables of one run, and how that run stands.
 
-    Invalid UTF-8 is kept in text as lone surrogates, and written unchanged. `is_ending`: a signal asked the program to
-    end. `has_failed`: something failed besides the actual work, and was reported. `in_flight`: returns the outcome of
-    the running statement if the program ends now. `is_pressed`: returns whether a wait for the reader of the results
-    would endanger a node. `has_lost_output`: an OutputFailed was reported, and need not be reported again.
+    `stdin` yields bytes, because scripts may contain anything. `stdout` and `stderr` accept text, and write UTF-8.
+    Invalid UTF-8 is kept in text as lone surrogates, and written unchanged.
     """
 
     def __init__(
@@ -37,15 +35,20 @@ class Environment:
         stderr: TextIO | None = None,
         variables: Mapping[str, str] | None = None,
     ) -> None:
-        own = _Input(_target(0))  # created first, because a newly opened file takes the number of a closed stream
+        own = _Input(
+            _descriptor_or_null(0)
+        )  # created first, because a newly opened file takes the number of a closed stream
         self.stdin = stdin or BufferedReader(own)
+        # Returns whether a wait for the reader of the results would endanger a node.
         self.is_pressed: Callable[[], bool] = bool
+        # The lambda looks `is_pressed` up each time, because it is replaced later.
         self.stdout = stdout or _Output(1, lambda: self.is_pressed())  # noqa: PLW0108
         own.environment = self
         self.stderr = stderr or _Output(2)
-        self.is_ending = False
-        self.has_failed = False
-        self.has_lost_output = False
+        self.is_ending = False  # a signal asked the program to end
+        self.has_failed = False  # something failed besides the actual work, and was reported
+        self.has_lost_output = False  # an OutputFailed was reported, and need not be reported again
+        # Returns the outcome of the running statement if the program ends now.
         self.in_flight: Callable[[], Error] = lambda: Interrupted("interrupted")
         self.variables = os.environ if variables is None else variables
         self.stdin_is_terminal = self.stdin.isatty()
@@ -93,7 +96,7 @@ class Reader(FileIO):
         self._may_wait = not stat.S_ISREG(os.fstat(self.fileno()).st_mode)
 
     def readinto(self, buffer: Any, /) -> int | None:
-        """Raises Cancelled."""
+        """Wait for some bytes, and read them. Raises Cancelled."""
         while True:
             if self._may_wait:
                 wait(self.fileno(), POLLIN)
@@ -120,15 +123,16 @@ class Writer(FileIO):
         self._room.register(self, POLLOUT)
 
     def write(self, data: Any, /) -> int:
-        """Write some of it, or all. Raises Cancelled."""
+        """Write a part of the data, or all. Returns how many bytes that was. Raises Cancelled."""
         if not self._may_wait:
             return super().write(data) or 0
         self.flush()
-        if (self._backlog or not self._room.poll(0)) and self._is_pressed():
+        would_wait = bool(self._backlog) or not self._room.poll(0)  # what is in the backlog must go first
+        if would_wait and self._is_pressed():
             try:
                 self._backlog.append(data)
                 return len(data)
-            except OSError:
+            except OSError:  # the backlog is full, so there is no choice but to wait
                 self._catch_up()
         return self._write_some(data)
 
@@ -148,10 +152,12 @@ class Writer(FileIO):
             self._backlog = Backlog()
 
     def _catch_up(self) -> None:
+        """Wait until the reader has taken the whole backlog."""
         while self._backlog:
             self._backlog.remove(self._write_some(self._backlog.peek(_AT_ONCE)))
 
     def _write_some(self, data: Any) -> int:
+        """Wait for room, and write no more than fits without blocking. Returns how many bytes that was."""
         while True:
             if not self._room.poll(0):
                 wait(self.fileno(), POLLOUT)
@@ -195,7 +201,7 @@ class _Output(TextIOWrapper):
     """
 
     def __init__(self, descriptor: int, is_pressed: Callable[[], bool] = bool) -> None:
-        target = _target(descriptor)
+        target = _descriptor_or_null(descriptor)
         self._raw = Writer(target, closefd=target is os.devnull, is_pressed=is_pressed)
         super().__init__(BufferedWriter(self._raw, 1 << 16), "utf-8", "surrogateescape", "\n")
         self._is_stdout = descriptor == 1
@@ -204,16 +210,17 @@ class _Output(TextIOWrapper):
         try:
             return super().write(text)
         except OSError as error:
-            raise self._named(error) from None
+            raise self._with_stream_name(error) from None
 
     def flush(self) -> None:
         try:
             super().flush()
             self._raw.flush()
         except OSError as error:
-            raise self._named(error) from None
+            raise self._with_stream_name(error) from None
 
-    def _named(self, error: OSError) -> OSError:
+    def _with_stream_name(self, error: OSError) -> OSError:
+        """The same error with the name of this stream. A reader that has left is no failure, and keeps its error."""
         if isinstance(error, BrokenPipeError):
             return error
         if self._is_stdout:
@@ -221,7 +228,7 @@ class _Output(TextIOWrapper):
         return OSError(error.errno, error.strerror, "standard error")
 
 
-def _target(descriptor: int) -> int | str:
+def _descriptor_or_null(descriptor: int) -> int | str:
     """The descriptor, or a replacement if it is closed."""
     try:
         os.fstat(descriptor)

@@ -60,10 +60,10 @@ class _Signals:
         self.pressed = 0.0  # time of the last Ctrl-C
         self.thread = -1  # the thread that handles interrupts
         self.woken, self.waker = -1, -1  # a pipe; signals write to its second end
-        self.end: Callable[[], int] = lambda: 130
+        self.end: Callable[[], int] = lambda: 130  # see `listen`
 
 
-_ear = _Signals()
+_signals = _Signals()
 
 
 def listen(end: Callable[[], int] | None = None) -> None:
@@ -72,38 +72,39 @@ def listen(end: Callable[[], int] | None = None) -> None:
     `end` is called if the program must end immediately. It reports the outcome of the running statement, and returns
     the exit code.
     """
-    if _ear.woken < 0:
-        _ear.woken, _ear.waker = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
-    signal.set_wakeup_fd(_ear.waker, warn_on_full_buffer=False)
-    _ear.thread = get_ident()
-    _ear.end = end or _ear.end
+    if _signals.woken < 0:
+        _signals.woken, _signals.waker = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+    signal.set_wakeup_fd(_signals.waker, warn_on_full_buffer=False)
+    _signals.thread = get_ident()
+    _signals.end = end or _signals.end
 
 
 def on_signal(_number: int = 0, _frame: FrameType | None = None) -> None:
     """Handle SIGINT: note it."""
     now = monotonic()
-    if now - _ear.pressed < ONCE:
+    if now - _signals.pressed < ONCE:
         return
-    _ear.pressed = now
-    if _ear.noted:  # the first one is still not handled, so the main thread may be stuck
-        Thread(target=_end_if_ignored, args=(_ear.noted,), daemon=True).start()
+    _signals.pressed = now
+    if _signals.noted:  # the first one is still not handled, so the main thread may be stuck
+        Thread(target=_end_if_ignored, args=(_signals.noted,), daemon=True).start()
     else:
         note()
 
 
 def note() -> None:
-    _ear.noted = _ear.noted or monotonic()
+    """Note an interrupt, unless one is waiting to be handled."""
+    _signals.noted = _signals.noted or monotonic()
 
 
 def forget() -> bool:
     """Discard the noted interrupt. Returns whether there was one."""
-    noted, _ear.noted = _ear.noted, 0.0
+    noted, _signals.noted = _signals.noted, 0.0
     return noted > 0.0
 
 
 def look() -> None:
     """Raise Cancelled if an interrupt was noted."""
-    if _ear.noted and get_ident() == _ear.thread and forget():
+    if _signals.noted and get_ident() == _signals.thread and forget():
         raise Cancelled("interrupted")
 
 
@@ -113,20 +114,20 @@ def wait(file: int | None, events: int, seconds: float | None = None, moment: fl
 
     Raises Cancelled when an interrupt arrives, or `moment` seconds later.
     """
-    hears = get_ident() == _ear.thread  # other threads leave interrupts alone
-    poll = _poll_for(file, events, hears)
+    handles_signals = get_ident() == _signals.thread  # other threads leave interrupts alone
+    poll = _poll_for(file, events, handles_signals)
     end = None if seconds is None else monotonic() + seconds
     while True:
         left = _LONGEST if end is None else min(end - monotonic(), _LONGEST)
-        if hears and _ear.noted:
-            grace = _ear.noted + moment - monotonic()
+        if handles_signals and _signals.noted:
+            grace = _signals.noted + moment - monotonic()
             if grace <= 0:
                 look()
             left = min(left, grace)
-        found = [ready for ready, _ in poll.poll(max(left, 0.0) * 1000)]
-        if hears and _ear.woken in found:
-            os.read(_ear.woken, 1024)  # a signal, perhaps an interrupt
-        elif found:
+        ready_files = [ready for ready, _ in poll.poll(max(left, 0.0) * 1000)]
+        if handles_signals and _signals.woken in ready_files:
+            os.read(_signals.woken, 1024)  # a signal, perhaps an interrupt
+        elif ready_files:
             if not moment:
                 look()  # it may have come at the same time
             return True
@@ -141,11 +142,12 @@ def _poll_for(file: int | None, events: int, with_signals: bool) -> select.poll:
             raise OSError(errno.EBADF, os.strerror(errno.EBADF))
         poll.register(file, events)
     if with_signals:
-        poll.register(_ear.woken, select.POLLIN)
+        poll.register(_signals.woken, select.POLLIN)
     return poll
 
 
 def sleep(seconds: float) -> None:
+    """Let time pass. Raises Cancelled when an interrupt arrives."""
     wait(None, 0, seconds)
 
 
@@ -164,6 +166,7 @@ def wait_for_end(process: Popen[bytes], has_terminal: bool = False) -> int:
 
 
 def _end_if_ignored(noted: float) -> None:
+    """End the program if the interrupt that was noted at this time is still not handled after LATE seconds."""
     _sleep(max(noted + LATE - monotonic(), 0.0))
-    if _ear.noted == noted:
-        os._exit(_ear.end())
+    if _signals.noted == noted:
+        os._exit(_signals.end())

@@ -13,15 +13,16 @@ def shell_command(*words: str) -> str:
     like an option.
     """
     if "--" in words:
-        at = words.index("--")
-        if not any(word.startswith("-") for word in words[at + 1 :]):
-            words = words[:at] + words[at + 1 :]
+        separator = words.index("--")
+        if not any(word.startswith("-") for word in words[separator + 1 :]):
+            words = words[:separator] + words[separator + 1 :]
     return " ".join(map(_quoted, words))
 
 
 def _quoted(word: str) -> str:
+    """Quote a word. One with control characters or invalid UTF-8 becomes $'...', with octal escapes."""
     if word.isprintable():
         return quote(word)
     data = word.encode("utf-8", "surrogateescape")
-    escaped = re.sub(rb"[^\w@%+=:,./ -]", lambda found: b"\\%03o" % ord(found[0]), data)
+    escaped = re.sub(rb"[^\w@%+=:,./ -]", lambda match: b"\\%03o" % ord(match[0]), data)
     return f"$'{escaped.decode('ascii')}'"

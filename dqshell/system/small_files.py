@@ -30,7 +30,7 @@ def read(path: str | os.PathLike[str], limit: int = LIMIT) -> bytes:
         data = bytearray()
         begun = monotonic()
         while len(data) <= limit:
-            piece = _next(descriptor)
+            piece = _read_piece(descriptor)
             if piece:
                 data += piece
             elif data or not stat.S_ISFIFO(os.fstat(descriptor).st_mode):
@@ -44,7 +44,7 @@ def read(path: str | os.PathLike[str], limit: int = LIMIT) -> bytes:
         os.close(descriptor)
 
 
-def _next(descriptor: int) -> bytes:
+def _read_piece(descriptor: int) -> bytes:
     """Read the next bytes; empty at the end."""
     while True:
         try:

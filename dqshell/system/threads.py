@@ -27,7 +27,7 @@ def start_thread(function: Callable[..., object], arguments: tuple[Any, ...]) ->
 class _Bell:
     """A file descriptor that stays open as long as any thread may ring it."""
 
-    descriptor = -1
+    descriptor = -1  # for `__del__`, if `__init__` has failed
 
     def __init__(self) -> None:
         self.descriptor = os.eventfd(0, os.EFD_CLOEXEC | os.EFD_NONBLOCK)
@@ -38,8 +38,9 @@ class _Bell:
 
 
 class Inbox:
-    """Receives what other threads find out, such as the answers of nodes that are asked at the same time. `most`: keep
-    only this many items.
+    """A queue for what other threads find out, such as the answers of nodes that are asked at the same time.
+
+    With `most`, it keeps only that many items, the newest.
 
     A wait uses a file descriptor, so that interrupts end it. The inbox keeps none: errors hold hundreds of inboxes
     until the garbage collector runs.
@@ -47,11 +48,11 @@ class Inbox:
 
     def __init__(self, most: int | None = None) -> None:
         self._items: deque[Any] = deque(maxlen=most)
-        self._bells: list[_Bell] = []
+        self._bells: list[_Bell] = []  # one for each thread that waits now
 
     def put(self, item: object) -> None:
         self._items.append(item)
-        for bell in self._bells[:]:
+        for bell in self._bells[:]:  # a copy, because waiting threads change the list
             os.eventfd_write(bell.descriptor, 1)
 
     def ask(self, question: Callable[..., object], *arguments: object) -> None:
