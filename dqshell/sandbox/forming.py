@@ -26,6 +26,8 @@ _OPENSSL = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes
 
 
 class PortTaken(SandboxError):
+    """A port that a node needs is in use."""
+
     def __init__(self, port: int) -> None:
         super().__init__(
             f"port {port} of {HOST} is taken by another program",
@@ -54,22 +56,21 @@ def make_certificate(sandbox: SandboxRecord) -> None:
     usage = ["-addext", "extendedKeyUsage=serverAuth,clientAuth"]
     output = ["-keyout", sandbox.key, "-out", sandbox.cert]
     try:
-        done = subprocess.run([*_OPENSSL, *subject, *usage, *output], capture_output=True, text=True, check=False)
+        openssl = subprocess.run([*_OPENSSL, *subject, *usage, *output], capture_output=True, text=True, check=False)
     except OSError:
         raise SandboxError(
             "the program openssl, which makes the certificates, is missing", advice="apt-get install openssl"
         ) from None
-    if done.returncode:
-        last_line = done.stderr.strip().rpartition("\n")[2]
+    if openssl.returncode:
+        last_line = openssl.stderr.strip().rpartition("\n")[2]
         raise SandboxError(f"openssl could not make a certificate: {last_line}")
 
 
 def form(members: Mapping[int, str], network: Network, spares: Collection[int] = ()) -> None:
-    """Make all members, given by id and address, voters, except the `spares`. Wait until each voter knows that, and
-    knows a leader.
+    """Join the nodes, given by id and address, into one cluster. All become voters, except the `spares`.
 
-    One of them has formed a cluster by itself. On a busy machine it may lose the leadership in the meantime; then check
-    again what is left to do. Raises SandboxError.
+    Waits until each voter knows that, and knows a leader. One of them has formed a cluster by itself. On a busy machine
+    it may lose the leadership in the meantime, so each round looks again at what is left to do. Raises SandboxError.
     """
     wanted = {id: SPARE if id in spares else VOTER for id in members}
     deadline = time.monotonic() + _FORM_LIMIT
@@ -77,7 +78,8 @@ def form(members: Mapping[int, str], network: Network, spares: Collection[int] =
     while True:
         view = look(members.values(), network, _ANSWER_LIMIT)
         lists = [{member.id: member.role for member in node.members} for node in view.voters]
-        if lists == [wanted] * (len(members) - len(spares)) and all(node.named_leader for node in view.voters):
+        all_voters_agree = lists == [wanted] * (len(members) - len(spares))
+        if all_voters_agree and all(node.named_leader for node in view.voters):
             return
         try:
             if view.leader is not None:
@@ -90,10 +92,11 @@ def form(members: Mapping[int, str], network: Network, spares: Collection[int] =
 
 
 def _admit(members: Mapping[int, str], wanted: Mapping[int, int], leader: str, network: Network) -> None:
+    """Ask the leader to add the members that it lacks, and to promote those that are to vote."""
     with network.connect(leader, _ANSWER_LIMIT) as connection:
         roles = {member.id: member.role for member in connection.cluster()}
         for id, address in members.items():
             if id not in roles:
-                connection.add(id, address)
+                connection.add(id, address)  # as a spare
             if wanted[id] == VOTER and roles.get(id) != VOTER:
                 connection.assign(id, VOTER)

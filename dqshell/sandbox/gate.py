@@ -20,15 +20,17 @@ from functools import partial
 _CONNECT = 1.0
 _HANDSHAKE = 5.0
 _PIECE = 1 << 16
-_LATER = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
+_WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 
 
 class Gate:
-    """The gate of one node. `inside` is the node's own socket. All nodes and clients share the pair `cert` and
-    `key`."""
+    """The TLS proxy of one node, for connections in both directions.
+
+    All nodes and clients share the pair `cert` and `key`.
+    """
 
     def __init__(self, inside: str, cert: str, key: str) -> None:
-        self._inside = inside
+        self._inside = inside  # the name of the node's own abstract socket
         self._server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self._client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         self._client.check_hostname = False  # all nodes have the same certificate
@@ -40,7 +42,7 @@ class Gate:
     def open(self, host: str, port: int) -> None:
         """Accept everyone who connects to this address and has the pair. Raises OSError."""
         listener = socket.create_server((host, port))
-        _begin(self._let_in, listener)
+        _start_thread(self._accept_forever, listener)
 
     def connect(self, address: str) -> int:
         """Connect to another node, and return the socket's descriptor. Raises OSError if nothing listens there."""
@@ -48,26 +50,27 @@ class Gate:
         wire = socket.create_connection((host, int(port)), _CONNECT)
         inner, outer = socket.socketpair()
         # The node must not wait for the handshake, because its few threads also write to its disk.
-        _begin(_join, wire, self._client.wrap_socket, outer)
+        _start_thread(_relay, wire, self._client.wrap_socket, outer)
         return inner.detach()
 
-    def _let_in(self, listener: socket.socket) -> None:
+    def _accept_forever(self, listener: socket.socket) -> None:
         while True:
             wire, _ = listener.accept()
             inner = socket.socket(socket.AF_UNIX)
-            _begin(_join, wire, partial(self._enter, inner), inner)
+            _start_thread(_relay, wire, partial(self._admit, inner), inner)
 
-    def _enter(self, inner: socket.socket, wire: socket.socket) -> ssl.SSLSocket:
+    def _admit(self, inner: socket.socket, wire: socket.socket) -> ssl.SSLSocket:
+        """Complete the handshake with a client, and only then connect `inner` to the node."""
         secured = self._server.wrap_socket(wire, server_side=True)
         inner.connect(f"\0{self._inside}")
         return secured
 
 
-def _begin(work: Callable[..., None], *arguments: object) -> None:
+def _start_thread(work: Callable[..., None], *arguments: object) -> None:
     threading.Thread(target=work, args=arguments, daemon=True).start()
 
 
-def _join(wire: socket.socket, shake_hands: Callable[[socket.socket], ssl.SSLSocket], inner: socket.socket) -> None:
+def _relay(wire: socket.socket, shake_hands: Callable[[socket.socket], ssl.SSLSocket], inner: socket.socket) -> None:
     """Pass bytes between a node and its peer until one of them ends."""
     with inner, wire, suppress(OSError):  # when one side ends, so does the other
         wire.settimeout(_HANDSHAKE)
@@ -84,7 +87,7 @@ def _pass_on(secured: ssl.SSLSocket, inner: socket.socket) -> None:
     while True:
         moved = False
         for source, sink in ((secured, inner), (inner, secured)):
-            with suppress(*_LATER):
+            with suppress(*_WOULD_BLOCK):
                 if not waiting[source]:
                     waiting[source] = source.recv(_PIECE)
                     if not waiting[source]:
@@ -97,9 +100,10 @@ def _pass_on(secured: ssl.SSLSocket, inner: socket.socket) -> None:
             _wait_until_movable(secured, inner, waiting)
 
 
-def _wait_until_movable(one: socket.socket, two: socket.socket, waiting: dict[socket.socket, bytes]) -> None:
+def _wait_until_movable(secured: socket.socket, inner: socket.socket, waiting: dict[socket.socket, bytes]) -> None:
+    """Wait until a socket has bytes that we have room for, or has room for the bytes that are waiting."""
     poll = select.poll()
-    for end, other in ((one, two), (two, one)):
+    for end, other in ((secured, inner), (inner, secured)):
         events = 0
         if not waiting[end]:
             events |= select.POLLIN

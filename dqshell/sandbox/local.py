@@ -45,18 +45,14 @@ STOP_LIMIT = 30.0  # seconds; a limit for a machine in trouble. An idle node sto
 
 @dataclass(frozen=True)
 class NodeStatus:
-    """The present status of a node.
-
-    `state` is "running", "paused", "stopped" (ended on request) or "killed" (ended in any other way). `role` is 0 for a
-    voter, 1 for a stand-by, 2 for a spare, and None if unknown.
-    """
+    """The present status of a node."""
 
     number: int
     id: int
     address: str
     pid: int | None
-    state: str
-    role: int | None
+    state: str  # "running", "paused", "stopped" (ended on request) or "killed" (ended in any other way)
+    role: int | None  # 0 voter, 1 stand-by, 2 spare; None if unknown
     is_leader: bool
 
 
@@ -94,14 +90,16 @@ class Sandbox(SandboxRecord):
             launcher = shlex.split(os.environ.get(LAUNCHER_VARIABLE, ""))
         home = os.path.realpath(directory)
         if os.path.exists(os.path.join(home, STATE_FILE)):  # checked first, because its ports are taken, too
-            raise _there_is_one(home)
+            raise _already_exists(home)
         count = nodes + spares
         last = 65536 - count
         if nodes < 1:
             raise SandboxError(f"a cluster has at least one node, not {nodes}")
         if port is not None and not 0 < port <= last:
             raise SandboxError(f"port {port} is not possible for {nodes} nodes", advice=f"Choose one from 1 to {last}.")
-        first_ports = range(FIRST_PORT, last + 1) if port is None else [port]
+        first_ports: Sequence[int] = range(FIRST_PORT, last + 1)
+        if port is not None:
+            first_ports = [port]
         for first in first_ports:
             try:
                 check_ports(range(first, first + count))
@@ -130,8 +128,8 @@ class Sandbox(SandboxRecord):
     @classmethod
     def open(cls, directory: str | Path) -> Sandbox:
         """Find the sandbox that `create` made in a directory. Raises SandboxError."""
-        found = read(directory)
-        return cls(found.directory, found.nodes, found.latency_ms, found.launcher, found.tls)
+        record = read(directory)
+        return cls(record.directory, record.nodes, record.latency_ms, record.launcher, record.tls)
 
     @classmethod
     def _create(
@@ -155,7 +153,8 @@ class Sandbox(SandboxRecord):
                 os.mkdir(node.home)
             start_nodes(sandbox, nodes)
             members = {node.id: node.address for node in nodes}
-            form(members, sandbox.network, [*members][count - spares :])
+            spare_ids = [node.id for node in nodes[count - spares :]]
+            form(members, sandbox.network, spare_ids)
         except BaseException as error:
             processes.destroy(directory)
             if isinstance(error, OSError):
@@ -177,7 +176,7 @@ class Sandbox(SandboxRecord):
     def status(self, timeout: float = 0.5) -> list[NodeStatus]:
         """The present status of all nodes. Each running one has `timeout` seconds to answer."""
         pids = processes.find(self.directory)
-        states = {node.number: _state(node, pids.get(node.home)) for node in self.nodes}
+        states = {node.number: _state_of(node, pids.get(node.home)) for node in self.nodes}
         running = [node.address for node in self.nodes if states[node.number] == "running"]
         view = look(running, self.network, timeout, wait_rule=once_led())
         roles = {node.id: node.role for node in view.nodes}
@@ -207,13 +206,13 @@ class Sandbox(SandboxRecord):
 
     def pause(self, number: int) -> None:
         """Freeze a node with SIGSTOP. It never answers, although the kernel still accepts connections."""
-        node, pid = self._running(number)
+        node, pid = self._running_node(number)
         processes.send(pid, node.home, signal.SIGSTOP)
         wait_until(lambda: processes.is_paused(pid), f"node {number} could not be paused")
 
     def resume(self, number: int) -> None:
         """Resume a paused node with SIGCONT."""
-        node, pid = self._running(number)
+        node, pid = self._running_node(number)
         if not processes.is_paused(pid):
             raise SandboxError(f"node {number} is not paused")
         processes.send(pid, node.home, signal.SIGCONT)
@@ -249,7 +248,8 @@ class Sandbox(SandboxRecord):
             raise SandboxError(f"node {number} is running already")
         if address is not None:
             port = address.removeprefix(f"{HOST}:")
-            if not (port.isdecimal() and port != address and 0 < int(port) < 1 << 16):
+            is_port = port.isdecimal() and 0 < int(port) < 1 << 16
+            if not (address.startswith(f"{HOST}:") and is_port):
                 raise SandboxError(f"a node of a sandbox has an address like {HOST}:{FIRST_PORT}, not {address!r}")
             node.address = address
             self.rewrite()
@@ -275,8 +275,8 @@ class Sandbox(SandboxRecord):
         """Reserve the directory. If two processes try at the same time, only one succeeds."""
         try:
             os.makedirs(self.directory, exist_ok=True)
-            there = os.listdir(self.directory)
-            if there and STATE_FILE not in there:
+            names = os.listdir(self.directory)
+            if names and STATE_FILE not in names:
                 raise SandboxError(
                     f"{self.directory} is not empty, and contains no sandbox",
                     advice="Name a new or empty directory, because `down` removes all of it.",
@@ -285,7 +285,7 @@ class Sandbox(SandboxRecord):
         except FileExistsError:
             if not os.path.isdir(self.directory):
                 raise SandboxError(f"{self.directory} is not a directory") from None
-            raise _there_is_one(self.directory) from None
+            raise _already_exists(self.directory) from None
         except OSError as error:
             raise _no_sandbox_in(self.directory, error) from error
 
@@ -294,7 +294,8 @@ class Sandbox(SandboxRecord):
             raise SandboxError(f"there is no node {number}", advice=f"The nodes are 1 to {len(self.nodes)}.")
         return self.nodes[number - 1]
 
-    def _running(self, number: int) -> tuple[SandboxNode, int]:
+    def _running_node(self, number: int) -> tuple[SandboxNode, int]:
+        """The node with this number, and its pid. Raises SandboxError if it does not run."""
         node = self._node(number)
         pid = processes.find(self.directory).get(node.home)
         if pid is None:
@@ -302,7 +303,8 @@ class Sandbox(SandboxRecord):
         return node, pid
 
     def _end(self, number: int, *signals: signal.Signals) -> None:
-        node, pid = self._running(number)
+        """Send these signals to a node, and wait for its end. Raises SandboxError."""
+        node, pid = self._running_node(number)
         if not processes.send(pid, node.home, *signals, wait=STOP_LIMIT, ready=wait):
             raise SandboxError(
                 f"node {number} did not end within {STOP_LIMIT:g} s",
@@ -311,17 +313,19 @@ class Sandbox(SandboxRecord):
 
 
 def _random_id() -> int:
-    """Real ids are 64 random bits. New ids each time distinguish one sandbox from the next."""
+    """A new id for a node. Real ones are 64 random bits, too; so they distinguish one sandbox from the next."""
     return secrets.randbelow(2**64 - 2) + 2  # neither 0 nor BOOTSTRAP_ID
 
 
-def _state(node: SandboxNode, pid: int | None) -> str:
-    if pid is None:
-        return "stopped" if log_of(node).endswith("stopped\n") else "killed"
-    return "paused" if processes.is_paused(pid) else "running"
+def _state_of(node: SandboxNode, pid: int | None) -> str:
+    if pid is not None:
+        return "paused" if processes.is_paused(pid) else "running"
+    if log_of(node).endswith("stopped\n"):  # node.py prints this after a clean stop
+        return "stopped"
+    return "killed"
 
 
-def _there_is_one(directory: str) -> SandboxError:
+def _already_exists(directory: str) -> SandboxError:
     return SandboxError(
         f"there is a sandbox in {directory} already",
         advice=f"To see it: {sandbox_command('status', directory)}\nTo remove it: {sandbox_command('down', directory)}",

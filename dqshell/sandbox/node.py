@@ -24,9 +24,9 @@ from itertools import pairwise
 LIBRARY = "libdqlite.so.0"
 LIBRARY_VARIABLE = "DQSHELL_LIBDQLITE"
 
-# These releases crash on a snapshot of several databases (see MIXES_DATABASES in driver/servers.py), or cannot be
-# started again. So take a snapshot every 32,768 changes instead of every 1,024. The longer log takes up to 300 MB of
-# memory. 1.18.1 reports 1.18.0.
+# These releases crash on a snapshot of several databases (see driver/quirks/releases.py), or cannot be started again.
+# So take a snapshot every 32,768 changes instead of every 1,024. The longer log takes up to 300 MB of memory. 1.18.1
+# reports 1.18.0.
 FATAL_SNAPSHOTS = 11700, 11701, 11702, 11800, 11801
 RARE_SNAPSHOTS = 1 << 15
 
@@ -109,6 +109,7 @@ def undo_truncation() -> None:
     libraft writes the shorter segment beside the whole one, deletes the whole one, and appends nothing before that is
     done (uv_truncate.c). So the whole segment still has the old log. It is truncated again when the node has a leader.
     """
+    # The name of a closed segment is FIRST-LAST, with 16 digits each.
     segments = sorted(name for name in os.listdir() if len(name) == 33 and name.replace("-", "").isdigit())
     for shorter, whole in pairwise(segments):
         if shorter[:16] == whole[:16]:
@@ -132,8 +133,8 @@ def shut_in(library: ctypes.CDLL, node: ctypes.c_void_p, address: str, pair: Seq
             return 1
         return 0
 
-    kind = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p, ctypes.c_char_p, ctypes.POINTER(ctypes.c_int))
-    callback = kind(connect)
+    callback_type = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p, ctypes.c_char_p, ctypes.POINTER(ctypes.c_int))
+    callback = callback_type(connect)
     library.dqlite_node_set_connect_func(node, callback, None)
     library.dqlite_node_set_bind_address(node, f"@{inside}".encode())
     gate.open(host, int(port))
@@ -158,18 +159,19 @@ def run(
 
     def check(step: str, code: int) -> None:
         if code != 0:
+            # If even `create` has failed, there may be no node to ask for the reason.
             detail = library.dqlite_node_errmsg(node) if node.value else b""
             reason = detail.decode(errors="replace") if detail else "no reason given"
             raise NodeError(1, f"libdqlite: {step} failed with code {code} ({reason})")
 
-    where, home = address.encode(), os.fsencode(directory)
+    bind_address, home = address.encode(), os.fsencode(directory)
     with take_port(address):
         undo_truncation()
-        check("create", library.dqlite_node_create(node_id, where, home, ctypes.byref(node)))
+        check("create", library.dqlite_node_create(node_id, bind_address, home, ctypes.byref(node)))
         if pair:
-            _kept = shut_in(library, node, address, pair)
+            _callback = shut_in(library, node, address, pair)  # libdqlite calls it, so it must not be freed
         else:
-            check("set_bind_address", library.dqlite_node_set_bind_address(node, where))
+            check("set_bind_address", library.dqlite_node_set_bind_address(node, bind_address))
         if latency_ms:
             check("set_latency", library.dqlite_node_set_network_latency_ms(node, latency_ms))
         check("set_failure_domain", library.dqlite_node_set_failure_domain(node, failure_domain))

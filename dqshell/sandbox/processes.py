@@ -37,17 +37,20 @@ def spawn(command: list[str], output: str, stdin: int | None = None) -> int:
 
     Its output is appended to the file `output`. Returns its pid. Raises OSError if the program cannot be run.
     """
-    read = os.O_RDONLY
+    give_stdin: tuple[object, ...] = (os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDONLY, 0)
+    if stdin is not None:
+        give_stdin = (os.POSIX_SPAWN_DUP2, stdin, 0)
     return os.posix_spawnp(
         command[0],
         command,
         os.environ,
         file_actions=[
-            (os.POSIX_SPAWN_OPEN, 0, os.devnull, read, 0) if stdin is None else (os.POSIX_SPAWN_DUP2, stdin, 0),
+            give_stdin,
             (os.POSIX_SPAWN_OPEN, 1, output, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644),
             (os.POSIX_SPAWN_DUP2, 1, 2),
         ],
         setsid=True,
+        # The child would inherit the signals that we block or ignore.
         setsigmask=[],
         setsigdef=[signal.SIGINT, signal.SIGHUP, signal.SIGTERM, signal.SIGPIPE],
     )
@@ -82,7 +85,7 @@ def home_of(pid: int) -> str | None:
         for position, word in enumerate(words[:-3]):
             # In a container, the same path means another directory.
             if os.path.basename(word) == SCRIPT and os.path.samefile(f"/proc/{pid}/root", "/"):
-                return words[position + 3]
+                return words[position + 3]  # node.py ID ADDRESS DIRECTORY
     except OSError:
         pass
     return None
@@ -90,13 +93,13 @@ def home_of(pid: int) -> str | None:
 
 def find(directory: str) -> dict[str, int]:
     """The running nodes of a sandbox: the data directory of each, and its pid."""
-    found = {}
+    pids = {}
     for entry in os.listdir("/proc"):
         if entry.isdigit():
             home = home_of(int(entry))
             if home is not None and os.path.dirname(home) == directory:
-                found[home] = int(entry)
-    return found
+                pids[home] = int(entry)
+    return pids
 
 
 def is_paused(pid: int) -> bool:
@@ -143,13 +146,14 @@ def send(
     finally:
         os.close(handle)
     if ended:
-        exit_code(pid)
+        exit_code(pid)  # if it is our child, it stays a zombie until we ask
     return ended
 
 
 def kill_all(directory: str, wait: float = 30.0) -> bool:
     """Kill all nodes of a sandbox, even paused ones. Returns False if one still runs after `wait` seconds."""
     nodes = find(directory)
+    # All get the signal before we wait for any, so that they end at the same time.
     for home, pid in nodes.items():
         send(pid, home, signal.SIGKILL)
     deadline = time.monotonic() + wait

@@ -16,7 +16,7 @@ from .forming import PortTaken, check_ports
 
 START_LIMIT = 30.0  # seconds; a limit for a machine in trouble. A node starts in 0.1 s
 _POLL = 0.003
-_DYING = 2.0  # seconds
+_DYING = 2.0  # seconds for which a node that has ended may still hold its port
 
 
 def start_nodes(sandbox: SandboxRecord, nodes: Iterable[SandboxNode]) -> None:
@@ -32,6 +32,7 @@ def start_nodes(sandbox: SandboxRecord, nodes: Iterable[SandboxNode]) -> None:
 
 
 def _command(sandbox: SandboxRecord, node: SandboxNode) -> list[str]:
+    """The command line that runs a node. Its number serves as its failure domain."""
     words = [*sandbox.launcher, *processes.interpreter(processes.SCRIPT)]
     words += [str(node.id), node.address, node.home, str(sandbox.latency_ms), str(node.number)]
     if sandbox.tls:
@@ -40,7 +41,7 @@ def _command(sandbox: SandboxRecord, node: SandboxNode) -> list[str]:
 
 
 def _is_ready(node: SandboxNode, pid: int, offset: int) -> bool:
-    """Raises SandboxError if the node has ended instead."""
+    """Whether the node has said that it accepts connections. Raises SandboxError if it has ended instead."""
     if "ready\n" in log_of(node, offset):
         return True
     code = processes.exit_code(pid)
@@ -50,6 +51,7 @@ def _is_ready(node: SandboxNode, pid: int, offset: int) -> bool:
 
 
 def wait_until(condition: Callable[[], object], problem: str) -> None:
+    """Wait for a condition. Raises SandboxError with the text `problem` after START_LIMIT seconds."""
     deadline = time.monotonic() + START_LIMIT
     while not condition():
         if time.monotonic() > deadline:
@@ -79,7 +81,7 @@ def log_of(node: SandboxNode, offset: int = 0) -> str:
         return ""
 
 
-def _did_not_start(node: SandboxNode, code: int, said: str) -> SandboxError:
+def _did_not_start(node: SandboxNode, code: int, output: str) -> SandboxError:
     """The error for a node that ended with `code` before it was ready."""
     if code == node_script.NO_LIBRARY:
         variable = node_script.LIBRARY_VARIABLE
@@ -91,6 +93,7 @@ def _did_not_start(node: SandboxNode, code: int, said: str) -> SandboxError:
         return SandboxError("libdqlite is not installed", advice="Install it: apt-get install libdqlite0")
     if code == node_script.PORT_TAKEN:
         return PortTaken(int(node.address.rpartition(":")[2]))
-    lines = said.strip().splitlines()
-    reason = lines[-1].removeprefix("error: ") if lines else f"it ended with code {code}"
+    reason = f"it ended with code {code}"
+    if lines := output.strip().splitlines():
+        reason = lines[-1].removeprefix("error: ")
     return SandboxError(f"node {node.number} did not start: {reason}")
