@@ -168,10 +168,8 @@ def _writer_of(directory: str) -> int | None:
         with suppress(OSError):
             for descriptor in os.listdir(f"/proc/{pid}/fd"):
                 with suppress(FileNotFoundError):  # it was closed in the meantime
-                    if (
-                        os.readlink(f"/proc/{pid}/fd/{descriptor}").startswith(f"{directory}/open-")
-                        and pid != os.getpid()
-                    ):
+                    path = os.readlink(f"/proc/{pid}/fd/{descriptor}")
+                    if path.startswith(f"{directory}/open-") and pid != os.getpid():
                         return pid
     return None
 

@@ -268,9 +268,8 @@ def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Ma
 
 def _write_log(new: str, directory: str, source: Folder, log: RecoveredLog, model: str | None) -> None:
     """Put the files of the recovered log into the new directory. `model` gives new files their owner and mode."""
-    is_same_directory = (
-        type(source) is Folder and os.path.realpath(source.path) == directory
-    )  # no archive of either kind
+    is_archive = type(source) is not Folder
+    is_same_directory = not is_archive and os.path.realpath(source.path) == directory
     for kept in log.kept:
         old, path = os.path.join(directory, kept.source), os.path.join(new, kept.name)
         if is_same_directory and not kept.size and _link(old, path):  # a whole file can be shared, which needs no space

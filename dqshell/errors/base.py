@@ -138,9 +138,8 @@ class Error(Exception):
             self.outcome = Outcome.APPLIED
         if self.partial is not None and (self.partial.done or self.partial.unknown):
             self.stays = True
-        has_own_args = self.args != (
-            self.message,
-        )  # those of a signal handler's exception (see driver/node/signals.py)
+        # The exception of a signal handler keeps its arguments (see driver/node/signals.py).
+        has_own_args = self.args != (self.message,)
         self.message = describe(self.context, self.reason, self.details, self.effects, self.partial)
         if not has_own_args:
             self.args = (self.message,)

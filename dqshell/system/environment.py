@@ -35,9 +35,8 @@ class Environment:
         stderr: TextIO | None = None,
         variables: Mapping[str, str] | None = None,
     ) -> None:
-        own = _Input(
-            _descriptor_or_null(0)
-        )  # created first, because a newly opened file takes the number of a closed stream
+        # This is created first, because a newly opened file takes the number of a closed stream.
+        own = _Input(_descriptor_or_null(0))
         self.stdin = stdin or BufferedReader(own)
         # Returns whether a wait for the reader of the results would endanger a node.
         self.is_pressed: Callable[[], bool] = bool
