@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from ..driver import ROLE_NAMES, SPARE, VOTER, ServerInfo
-from ..driver.routing.leader import shared
+from ..driver.routing.cluster_identity import shared
 from ..system.shell_command import shell_command
 from .node import Node, View, leads_its_own
 

@@ -7,7 +7,7 @@ from itertools import zip_longest
 
 from ..driver import STANDBY, VOTER
 from ..driver.node.restart_marker import RestartMark, how_to_mend
-from ..driver.routing.leader import ELECTION, if_lost, nobody_elected
+from ..driver.routing.no_leader import ELECTION, if_lost, nobody_elected
 from .agreement import Remark, about, contradictions, leaders, outdated, several_clusters
 from .findings import Findings
 from .node import Node, View

@@ -15,7 +15,8 @@ from ..driver import Connection
 from ..driver.quirks.shrinking import when_unlocked
 from ..driver.sessions.snapshot_reads import Frozen, SnapshotQuery
 from ..errors import Error, ProgrammingError
-from ..sqltext.quoting import fold, quoted
+from ..sqltext.quoting import quoted
+from ..sqltext.schema import SchemaObject, SchemaReader, Table
 from ..system.interrupts import look
 from ..wire.rows import Rows
 from ..wire.values import Params
@@ -30,8 +31,6 @@ _SIZE = SnapshotQuery("SELECT * FROM pragma_page_count, pragma_page_size", 2)
 
 _SETTINGS = ("encoding", "page_size", "auto_vacuum", "user_version", "application_id", "schema_version")
 _ALL_SETTINGS = SnapshotQuery("SELECT * FROM " + ", ".join(f"pragma_{name}" for name in _SETTINGS), len(_SETTINGS))
-_OBJECTS = "SELECT type, name, tbl_name, rootpage, sql FROM sqlite_master ORDER BY rowid"
-_ROWIDS = ("_rowid_", "rowid", "oid")
 
 # Texts travel as hex digits, because the protocol ends them at a NUL. An expression has no declared type, so the server
 # does not convert its value, or crash on it.
@@ -39,14 +38,14 @@ _SELECTED = "CASE typeof({0}) WHEN 'text' THEN hex({0}) ELSE {0} END AS _"
 _INSERTED = "CASE typeof(?{0}) WHEN 'text' THEN CAST(from_hex(?{0}) AS TEXT) ELSE ?{0} END"
 
 Freeze = Callable[[Sequence[SnapshotQuery], object], Frozen | None]
-"""`driver.frozen.freeze` for the leader and the database at hand."""
+"""`driver.sessions.snapshot_reads.freeze` for the leader and the database at hand."""
 
 
 def _query(leader: Connection, sql: str, params: Params = ()) -> Rows:
     return when_unlocked(leader, lambda: leader.query(sql, params))
 
 
-def _ask(leader: Connection, sql: str, *params: str) -> list[Any]:
+def _fetch_all(leader: Connection, sql: str, *params: str) -> list[Any]:
     return _query(leader, sql, params).fetchall()
 
 
@@ -81,7 +80,7 @@ def copy_pages(
     """
 
     def copy(source: Connection, size_sql: str, page_sql: str, table: str = "") -> None:
-        [(pages, page_size)] = _ask(source, size_sql)
+        [(pages, page_size)] = _fetch_all(source, size_sql)
         begun(source)
         wide = min(_WIDE, pages)
         sql = _PAGES.format(wide, ",".join(page_sql.format(table=table, number=number) for number in range(wide)))
@@ -116,7 +115,7 @@ def copy_rows(leader: Connection, freeze: Freeze, path: str, progress: Callable[
 
 
 class _RowCopy:
-    """One run of `copy_rows`."""
+    """Rebuilds the leader's database in a new SQLite file, from its schema and its rows."""
 
     def __init__(self, leader: Connection, copy: sqlite3.Connection, progress: Callable[[str], object]) -> None:
         self._leader = leader
@@ -125,61 +124,63 @@ class _RowCopy:
 
     def run(self, freeze: Freeze) -> None:
         leader = self._leader
-        [(version,)] = _ask(leader, "PRAGMA schema_version")
+        [(version,)] = _fetch_all(leader, "PRAGMA schema_version")
         objects, columns, queries = self._plan()
         if frozen := freeze(queries, version):
             with frozen.connection:
-                self._make(frozen.connection, objects, columns, frozen.queries)
+                self._build(frozen.connection, objects, columns, frozen.queries)
         else:
             with _transaction(leader):
-                objects, columns, queries = self._plan()
-                self._make(leader, objects, columns, [query.sql for query in queries])
+                objects, columns, queries = self._plan()  # again, because the schema may have changed since
+                self._build(leader, objects, columns, [query.sql for query in queries])
 
-    def _plan(self) -> tuple[list[Any], dict[str, list[str]], list[SnapshotQuery]]:
+    def _plan(self) -> tuple[list[SchemaObject], dict[str, list[str]], list[SnapshotQuery]]:
         """The rows of the schema, the columns of each table, and the queries: for the settings, and for each table."""
-        objects = _ask(self._leader, _OBJECTS)
-        names = [name for kind, name, _, root, _ in objects if kind == "table" and root]
-        names.sort(key=lambda name: name == "sqlite_sequence")  # other INSERTs change it
-        columns = {name: self._columns(name) for name in names}
+        schema = SchemaReader(lambda sql, params: _fetch_all(self._leader, sql, *params))
+        objects = schema.objects()
+        # sqlite_sequence comes last, because other INSERTs change it.
+        tables = sorted(schema.stored_tables(), key=lambda table: table.name == "sqlite_sequence")
+        columns = {table.name: _copied_columns(table) for table in tables}
         queries = [
-            SnapshotQuery(f"SELECT {', '.join(map(_SELECTED.format, own))} FROM main.{quoted(name)}", len(own))
-            for name, own in columns.items()
+            SnapshotQuery(
+                f"SELECT {', '.join(map(_SELECTED.format, table_columns))} FROM main.{quoted(name)}", len(table_columns)
+            )
+            for name, table_columns in columns.items()
         ]
         return objects, columns, [_ALL_SETTINGS, *queries]
 
-    def _columns(self, table: str) -> list[str]:
-        found = _ask(self._leader, "SELECT name, hidden FROM pragma_table_xinfo(?, 'main')", table)
-        columns = [quoted(name) for name, is_generated in found if not is_generated]
-        if not _ask(self._leader, "SELECT 1 FROM pragma_index_info(?, 'main')", table):  # it has rows for WITHOUT ROWID
-            taken = {fold(name) for name, _ in found}
-            columns += [name for name in _ROWIDS if name not in taken][:1]
-        return columns
-
-    def _make(self, source: Connection, objects: list[Any], columns: dict[str, list[str]], queries: list[str]) -> None:
+    def _build(
+        self, source: Connection, objects: list[SchemaObject], columns: dict[str, list[str]], queries: list[str]
+    ) -> None:
+        """Write the settings, the tables with their rows, and the other objects into the copy."""
         copy = self._copy
         copy.create_function("from_hex", 1, bytes.fromhex)
-        [(*settings, version)] = _ask(source, queries[0])
+        [(*settings, version)] = _fetch_all(source, queries[0])
         for name, value in zip(_SETTINGS[:-1], settings, strict=True):
             copy.execute(f"PRAGMA {name}={value!r}")
         # With writable_schema, SQLite's own tables can be created like others.
         for setting in ("journal_mode=OFF", "synchronous=OFF", "ignore_check_constraints=ON", "writable_schema=ON"):
             copy.execute(f"PRAGMA {setting}")
         copy.execute("BEGIN")
-        creating = {name: sql for kind, name, _, _, sql in objects if kind == "table"}
+        creating = {table.name: table.sql for table in objects if table.kind == "table"}
         for name, select in zip(columns, queries[1:], strict=True):
+            # SQLite has made sqlite_sequence by itself, with the first table that needs it.
             if not copy.execute("SELECT 1 FROM sqlite_master WHERE name = ?", [name]).fetchall():
                 copy.execute(creating[name])
             copy.execute(f"DELETE FROM {quoted(name)}")
-            self._fill(name, columns[name], _rows(source, select))
-        for kind, _, _, _, sql in objects:
-            if kind == "index" and sql is not None:
-                copy.execute(sql)
+            self._fill(name, columns[name], _stream_rows(source, select))
+        # An index without SQL belongs to a constraint, and was made with its table.
+        for index in objects:
+            if index.kind == "index" and index.sql:
+                copy.execute(index.sql)
         # Views, triggers and virtual tables have no pages. So this SQLite need not know their functions and modules.
-        copy.executemany("INSERT INTO sqlite_master VALUES (?, ?, ?, ?, ?)", [one for one in objects if not one[3]])
-        copy.execute(f"PRAGMA schema_version={version}")
+        without_pages = [(item.kind, item.name, item.table, item.sql) for item in objects if not item.root]
+        copy.executemany("INSERT INTO sqlite_master VALUES (?, ?, ?, 0, ?)", without_pages)
+        copy.execute(f"PRAGMA schema_version={version}")  # last, because each CREATE has counted it up
         copy.execute("COMMIT")
 
     def _fill(self, table: str, columns: list[str], rows: Iterator[Any]) -> None:
+        """Insert these rows into a table of the copy."""
         self._progress(f"copying the rows of {table} from {self._leader.address}")
         values = ", ".join(map(_INSERTED.format, range(1, len(columns) + 1)))
         # ABORT overrides the table's own rule, which might drop a row without an error.
@@ -187,7 +188,15 @@ class _RowCopy:
         self._copy.executemany(insert, rows)
 
 
-def _rows(source: Connection, sql: str) -> Iterator[Any]:
+def _copied_columns(table: Table) -> list[str]:
+    """The columns that hold the data of a table, as SQL, with its rowid."""
+    columns = [quoted(column.name) for column in table.writable_columns]
+    if table.hidden_rowid:
+        columns.append(table.hidden_rowid)
+    return columns
+
+
+def _stream_rows(source: Connection, sql: str) -> Iterator[Any]:
     for rows in _query(source, sql):
         look()
         yield from rows

@@ -9,36 +9,33 @@ from typing import TypeVar
 
 from ..datadir.page_file import check, check_integrity, open_database
 from ..driver import Value
-from ..driver.bulk.insert import MAX_PARAMS
+from ..driver.bulk.batch import MAX_PARAMS
 from ..driver.quirks.typed_values import Fitted, needs_fitting
 from ..driver.sessions.exactly_once.token import TABLE
 from ..errors import DataError, Error
 from ..sqltext.quoting import fold, quoted
+from ..sqltext.schema import SchemaObject, SchemaReader, Table
 from ..storage.header import JOURNAL_MODE, MAGIC
 from ..system.atomic_file import explained
 from ..system.progress import ReportProgress
 
 Result = TypeVar("Result")
 
-_ROWIDS = ("_rowid_", "rowid", "oid")
-_VIRTUAL, _SHADOW = "virtual", "shadow"
+_SIZE = ("page_count", "freelist_count", "page_size")
+_SETTINGS = ("user_version", "application_id")
 _OLDEST = (3, 37, 0)  # the first version with PRAGMA table_list
 
 
 class StoredTable:
-    """A table: its `name`, the SQL that creates it, and its number of rows.
+    """A table of the file, with what is needed to restore it."""
 
-    `columns`: those with their own data, in SQL, preceded by the rowid if no column represents it. `is_virtual`: it has
-    no data of its own. `is_shadow`: it belongs to a virtual table, which creates it.
-    """
-
-    def __init__(self, name: str, sql: str, kind: str, columns: Sequence[str], count: int) -> None:
-        self.name = name
-        self.sql = sql
-        self.is_shadow = kind == _SHADOW
-        self.is_virtual = kind == _VIRTUAL
-        self.columns = list(columns)
-        self.count = count
+    def __init__(self, definition: SchemaObject, is_shadow: bool, columns: Sequence[str] = (), count: int = 0) -> None:
+        self.name = definition.name
+        self.sql = definition.sql  # the statement that creates it
+        self.is_shadow = is_shadow  # it belongs to a virtual table, which creates it
+        self.is_virtual = definition.is_virtual  # it has no data of its own
+        self.columns = list(columns)  # in SQL: those with their own data, after the rowid if no column represents it
+        self.count = count  # of its rows
 
 
 class SqliteFile:
@@ -65,7 +62,7 @@ class SqliteFile:
                 _ask_sqlite(lambda: check_integrity(self._connection, path, progress), path)
             else:
                 check(path, progress)
-            self._describe()
+            self._read_schema()
             if not self.tables and _lacks_wal(path):
                 raise Error(
                     f"{path} is empty, and {path}-wal is not there, to which SQLite writes first",
@@ -88,7 +85,8 @@ class SqliteFile:
         while rows := _ask_sqlite(lambda: cursor.fetchmany(most), self.path):
             if fitted:
                 rows = [
-                    tuple(fitted[at][value] if at in fitted else value for at, value in enumerate(row)) for row in rows
+                    tuple(fitted[place][value] if place in fitted else value for place, value in enumerate(row))
+                    for row in rows
                 ]
             yield rows
 
@@ -104,10 +102,10 @@ class SqliteFile:
             for column in table.columns:
                 where = f"typeof({column}) = 'text' AND instr({column}, char(0))"
                 key = table.columns[0]
-                found = self._read(f"SELECT {key} FROM {quoted(table.name)} WHERE {where} LIMIT 1").fetchone()
-                if found:
+                row = self._read(f"SELECT {key} FROM {quoted(table.name)} WHERE {where} LIMIT 1").fetchone()
+                if row:
                     raise DataError(
-                        f"{self.path}: table {table.name}, the row with {key} = {found[0]!r}: the text in {column} "
+                        f"{self.path}: table {table.name}, the row with {key} = {row[0]!r}: the text in {column} "
                         "has a NUL character, where the protocol would cut it off",
                         advice="Change it, or store it as a BLOB. Nothing was restored.",
                     )
@@ -115,70 +113,77 @@ class SqliteFile:
                 self._check_column(table, table.columns[place], fitted)
 
     def _check_column(self, table: StoredTable, column: str, fitted: Fitted) -> None:
+        """Raise DataError for the first value that the declared type of this column does not accept."""
         key = table.columns[0]
         where = f"typeof({column}) NOT IN ('integer', 'null')"
-        for found, value in self._read(f"SELECT {key}, {column} FROM {quoted(table.name)} WHERE {where}"):
+        for key_value, value in self._read(f"SELECT {key}, {column} FROM {quoted(table.name)} WHERE {where}"):
             try:
-                fitted[value]
+                fitted[value]  # the look-up converts the value, or raises
             except DataError as error:
                 raise DataError(
-                    f"{self.path}: table {table.name}, the row with {key} = {found!r}: {error.message}",
+                    f"{self.path}: table {table.name}, the row with {key} = {key_value!r}: {error.message}",
                     advice="Servers crash when a client selects it. Change it in a copy of the file, and restore that.",
                 ) from None
 
-    def _describe(self) -> None:
+    def _read_schema(self) -> None:
+        """Read the size, the settings and the schema into the attributes."""
         pages, free, length = (self._read(f"PRAGMA {name}").fetchone()[0] for name in _SIZE)
         self.size = int(pages - free) * int(length)
         self.settings = {name: int(self._read(f"PRAGMA {name}").fetchone()[0]) for name in _SETTINGS}
-        kinds = {str(row[1]): (str(row[2]), bool(row[4])) for row in self._read("PRAGMA main.table_list")}
-        made = self._read("SELECT type, name, tbl_name, sql FROM sqlite_schema WHERE sql IS NOT NULL ORDER BY rowid")
-        objects = [tuple(map(str, row)) for row in made.fetchall() if not row[1].startswith("sqlite_")]
-        objects = [row for row in objects if row[2] != TABLE]
-        tables = [self._table(name, sql, *kinds[name]) for kind, name, _, sql in objects if kind == "table"]
+        schema = SchemaReader(lambda sql, params: _ask_sqlite(self._read(sql, params).fetchall, self.path))
+        everything = schema.objects()
+        # SQLite makes its own objects again. The table of commit tokens is ours, and no part of the user's data.
+        objects = [item for item in everything if item.sql and not item.is_internal and item.table != TABLE]
+        tables = self._read_tables([item for item in objects if item.kind == "table"], schema)
         self.tables = sorted(tables, key=lambda table: (table.is_shadow, table.is_virtual))
         counts = {fold(table.name): table.count for table in tables}
-        self.indexes = [(counts[fold(table)], sql) for kind, _, table, sql in objects if kind == "index"]
-        self.views = [sql for kind, _, _, sql in objects if kind == "view"]
-        self.triggers = [sql for kind, _, _, sql in objects if kind == "trigger"]
-        own = {str(row[0]) for row in self._read("SELECT name FROM sqlite_schema WHERE name GLOB 'sqlite_*'")}
-        self.has_sequence = "sqlite_sequence" in own
-        self.has_statistics = "sqlite_stat1" in own
+        self.indexes = [(counts[fold(item.table)], item.sql) for item in objects if item.kind == "index"]
+        self.views = [item.sql for item in objects if item.kind == "view"]
+        self.triggers = [item.sql for item in objects if item.kind == "trigger"]
+        names = {item.name for item in everything}
+        self.has_sequence = "sqlite_sequence" in names
+        self.has_statistics = "sqlite_stat1" in names
 
-    def _table(self, name: str, sql: str, kind: str, without_rowid: bool) -> StoredTable:
-        if kind == _VIRTUAL:
-            return StoredTable(name, sql, kind, [], 0)
-        found = self._read(f"PRAGMA table_xinfo({quoted(name)})").fetchall()
-        columns = [quoted(str(row[1])) for row in found if row[6] == 0]  # skips generated columns
-        own = len(columns)
-        if not without_rowid and not self._has_rowid_column(name, found):
-            names = {str(row[1]).lower() for row in found}
-            columns[:0] = [free for free in _ROWIDS if free not in names][:1]
-        if len(columns) > MAX_PARAMS:
-            what = f"{own} columns" + ", and a rowid" * (own < len(columns))
-            raise DataError(f"table {name} has {what}; no more than {MAX_PARAMS} can be restored")
-        kinds = {quoted(str(row[1])): str(row[2]).upper() for row in found}
-        self._fitted[name] = {
-            place: Fitted(column, kinds[column])
+    def _read_tables(self, objects: Sequence[SchemaObject], schema: SchemaReader) -> list[StoredTable]:
+        shadows = {name for _, name, kind, *_ in self._read("PRAGMA main.table_list") if kind == "shadow"}
+        stored = {table.name: table for table in schema.stored_tables()}
+        tables = []
+        for definition in objects:
+            if definition.is_virtual:
+                tables.append(StoredTable(definition, is_shadow=False))
+                continue
+            columns = _restored_columns(stored[definition.name])
+            self._note_types(stored[definition.name], columns)
+            [(count,)] = self._read(f"SELECT count(*) FROM {quoted(definition.name)}").fetchall()
+            tables.append(StoredTable(definition, definition.name in shadows, columns, count))
+        return tables
+
+    def _note_types(self, table: Table, columns: Sequence[str]) -> None:
+        """Remember the columns whose declared types accept only some values."""
+        types = {quoted(column.name): column.type.upper() for column in table.columns}
+        self._fitted[table.name] = {
+            place: Fitted(column, types[column])
             for place, column in enumerate(columns)
-            if needs_fitting(kinds.get(column, ""))
+            if needs_fitting(types.get(column, ""))
         }
-        count = self._read(f"SELECT count(*) FROM {quoted(name)}").fetchone()[0]
-        return StoredTable(name, sql, kind, columns, int(count))
 
-    def _has_rowid_column(self, name: str, columns: Sequence[Sequence[object]]) -> bool:
-        """Whether a column represents the rowid: INTEGER PRIMARY KEY without an index of its own (as DESC would
-        create)."""
-        keys = [str(row[2]).upper() for row in columns if row[5]]
-        if keys != ["INTEGER"]:
-            return False
-        return all(row[3] != "pk" for row in self._read(f"PRAGMA index_list({quoted(name)})"))
-
-    def _read(self, sql: str) -> sqlite3.Cursor:
-        return _ask_sqlite(lambda: self._connection.execute(sql), self.path)
+    def _read(self, sql: str, params: Sequence[str] = ()) -> sqlite3.Cursor:
+        return _ask_sqlite(lambda: self._connection.execute(sql, params), self.path)
 
 
-_SIZE = ("page_count", "freelist_count", "page_size")
-_SETTINGS = ("user_version", "application_id")
+def _restored_columns(table: Table) -> list[str]:
+    """The columns of a table that are restored, in SQL, with its rowid. Raises DataError if they are too many."""
+    own = [quoted(column.name) for column in table.writable_columns]
+    rowid = table.hidden_rowid
+    if rowid and "_rowid_" in table.rowid_names:
+        rowid = "_rowid_"  # in a message, nobody takes this name for that of a column
+    columns = [rowid, *own] if rowid else own
+    if len(columns) > MAX_PARAMS:
+        width = f"{len(own)} columns"
+        if rowid:
+            width += ", and a rowid"
+        raise DataError(f"table {table.name} has {width}; no more than {MAX_PARAMS} can be restored")
+    return columns
 
 
 def _lacks_wal(path: str) -> bool:
@@ -188,6 +193,7 @@ def _lacks_wal(path: str) -> bool:
 
 
 def _open(path: str) -> sqlite3.Connection:
+    """Open an SQLite file for reading, without creating any file beside it if it has no log. Raises Error."""
     if sqlite3.sqlite_version_info < _OLDEST:
         raise Error(f"Python's SQLite is {sqlite3.sqlite_version}, and this takes 3.37 or newer")
     with explained("read", path), open(path, "rb") as file:
@@ -195,7 +201,8 @@ def _open(path: str) -> sqlite3.Connection:
             raise Error(f"{path} is not an SQLite database")
     # An existing log belongs to the file. If there is none, none must be created.
     alone = not any(os.path.lexists(path + end) for end in ("-wal", "-journal"))
-    return _ask_sqlite(lambda: open_database(path, "mode=ro&immutable=1" if alone else "mode=ro"), path)
+    options = "mode=ro&immutable=1" if alone else "mode=ro"
+    return _ask_sqlite(lambda: open_database(path, options), path)
 
 
 def _ask_sqlite(read: Callable[[], Result], path: str) -> Result:

@@ -7,9 +7,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from ..errors import Refused
-from ..sqltext.quoting import fold, unquoted
 from ..sqltext.statement import Statement
-from ..sqltext.tokens import read_tokens
+from ..sqltext.tokens import tokens
 from .kine import is_kine
 
 if TYPE_CHECKING:
@@ -18,6 +17,8 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Danger:
+    """The harm that a kind of change does to Kubernetes, and what to do instead."""
+
     what: str
     advice: str
 
@@ -46,28 +47,24 @@ LOCKS = Danger(
     "dqshell kube delete, dqshell kube undelete and dqshell kube restore hold the lock only for a moment.",
 )
 
-_BEFORE_NAME = frozenset("FROM INTO TABLE OR ROLLBACK ABORT REPLACE FAIL IGNORE IF EXISTS".split())
-
 
 def unnoticed(statement: Statement) -> Danger | None:
     """The danger of a statement that removes or rewrites rows of a table called kine, or None."""
-    words = [token for token in read_tokens(statement.sql) if not token.depth]
-    upper = [word.upper() for word in words]
-    if statement.verb not in ("DELETE", "UPDATE", "DROP", "ALTER", "REPLACE", "INSERT") or statement.verb not in upper:
+    if not statement.mentions("kine"):
         return None
-    place = upper.index(statement.verb) + 1
-    if statement.verb == "INSERT" and upper[place : place + 2] != ["OR", "REPLACE"] and "UPDATE" not in upper:
+    target = statement.target
+    if target is None or target.kind != "table" or not target.is_named("kine"):
         return None
-    while place < len(words) and upper[place] in _BEFORE_NAME:
-        place += 1
-    if upper[place + 1 : place + 2] == ["."]:
-        place += 2
-    if place >= len(words) or fold(unquoted(words[place])) != "kine":
-        return None
-    return DELETES if statement.verb in ("DELETE", "DROP") else REWRITES
+    if statement.verb in ("DELETE", "DROP"):
+        return DELETES
+    if statement.verb in ("UPDATE", "ALTER") or target.on_conflict == "REPLACE":
+        return REWRITES
+    if statement.verb == "INSERT" and "UPDATE" in tokens(statement.sql):  # an upsert: the word is reserved
+        return REWRITES
+    return None
 
 
 def check_undo(changes: Iterable[Change]) -> None:
     """Raise Refused if one of these changes is of Kubernetes' table."""
-    if any(is_kine(one.table, one.after or one.before or ()) for one in changes):
+    if any(is_kine(change.table, change.after or change.before or ()) for change in changes):
         raise Refused(f"--undo is refused: {UNDOES.what}", advice=UNDOES.advice)

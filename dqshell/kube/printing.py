@@ -23,43 +23,54 @@ _ESCAPED = re.compile("[<>&\x7f-\x9f\u2028\u2029]")  # as Go does, and character
 
 
 class _Dumper(getattr(yaml, "CSafeDumper", yaml.SafeDumper)):  # type: ignore[misc]
+    """Writes YAML without anchors, and quotes texts as kubectl does. It uses libyaml if PyYAML was built with it."""
+
     def ignore_aliases(self, _data: object) -> bool:
         return True
 
     def text(self, text: str) -> Any:
-        is_quoted = _AMBIGUOUS.fullmatch(text) or _NEEDS_ESCAPES.search(text)
-        return self.represent_scalar("tag:yaml.org,2002:str", text, '"' if is_quoted else "|" if "\n" in text else None)
+        style = None
+        if _AMBIGUOUS.fullmatch(text) or _NEEDS_ESCAPES.search(text):
+            style = '"'
+        elif "\n" in text:
+            style = "|"
+        return self.represent_scalar("tag:yaml.org,2002:str", text, style)
 
 
 _Dumper.add_representer(str, _Dumper.text)
 
 
-def as_yaml(found: object) -> str:
-    text: str = yaml.dump(found, Dumper=_Dumper, allow_unicode=True, default_flow_style=False)
-    return text.removesuffix("...\n") if text.endswith("\n...\n") else text  # that would end a list, too
+def as_yaml(value: object) -> str:
+    text: str = yaml.dump(value, Dumper=_Dumper, allow_unicode=True, default_flow_style=False)
+    if text.endswith("\n...\n"):  # YAML's end of a document, which would also end the list that this is a part of
+        return text.removesuffix("...\n")
+    return text
 
 
-def as_json(found: object) -> str:
-    text = json.dumps(found, indent=4, sort_keys=True, ensure_ascii=False)
+def as_json(value: object) -> str:
+    text = json.dumps(value, indent=4, sort_keys=True, ensure_ascii=False)
     return _ESCAPED.sub(lambda match: f"\\u{ord(match[0]):04x}", text) + "\n"
 
 
 def list_as_yaml(objects: Iterable[Object]) -> Iterator[str]:
-    """Yield a List in pieces."""
+    """Yield a Kubernetes List in pieces, so that the objects need not all be in memory."""
     is_empty = True
-    for one in objects:
-        yield "apiVersion: v1\nitems:\n" * is_empty + as_yaml([one])
+    for obj in objects:
+        if is_empty:
+            yield "apiVersion: v1\nitems:\n"
         is_empty = False
-    yield "apiVersion: v1\nitems: []\n" * is_empty + 'kind: List\nmetadata:\n  resourceVersion: ""\n'
+        yield as_yaml([obj])
+    if is_empty:
+        yield "apiVersion: v1\nitems: []\n"
+    yield 'kind: List\nmetadata:\n  resourceVersion: ""\n'
 
 
 def list_as_json(objects: Iterable[Object]) -> Iterator[str]:
-    """Yield a List in pieces."""
-    head, tail = as_json({"apiVersion": "v1", "items": [], "kind": "List", "metadata": {"resourceVersion": ""}}).split(
-        "[]"
-    )
-    is_empty = True
-    for one in objects:
-        yield (f"{head}[\n" if is_empty else ",\n") + indent(as_json(one).rstrip(), " " * 8)
-        is_empty = False
-    yield f"{head}[]{tail}" if is_empty else f"\n    ]{tail}"
+    """Yield a Kubernetes List in pieces, so that the objects need not all be in memory."""
+    empty = as_json({"apiVersion": "v1", "items": [], "kind": "List", "metadata": {"resourceVersion": ""}})
+    head, tail = empty.split("[]")
+    before, end = f"{head}[\n", empty  # as long as there is no item
+    for obj in objects:
+        yield before + indent(as_json(obj).rstrip(), " " * 8)
+        before, end = ",\n", f"\n    ]{tail}"
+    yield end

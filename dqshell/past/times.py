@@ -21,6 +21,7 @@ _CLOCK = re.compile(r"(?<!\d)(\d{1,2}):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?(?:\s*([a
 _OFFSET = re.compile(r"(?:utc|gmt)?([+-])(\d\d?):?(\d\d)?(?: [a-z]{3,5})?$")
 _LATE_YEAR = re.compile(r"(:\d\d(?: [ap]m)?) ([a-z]{3,5}|[+-]\d+) (\d{4})$")  # as `date` prints it
 _ZONE = re.compile(r"(?<![a-z])(z|utc|gmt|[a-z]+/[a-z_/]+|[a-z]{3,5})$")
+# The groups are the year, the month as a number or by its name, and the day.
 _DATES = (
     re.compile(r"(?P<y>\d{4})[-/.](?P<m>\d{1,2})[-/.](?P<d>\d{1,2})"),
     re.compile(r"(?P<d>\d{1,2})\.(?P<m>\d{1,2})\.(?P<y>\d{4})?"),
@@ -31,14 +32,14 @@ _SLASHED = re.compile(r"(\d{1,2})/(\d{1,2})/(\d{4})")
 
 
 def read_time(text: str, now: float) -> tuple[float, float]:
-    """The beginning and the end of the time that `text` means, in seconds since 1970. Raises ValueError."""
+    """Return the beginning and the end of the time that `text` means, in seconds since 1970. Raises ValueError."""
     words = _LATE_YEAR.sub(r"\1 \3 \2", " ".join(text.lstrip("~").lower().split()))
     if re.fullmatch(r"@\d+(\.\d+)?", words):
         return float(words[1:]), float(words[1:])
-    if found := MINUTES_OR_MONTHS.fullmatch(text.strip()):
-        raise ValueError(f"{text!r} may mean minutes or months; write {found[1]}m, or {int(found[1]) * 30}d")
-    if found := _AGO.fullmatch(words):
-        then = now - int(found[1]) * SECONDS[found[2][0]]
+    if match := MINUTES_OR_MONTHS.fullmatch(text.strip()):
+        raise ValueError(f"{text!r} may mean minutes or months; write {match[1]}m, or {int(match[1]) * 30}d")
+    if match := _AGO.fullmatch(words):
+        then = now - int(match[1]) * SECONDS[match[2][0]]
         return then, then
     if words == "now":
         return now, now
@@ -46,79 +47,120 @@ def read_time(text: str, now: float) -> tuple[float, float]:
     clock = _CLOCK.search(words)
     rest = words
     if clock:
+        # The T of ISO 8601, or a colon, may join the date to the time.
         rest = re.sub(r"(?<=\d)[t:]$", "", words[: clock.start()].strip(" ,")) + " " + words[clock.end() :]
         rest = rest.strip(" ,")
     today = datetime.fromtimestamp(now, zone).date()
     if not rest and not clock:
         raise ValueError(f"{text!r} is not a time; write it like 02:13, '2026-12-24 02:13' or '2 hours ago'")
-    day = _read_date(rest, today) if rest else None
-    begin, length = _at(day or today, clock, zone)
-    if day is None and begin > now:
-        begin = _at(today - timedelta(1), clock, zone)[0]
+    day = _read_date(rest, today) if rest else today
+    begin, length = _span_on(day, clock, zone)
+    if not rest and begin > now:  # a time without a date is the last one that has passed
+        begin = _span_on(today - timedelta(1), clock, zone)[0]
     return begin, begin + length
 
 
 def _take_zone(words: str) -> tuple[tzinfo | None, str]:
-    """The zone at the end of the text, and the rest of it."""
-    if (found := _OFFSET.search(words)) and ":" in words[: found.start()]:
-        offset = timedelta(hours=int(found[2]), minutes=int(found[3] or 0))
-        return timezone(-offset if found[1] == "-" else offset), words[: found.start()].strip()
-    found = _ZONE.search(words) if ":" in words else None
-    if not found or found[1][:3] in (*_MONTHS, *_DAYS) or found[1] in ("today", "yesterday", "am", "pm"):
+    """Split the time zone off the end of a text. Returns the zone, or None, and the rest. Raises ValueError."""
+    # A zone follows a time of day. Otherwise, the end of 2026-12-24 would be an offset.
+    if (match := _OFFSET.search(words)) and ":" in words[: match.start()]:
+        offset = timedelta(hours=int(match[2]), minutes=int(match[3] or 0))
+        if match[1] == "-":
+            offset = -offset
+        return timezone(offset), words[: match.start()].strip()
+    match = _ZONE.search(words)
+    if ":" not in words or not match or _is_word_of_a_time(match[1]):
         return None, words
-    rest = words[: found.start()].strip()
-    if found[1] in ("z", "utc", "gmt"):
+    rest = words[: match.start()].strip()
+    if match[1] in ("z", "utc", "gmt"):
         return timezone.utc, rest
     from zoneinfo import ZoneInfo
 
-    name = found[1]
-    for one in (name.upper(), "/".join("_".join(map(str.capitalize, part.split("_"))) for part in name.split("/"))):
+    name = match[1]
+    # The text is in lower case by now, but zones are called CET or America/New_York.
+    capitalized = "/".join("_".join(map(str.capitalize, part.split("_"))) for part in name.split("/"))
+    for spelling in (name.upper(), capitalized):
         with suppress(Exception):  # there are several for names that do not exist
-            return ZoneInfo(one), rest
-    if name.upper() in time.tzname:
-        return timezone(-timedelta(seconds=time.timezone if name.upper() == time.tzname[0] else time.altzone)), rest
+            return ZoneInfo(spelling), rest
+    if name.upper() in time.tzname:  # the local zone's abbreviation, such as CEST
+        seconds_west = time.timezone if name.upper() == time.tzname[0] else time.altzone
+        return timezone(-timedelta(seconds=seconds_west)), rest
     raise ValueError(f"unknown time zone {name!r}; write it like +02:00 or Europe/Berlin")
 
 
+def _is_word_of_a_time(word: str) -> bool:
+    """Whether a word that looks like a zone's abbreviation is a part of the date or the time instead."""
+    return word[:3] in (*_MONTHS, *_DAYS) or word in ("today", "yesterday", "am", "pm")
+
+
 def _read_date(words: str, today: date) -> date:
-    """The day. Raises ValueError."""
-    if words in ("today", "yesterday"):
-        return today - timedelta(words == "yesterday")
+    """Return the day that these words mean. Raises ValueError."""
+    if words == "today":
+        return today
+    if words == "yesterday":
+        return today - timedelta(1)
     first, _, rest = words.partition(" ")
-    if first.rstrip(",.")[:3] in _DAYS and first[:1].isalpha() and first.rstrip(",.").endswith((*_DAYS, "day")):
+    if _is_weekday(first.rstrip(",.")):
         if not rest:
             return today - timedelta((today.weekday() - _DAYS.index(first[:3])) % 7)
-        words = rest
-    if found := _SLASHED.fullmatch(words):
-        one, other, year = map(int, found.groups())
-        if one <= 12 and other <= 12 and one != other:
-            raise ValueError(
-                f"{words!r} may be two days; write {year}-{one:02}-{other:02} or {year}-{other:02}-{one:02}"
-            )
-        return date(year, *((other, one) if one > 12 else (one, other)))
+        words = rest  # beside a date, the weekday says nothing more
+    if match := _SLASHED.fullmatch(words):
+        return _slashed_date(match)
     for pattern in _DATES:
-        if found := pattern.fullmatch(words):
-            parts = found.groupdict()
-            name = str(parts.get("n") or "")[:3]
-            if name and name not in _MONTHS:
-                continue
-            month = _MONTHS.index(name) + 1 if name else int(parts["m"])
-            if parts["y"]:
-                return date(int(parts["y"]), month, int(parts["d"]))
-            day = date(today.year, month, int(parts["d"]))
-            return day if day <= today else date(today.year - 1, month, int(parts["d"]))
+        match = pattern.fullmatch(words)
+        if match and (day := _matched_date(match.groupdict(), today)):
+            return day
     raise ValueError(f"{words!r} is not a day; write it like 2026-12-24")
 
 
-def _at(day: date, clock: re.Match[str] | None, zone: tzinfo | None) -> tuple[float, float]:
-    """The beginning of this time, and its length in seconds. Raises ValueError."""
+def _is_weekday(word: str) -> bool:
+    """Whether this is a word like "mon" or "monday"."""
+    return word[:3] in _DAYS and word.endswith((*_DAYS, "day"))
+
+
+def _slashed_date(match: re.Match[str]) -> date:
+    """The day in 24/12/2026 or 12/24/2026. Raises ValueError if it can be read in both orders."""
+    first, second, year = map(int, match.groups())
+    if first > 12:
+        return date(year, second, first)
+    if second <= 12 and first != second:
+        raise ValueError(
+            f"{match[0]!r} may be two days; write {year}-{first:02}-{second:02} or {year}-{second:02}-{first:02}"
+        )
+    return date(year, first, second)
+
+
+def _matched_date(parts: dict[str, str], today: date) -> date | None:
+    """The day in the groups of one of _DATES; None if the word in it is not a month. Raises ValueError."""
+    if "n" not in parts:
+        month = int(parts["m"])
+    elif parts["n"][:3] in _MONTHS:
+        month = _MONTHS.index(parts["n"][:3]) + 1
+    else:
+        return None
+    if parts["y"]:
+        return date(int(parts["y"]), month, int(parts["d"]))
+    day = date(today.year, month, int(parts["d"]))
+    if day > today:  # a date without a year is the last one that has passed
+        return day.replace(year=today.year - 1)
+    return day
+
+
+def _span_on(day: date, clock: re.Match[str] | None, zone: tzinfo | None) -> tuple[float, float]:
+    """Return when a time of day, or else the whole day, begins, and its length in seconds. Raises ValueError."""
     if clock is None:
-        begin, end = (datetime(one.year, one.month, one.day, tzinfo=zone) for one in (day, day + timedelta(1)))
+        # A day on which daylight saving time begins or ends does not have 24 hours.
+        begin = datetime(day.year, day.month, day.day, tzinfo=zone)
+        end = begin + timedelta(1)
         return begin.timestamp(), end.timestamp() - begin.timestamp() - 0.001
     hour, minute, second = int(clock[1]), int(clock[2]), int(clock[3] or 0)
-    if clock[5]:
-        hour = hour % 12 + 12 * (clock[5] == "p")
+    fraction, half_of_day = clock[4], clock[5]
+    if half_of_day:
+        hour %= 12  # 12 am is midnight
+    if half_of_day == "p":
+        hour += 12
     begin = datetime(day.year, day.month, day.day, hour, minute, second, tzinfo=zone)
-    if clock[4]:
-        return begin.timestamp() + float(f"0.{clock[4]}"), 0.0
-    return begin.timestamp(), 0.999 if clock[3] else 59.999
+    if fraction:
+        return begin.timestamp() + float(f"0.{fraction}"), 0.0
+    length = 0.999 if clock[3] else 59.999  # a second or a minute
+    return begin.timestamp(), length

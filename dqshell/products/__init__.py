@@ -33,6 +33,7 @@ UPGRADES = {product.transport: product.upgrade for product in _KNOWN if product.
 
 
 def by_name(name: str | None) -> Product | None:
+    """The product that -C names so; None for any other name."""
     return next((product for product in ALL if product.name == name), None)
 
 
@@ -43,9 +44,11 @@ def by_transport(transport: str) -> Product | None:
 
 def by_tables(tables: Collection[str], assumed: Product | None = None) -> Product | None:
     """The product that has these tables in a database. `assumed` wins if they fit it as well as any other."""
-    scores = {product: product.resemblance(tables) for product in (*filter(None, [assumed]), *_KNOWN)}
-    best = max(scores, key=scores.__getitem__)
-    return best if scores[best] else None
+    candidates = list(_KNOWN)
+    if assumed is not None:
+        candidates.insert(0, assumed)
+    best = max(candidates, key=lambda product: product.resemblance(tables))  # the first of those that fit equally
+    return best if best.resemblance(tables) else None
 
 
 def by_files(files: Folder) -> Product:
@@ -59,15 +62,19 @@ def by_path(family: Product, path: str, compresses: bool = True) -> Product:
     `compresses`: False if the directory has a snapshot that is not compressed.
     """
     parts = os.path.realpath(path).split("/")
-    kin = [product for product in ALL if product.beside == family.beside]
-    named = (product for product in kin if product.folder in parts)
-    by_format = (product for product in kin if not (compresses or product.compresses))
-    return next(named, None) or next(by_format, family)
+    candidates = [product for product in ALL if product.beside == family.beside]
+    for product in candidates:
+        if product.folder in parts:
+            return product
+    if not compresses:  # this tells Incus from LXD in a copy
+        return next((product for product in candidates if not product.compresses), family)
+    return family
 
 
 def survey(variables: Mapping[str, str]) -> tuple[list[Profile], list[tuple[Profile, Denied]]]:
     """The products whose clusters can be reached here, and those whose files we may not read, with the reason."""
-    here, denied = [], []
+    here = []
+    denied = []
     for profile in PROFILES:
         try:
             profile.find(variables)

@@ -17,15 +17,26 @@ def real_text(x: float) -> str:
     This is also valid in JSON, where 1e999 is infinity. SQLite may need more digits: see literals.py.
     """
     text = repr(x)
-    if "n" in text:
+    if "n" in text:  # "nan", "inf" or "-inf"
         return "null" if text == "nan" else text.replace("inf", "1e999")
-    return text.replace("e", ".0e") if "e" in text and "." not in text else text
+    if "e" in text and "." not in text:
+        return text.replace("e", ".0e")
+    return text
 
 
 def reals(column: Sequence[float]) -> list[str]:
+    """Return `real_text` of each number. It differs from `repr` only for exponents, inf and nan, which are rare."""
     texts = list(map(repr, column))
     together = "".join(texts)
-    return list(map(real_text, column)) if "e" in together or "n" in together else texts
+    if "e" in together or "n" in together:
+        return list(map(real_text, column))
+    return texts
+
+
+def are_numbers(kinds: set[type]) -> bool:
+    """Whether a column with values of these types has numbers, and otherwise only NULL."""
+    present = kinds - {type(None)}
+    return bool(present) and present <= {int, float}
 
 
 def blob_literal(blob: bytes) -> str:
@@ -71,19 +82,22 @@ def markdown_cell(text: str) -> str:
 
     What begins a link, a tag or an entity is escaped, too: a link or a tag may run something.
     """
-    return re.sub(_MARKDOWN, _in_markdown, text)
+    return re.sub(_MARKDOWN, _escape_for_markdown, text)
 
 
+# Group 2 is a sign to escape, and group 1 the backslashes before it. The rest matches line ends and control characters.
 _MARKDOWN = r"(\\*)([|\[]|<(?=[A-Za-z/!?])|&(?=#?\w+;))|\r\n?|\n|[\x00-\x1f]"
 
 
-def _in_markdown(match: re.Match[str]) -> str:
-    found = match.group()
+def _escape_for_markdown(match: re.Match[str]) -> str:
+    text = match.group()
     if match[2]:
         return f"{match[1] * 2}\\{match[2]}"  # otherwise a backslash before it would escape ours
-    if found[0] in "\r\n":
+    if text[0] in "\r\n":
         return "<br>"
-    return " " if found == "\t" else f"\\x{ord(found):02x}"
+    if text == "\t":
+        return " "
+    return f"\\x{ord(text):02x}"
 
 
 # What could control a terminal, or change the order of what it shows: control characters (C0, DEL, C1), the marks,
@@ -95,8 +109,10 @@ _BLOB_SHOWN = 32
 
 
 def sanitize(text: str, keep: str = "", form: str = "") -> str:
-    """Replace unsafe characters by a visible form, except those in `keep`. `form`: one for all, instead of the shortest
-    one."""
+    """Replace unsafe characters, except those in `keep`, by a visible form.
+
+    `form` is a %-format for their codes. By default, each gets its shortest escape.
+    """
     if text.isprintable():
         return text
 
@@ -106,7 +122,9 @@ def sanitize(text: str, keep: str = "", form: str = "") -> str:
             return char
         if form:
             return form % ord(char)
-        code = ord(char) - 0xDC00 if 0xDC80 <= ord(char) <= 0xDCFF else ord(char)
+        code = ord(char)
+        if 0xDC80 <= code <= 0xDCFF:  # it stands for a byte that is not UTF-8 (PEP 383), so show that byte
+            code -= 0xDC00
         return f"\\x{code:02x}" if code < 0x100 else f"\\u{code:04x}"
 
     return re.sub(_UNSAFE, visible, text)
@@ -120,8 +138,9 @@ def safe_rows(page: Iterable[Sequence[Value]], replace_blobs: bool) -> list[tupl
             return cell if cell.isprintable() else sanitize(cell.replace("\r\n", "\n"), keep="\n\t")
         if not replace_blobs or type(cell) is not bytes:
             return cell
-        is_long = len(cell) > _BLOB_SHOWN
-        return f"x'{cell[:_BLOB_SHOWN].hex()}…' ({len(cell)} bytes)" if is_long else f"x'{cell.hex()}'"
+        if len(cell) > _BLOB_SHOWN:
+            return f"x'{cell[:_BLOB_SHOWN].hex()}…' ({len(cell)} bytes)"
+        return f"x'{cell.hex()}'"
 
     return [tuple(map(safe, row)) for row in page]
 
@@ -138,4 +157,6 @@ def cell_width(text: str) -> int:
     from wcwidth import wcswidth, wcwidth  # takes longer to import than most tables to write
 
     width = wcswidth(text)
-    return width if width >= 0 else sum([max(wcwidth(char), 0) for char in text])
+    if width >= 0:
+        return width
+    return sum([max(wcwidth(char), 0) for char in text])  # wcswidth gives up at a control character

@@ -15,8 +15,7 @@ import shlex
 import shutil
 import signal
 import tempfile
-import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -27,10 +26,10 @@ from ..config.sandbox import STATE_FILE, SandboxNode, SandboxRecord, read, sandb
 from ..driver import Network
 from ..driver.transport import Tls, dialer
 from ..errors import SandboxError, reason_of
-from ..system.interrupts import sleep, wait
-from . import node as node_script
+from ..system.interrupts import wait
 from . import processes
 from .forming import HOST, PortTaken, check_ports, form, make_certificate
+from .starting import log_of, start_nodes, wait_for_port, wait_until
 
 FIRST_PORT = 9001
 
@@ -41,27 +40,19 @@ BOOTSTRAP_ID = 1
 # The default launcher of sandboxes. The tests use it to run the nodes on another libdqlite.
 LAUNCHER_VARIABLE = "DQSHELL_TEST_LAUNCHER"
 
-# Seconds; a limit for a machine in trouble. A node starts in 0.1 s, and stops as quickly if it is idle.
-START_LIMIT = 30.0
-STOP_LIMIT = 30.0
-_POLL = 0.003
-_DYING = 2.0  # seconds
+STOP_LIMIT = 30.0  # seconds; a limit for a machine in trouble. An idle node stops in 0.1 s
 
 
 @dataclass(frozen=True)
 class NodeStatus:
-    """The present status of a node.
-
-    `state` is "running", "paused", "stopped" (ended on request) or "killed" (ended in any other way). `role` is 0 for a
-    voter, 1 for a stand-by, 2 for a spare, and None if unknown.
-    """
+    """The present status of a node."""
 
     number: int
     id: int
     address: str
     pid: int | None
-    state: str
-    role: int | None
+    state: str  # "running", "paused", "stopped" (ended on request) or "killed" (ended in any other way)
+    role: int | None  # 0 voter, 1 stand-by, 2 spare; None if unknown
     is_leader: bool
 
 
@@ -99,20 +90,24 @@ class Sandbox(SandboxRecord):
             launcher = shlex.split(os.environ.get(LAUNCHER_VARIABLE, ""))
         home = os.path.realpath(directory)
         if os.path.exists(os.path.join(home, STATE_FILE)):  # checked first, because its ports are taken, too
-            raise _there_is_one(home)
-        last = 65536 - nodes - spares
+            raise _already_exists(home)
+        count = nodes + spares
+        last = 65536 - count
         if nodes < 1:
             raise SandboxError(f"a cluster has at least one node, not {nodes}")
         if port is not None and not 0 < port <= last:
             raise SandboxError(f"port {port} is not possible for {nodes} nodes", advice=f"Choose one from 1 to {last}.")
-        for first in range(FIRST_PORT, last + 1) if port is None else [port]:
+        first_ports: Sequence[int] = range(FIRST_PORT, last + 1)
+        if port is not None:
+            first_ports = [port]
+        for first in first_ports:
             try:
-                check_ports(range(first, first + nodes + spares))
-                return cls._create(home, first, nodes + spares, latency_ms, launcher, spares, tls)
-            except PortTaken:
+                check_ports(range(first, first + count))
+                return cls._create(home, first, count, latency_ms, launcher, spares, tls)
+            except PortTaken:  # also from a node, if another program has taken its port since the check
                 if port is not None:
                     raise
-        raise SandboxError(f"no {nodes + spares} consecutive ports of {HOST} are free")
+        raise SandboxError(f"no {count} consecutive ports of {HOST} are free")
 
     @classmethod
     def private(cls, nodes: int = 3, **options: Any) -> Sandbox:
@@ -133,8 +128,8 @@ class Sandbox(SandboxRecord):
     @classmethod
     def open(cls, directory: str | Path) -> Sandbox:
         """Find the sandbox that `create` made in a directory. Raises SandboxError."""
-        found = read(directory)
-        return cls(found.directory, found.nodes, found.latency_ms, found.launcher, found.tls)
+        record = read(directory)
+        return cls(record.directory, record.nodes, record.latency_ms, record.launcher, record.tls)
 
     @classmethod
     def _create(
@@ -143,8 +138,7 @@ class Sandbox(SandboxRecord):
         nodes = [
             SandboxNode(
                 number=number,
-                # Real ids are 64 random bits. New ids each time distinguish one sandbox from the next.
-                id=BOOTSTRAP_ID if number == 1 else secrets.randbelow(2**64 - 2) + 2,
+                id=BOOTSTRAP_ID if number == 1 else _random_id(),
                 address=f"{HOST}:{port + number - 1}",
                 home=os.path.join(directory, f"node{number}"),
             )
@@ -157,9 +151,10 @@ class Sandbox(SandboxRecord):
                 make_certificate(sandbox)
             for node in nodes:
                 os.mkdir(node.home)
-            sandbox._start(nodes)
+            start_nodes(sandbox, nodes)
             members = {node.id: node.address for node in nodes}
-            form(members, sandbox.network, [*members][count - spares :])
+            spare_ids = [node.id for node in nodes[count - spares :]]
+            form(members, sandbox.network, spare_ids)
         except BaseException as error:
             processes.destroy(directory)
             if isinstance(error, OSError):
@@ -181,7 +176,7 @@ class Sandbox(SandboxRecord):
     def status(self, timeout: float = 0.5) -> list[NodeStatus]:
         """The present status of all nodes. Each running one has `timeout` seconds to answer."""
         pids = processes.find(self.directory)
-        states = {node.number: _state(node, pids.get(node.home)) for node in self.nodes}
+        states = {node.number: _state_of(node, pids.get(node.home)) for node in self.nodes}
         running = [node.address for node in self.nodes if states[node.number] == "running"]
         view = look(running, self.network, timeout, wait_rule=once_led())
         roles = {node.id: node.role for node in view.nodes}
@@ -211,17 +206,17 @@ class Sandbox(SandboxRecord):
 
     def pause(self, number: int) -> None:
         """Freeze a node with SIGSTOP. It never answers, although the kernel still accepts connections."""
-        node, pid = self._running(number)
+        node, pid = self._running_node(number)
         processes.send(pid, node.home, signal.SIGSTOP)
-        _wait(lambda: processes.is_paused(pid), f"node {number} could not be paused")
+        wait_until(lambda: processes.is_paused(pid), f"node {number} could not be paused")
 
     def resume(self, number: int) -> None:
         """Resume a paused node with SIGCONT."""
-        node, pid = self._running(number)
+        node, pid = self._running_node(number)
         if not processes.is_paused(pid):
             raise SandboxError(f"node {number} is not paused")
         processes.send(pid, node.home, signal.SIGCONT)
-        _wait(lambda: not processes.is_paused(pid), f"node {number} could not be resumed")
+        wait_until(lambda: not processes.is_paused(pid), f"node {number} could not be resumed")
 
     def wipe(self, number: int) -> None:
         """Kill a node and delete its data, as if its disk was lost.
@@ -232,7 +227,7 @@ class Sandbox(SandboxRecord):
         node = self._node(number)
         if node.home in processes.find(self.directory):
             self.kill(number)
-        node.id = secrets.randbelow(2**64 - 2) + 2
+        node.id = _random_id()
         self.rewrite()
         try:
             shutil.rmtree(node.home)
@@ -248,20 +243,19 @@ class Sandbox(SandboxRecord):
         node = self._node(number)
         pid = processes.find(self.directory).get(node.home)
         if pid is not None:
-            paused = processes.is_paused(pid)
-            raise SandboxError(
-                f"node {number} is {'paused' if paused else 'running already'}",
-                advice=f"`resume {number}` resumes it." if paused else None,
-            )
+            if processes.is_paused(pid):
+                raise SandboxError(f"node {number} is paused", advice=f"`resume {number}` resumes it.")
+            raise SandboxError(f"node {number} is running already")
         if address is not None:
             port = address.removeprefix(f"{HOST}:")
-            if not (port.isdecimal() and port != address and 0 < int(port) < 1 << 16):
+            is_port = port.isdecimal() and 0 < int(port) < 1 << 16
+            if not (address.startswith(f"{HOST}:") and is_port):
                 raise SandboxError(f"a node of a sandbox has an address like {HOST}:{FIRST_PORT}, not {address!r}")
             node.address = address
             self.rewrite()
-        _wait_for_port(int(node.address.rpartition(":")[2]))
+        wait_for_port(int(node.address.rpartition(":")[2]))
         try:
-            self._start([node])
+            start_nodes(self, [node])
         except OSError as error:
             raise SandboxError(f"node {number} cannot be started: {error}") from error
 
@@ -281,8 +275,8 @@ class Sandbox(SandboxRecord):
         """Reserve the directory. If two processes try at the same time, only one succeeds."""
         try:
             os.makedirs(self.directory, exist_ok=True)
-            there = os.listdir(self.directory)
-            if there and STATE_FILE not in there:
+            names = os.listdir(self.directory)
+            if names and STATE_FILE not in names:
                 raise SandboxError(
                     f"{self.directory} is not empty, and contains no sandbox",
                     advice="Name a new or empty directory, because `down` removes all of it.",
@@ -291,43 +285,17 @@ class Sandbox(SandboxRecord):
         except FileExistsError:
             if not os.path.isdir(self.directory):
                 raise SandboxError(f"{self.directory} is not a directory") from None
-            raise _there_is_one(self.directory) from None
+            raise _already_exists(self.directory) from None
         except OSError as error:
             raise _no_sandbox_in(self.directory, error) from error
-
-    def _start(self, nodes: Iterable[SandboxNode]) -> None:
-        """Start nodes in parallel, and wait until all accept connections."""
-        for node, pid, offset in [(node, *self._spawn(node)) for node in nodes]:
-
-            def is_ready(node: SandboxNode = node, pid: int = pid, offset: int = offset) -> bool:
-                said = _said(node, offset)
-                if "ready\n" not in said and (code := processes.exit_code(pid)) is not None:
-                    raise _did_not_start(node, code, _said(node, offset))
-                return "ready\n" in said
-
-            _wait(is_ready, f"node {node.number} did not start within {START_LIMIT:g} s; its log is {node.log}")
-
-    def _spawn(self, node: SandboxNode) -> tuple[int, int]:
-        """Start a node's process. Returns its pid, and the offset in its log at which its output begins."""
-        offset = node.log.stat().st_size if node.log.exists() else 0
-        words = [
-            *self.launcher,
-            *processes.interpreter(processes.SCRIPT),
-            str(node.id),
-            node.address,
-            node.home,
-            str(self.latency_ms),
-            str(node.number),
-            *((self.cert, self.key) if self.tls else ()),
-        ]
-        return processes.spawn(words, str(node.log)), offset
 
     def _node(self, number: int) -> SandboxNode:
         if not 1 <= number <= len(self.nodes):
             raise SandboxError(f"there is no node {number}", advice=f"The nodes are 1 to {len(self.nodes)}.")
         return self.nodes[number - 1]
 
-    def _running(self, number: int) -> tuple[SandboxNode, int]:
+    def _running_node(self, number: int) -> tuple[SandboxNode, int]:
+        """The node with this number, and its pid. Raises SandboxError if it does not run."""
         node = self._node(number)
         pid = processes.find(self.directory).get(node.home)
         if pid is None:
@@ -335,7 +303,8 @@ class Sandbox(SandboxRecord):
         return node, pid
 
     def _end(self, number: int, *signals: signal.Signals) -> None:
-        node, pid = self._running(number)
+        """Send these signals to a node, and wait for its end. Raises SandboxError."""
+        node, pid = self._running_node(number)
         if not processes.send(pid, node.home, *signals, wait=STOP_LIMIT, ready=wait):
             raise SandboxError(
                 f"node {number} did not end within {STOP_LIMIT:g} s",
@@ -343,60 +312,20 @@ class Sandbox(SandboxRecord):
             )
 
 
-def _wait(condition: Callable[[], object], problem: str) -> None:
-    deadline = time.monotonic() + START_LIMIT
-    while not condition():
-        if time.monotonic() > deadline:
-            raise SandboxError(problem)
-        sleep(_POLL)
+def _random_id() -> int:
+    """A new id for a node. Real ones are 64 random bits, too; so they distinguish one sandbox from the next."""
+    return secrets.randbelow(2**64 - 2) + 2  # neither 0 nor BOOTSTRAP_ID
 
 
-def _wait_for_port(port: int) -> None:
-    """Wait for a port that a node which just ended may still hold. Raises PortTaken."""
-    deadline = time.monotonic() + _DYING
-    while True:
-        try:
-            return check_ports([port])
-        except PortTaken:
-            if time.monotonic() > deadline:
-                raise
-            sleep(_POLL)
+def _state_of(node: SandboxNode, pid: int | None) -> str:
+    if pid is not None:
+        return "paused" if processes.is_paused(pid) else "running"
+    if log_of(node).endswith("stopped\n"):  # node.py prints this after a clean stop
+        return "stopped"
+    return "killed"
 
 
-def _state(node: SandboxNode, pid: int | None) -> str:
-    if pid is None:
-        return "stopped" if _said(node).endswith("stopped\n") else "killed"
-    return "paused" if processes.is_paused(pid) else "running"
-
-
-def _said(node: SandboxNode, offset: int = 0) -> str:
-    """What a node has written to its log since a byte offset."""
-    try:
-        with open(node.log, "rb") as file:
-            file.seek(offset)
-            return file.read().decode(errors="replace")
-    except FileNotFoundError:
-        return ""
-
-
-def _did_not_start(node: SandboxNode, code: int, said: str) -> SandboxError:
-    """The error for a node that ended with `code` before it was ready."""
-    if code == node_script.NO_LIBRARY:
-        variable = node_script.LIBRARY_VARIABLE
-        if named := os.environ.get(variable):
-            return SandboxError(
-                f"libdqlite cannot be loaded from {named}, which {variable} names",
-                advice=f"Correct the variable, or unset it to use {node_script.LIBRARY}.",
-            )
-        return SandboxError("libdqlite is not installed", advice="Install it: apt-get install libdqlite0")
-    if code == node_script.PORT_TAKEN:
-        return PortTaken(int(node.address.rpartition(":")[2]))
-    lines = said.strip().splitlines()
-    reason = lines[-1].removeprefix("error: ") if lines else f"it ended with code {code}"
-    return SandboxError(f"node {node.number} did not start: {reason}")
-
-
-def _there_is_one(directory: str) -> SandboxError:
+def _already_exists(directory: str) -> SandboxError:
     return SandboxError(
         f"there is a sandbox in {directory} already",
         advice=f"To see it: {sandbox_command('status', directory)}\nTo remove it: {sandbox_command('down', directory)}",

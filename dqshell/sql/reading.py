@@ -7,7 +7,7 @@ from contextlib import contextmanager, suppress
 from typing import Any
 
 from ..driver import Session, Value
-from ..errors import Error, Interrupted
+from ..errors import DatabaseError, Error, Interrupted
 from ..system.interrupts import note
 
 _SAVEPOINT = "dqshell_reading"
@@ -28,14 +28,22 @@ def one_moment(session: Session) -> Iterator[None]:
                 session.run("ROLLBACK")
 
 
-def ask_aside(session: Session, sql: str, params: Sequence[Value] = ()) -> list[Any]:
-    """The rows of a query that only serves a hint; none if it fails. An interrupt takes effect later."""
-    unconfirmed = session.reads.unconfirmed
+def ask(session: Session, sql: str, params: Sequence[Value] = ()) -> Sequence[Sequence[Value]] | None:
+    """The rows of a query of our own; None if the server refuses it. Raises Error if the connection is lost."""
     try:
         return session.run(sql, params).fetchall()
+    except DatabaseError as error:
+        if not error.survives:
+            raise
+        return None
+
+
+def ask_aside(session: Session, sql: str, params: Sequence[Value] = ()) -> list[Any]:
+    """The rows of a query that only serves a hint; none if it fails. An interrupt takes effect later."""
+    try:
+        with session.own_reads():
+            return session.run(sql, params).fetchall()
     except Error as error:
         if isinstance(error, Interrupted):
             note()
         return []
-    finally:
-        session.reads.unconfirmed = unconfirmed  # the user sees nothing of this answer

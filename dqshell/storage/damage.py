@@ -5,15 +5,21 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from ..wording import plural
+
 
 class Damaged(Exception):
-    """These bytes were not written by a node. `at`: the offset in the file. `kind`: one of those of Finding."""
+    """These bytes are not as a node wrote them."""
 
     def __init__(self, what: str, at: int, kind: str = "corrupt") -> None:
         super().__init__(what)
-        self.what = what
-        self.at = at
-        self.kind = kind
+        self.what = what  # the problem, in words
+        self.at = at  # its offset in the file
+        self.kind = kind  # one of the kinds of Finding
+
+    def shifted(self, offset: int) -> Damaged:
+        """The same damage, which was found in a part of a file that begins at this offset."""
+        return Damaged(self.what, offset + self.at, self.kind)
 
 
 class CutOff(Damaged):
@@ -21,6 +27,9 @@ class CutOff(Damaged):
 
     def __init__(self, what: str, at: int) -> None:
         super().__init__(what, at, "cut-off")
+
+    def shifted(self, offset: int) -> CutOff:
+        return CutOff(self.what, offset + self.at)
 
 
 @dataclass(frozen=True)
@@ -43,7 +52,7 @@ class Finding:
         unused      no node reads it any more
         unreadable  the system fails to read it
 
-    `cluster.inspect` adds more kinds.
+    The package `datadir` adds more kinds.
 
     Because of it, the entries from `first` to `last` cannot be read; both are 0 if no entry is affected. Entries after
     them are lost, too: see DataDirectory.lost.
@@ -59,42 +68,53 @@ class Finding:
 
 @dataclass(frozen=True)
 class Loss:
-    """The entries from `first` to `last` exist, but cannot be read, or come after one that cannot.
+    """A range of entries that exist, but cannot be read, or come after one that cannot."""
 
-    `transactions`: how many of them change a database, by its name. `unknown`: how many may be anything.
-    """
-
-    first: int
-    last: int
-    transactions: Mapping[str, int]
-    unknown: int
+    first: int  # the index of the first one
+    last: int  # the index of the last one
+    transactions: Mapping[str, int]  # how many of them change a database, by its name
+    unknown: int  # how many are so damaged that they may be anything
 
     def described(self, database: str | None = None) -> str:
-        """In words, with the number of transactions in all databases or in one."""
-        known = sum(self.transactions.values()) if database is None else self.transactions.get(database, 0)
-        most = known + self.unknown
-        count = f"{most} transaction{'s' * (most != 1)}" if most else "no transactions"
-        return f"{entries(self.first, self.last)} ({'up to ' * (self.unknown > 0)}{count})"
+        """Describe the loss, with the number of transactions in all databases or in one."""
+        most = _count(self.transactions, database) + self.unknown
+        count = "no transactions"
+        if most:
+            count = _in_words(most, is_certain=not self.unknown)
+        return f"{entries(self.first, self.last)} ({count})"
 
 
 @dataclass(frozen=True)
 class LeftOut:
-    """The `transactions` of a file that the log lacks, by database. Unless it `is_certain`, the snapshot may have
-    them."""
+    """The transactions that a file has and the log lacks."""
 
     file: str
-    transactions: Mapping[str, int]
-    is_certain: bool
+    transactions: Mapping[str, int]  # how many there are, by database
+    is_certain: bool  # if False, the snapshot may have them
 
     def described(self, database: str | None = None) -> str:
-        """In words, with the number of transactions in all databases or in one."""
-        count = sum(self.transactions.values()) if database is None else self.transactions.get(database, 0)
-        return f"{'up to ' * (not self.is_certain)}{count} transaction{'s' * (count != 1)}"
+        """Say how many transactions they are, in all databases or in one."""
+        return _in_words(_count(self.transactions, database), self.is_certain)
+
+
+def _count(transactions: Mapping[str, int], database: str | None) -> int:
+    if database is None:
+        return sum(transactions.values())
+    return transactions.get(database, 0)
+
+
+def _in_words(count: int, is_certain: bool) -> str:
+    words = f"{count} {plural(count, 'transaction')}"
+    if is_certain:
+        return words
+    return f"up to {words}"
 
 
 def entries(first: int, last: int) -> str:
     """A range of entries in words."""
-    return f"entries {first} to {last}" if last > first else f"entry {first}"
+    if last > first:
+        return f"entries {first} to {last}"
+    return f"entry {first}"
 
 
 def finding(file: str, error: Damaged | OSError, first: int = 0, last: int = 0) -> Finding:

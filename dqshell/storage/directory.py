@@ -4,17 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 
 from .chain import chain
-from .configuration import MOST, Configuration, StoredMember, decode_configuration, decode_snapshot_meta
-from .contents import Fingerprint, fingerprint
-from .damage import CutOff, Damaged, Finding, LeftOut, Loss, entries, finding
+from .configuration import MOST, decode_configuration, decode_snapshot_meta
+from .contents import fingerprint
+from .damage import CutOff, Damaged, Finding, entries, finding
+from .description import DataDirectory, Position, Snapshot
 from .files import Folder, HeldFolder
 from .header import is_older
 from .left_out import LogComparison
-from .log import LogReader, Segment
-from .metadata import RaftMetadata, decode_metadata
+from .log import LogReader
+from .metadata import decode_metadata
 from .names import (
     INCOMPLETE,
     LOCK,
@@ -35,118 +36,17 @@ from .source import ByteSource
 _PACKED = (".gz", ".bz2", ".xz", ".zst", ".lz4", ".zip")
 
 
-@dataclass(frozen=True, order=True)
-class Position:
-    """The position of an entry in the log. The log with the greater last position is the newer one."""
-
-    term: int
-    index: int
-
-
-NOTHING = Position(0, 0)
-"""The last entry of an empty log."""
-
-
-@dataclass(frozen=True)
-class Snapshot:
-    """A snapshot. `file` contains the data, `file`.meta the `configuration`, which is None if it cannot be read.
-
-    `compressed`: with LZ4. `wal`: a database in it has a WAL, as before dqlite 1.17. `sound`: nothing is damaged.
-    Nodes ignore it unless it `has_meta`.
-    """
-
-    file: str
-    size: int
-    term: int
-    index: int
-    configuration: Configuration | None = None
-    compressed: bool = False
-    wal: bool = False
-    sound: bool = False
-    has_meta: bool = True
-
-
-@dataclass
-class DataDirectory:
-    """The readable content of a data directory. A damaged log ends before the damage.
-
-    snapshots  the newest last
-    terms      the index at which each term begins
-    entries    the term and a checksum of each entry, by its index
-    lost       the entries that damage makes unreadable, and all after them
-    left_out   files with transactions that the log lacks, apart from those that are `lost`
-    foreign    the files that are not dqlite's
-    damage     problems that lose data, keep the node from starting, or show that the disk fails
-    notes      other facts
-    is_whole   the log has everything from the first entry on, so that a damaged snapshot is not needed
-    """
-
-    files: Folder
-    metadata: RaftMetadata | None = None
-    snapshots: list[Snapshot] = field(default_factory=list)
-    segments: list[Segment] = field(default_factory=list)
-    terms: list[Position] = field(default_factory=list)
-    entries: dict[int, Fingerprint] = field(default_factory=dict)
-    configuration: Configuration | None = None
-    last: Position = NOTHING
-    lost: Loss | None = None
-    left_out: list[LeftOut] = field(default_factory=list)
-    foreign: list[str] = field(default_factory=list)
-    damage: list[Finding] = field(default_factory=list)
-    notes: list[Finding] = field(default_factory=list)
-    is_whole: bool = False
-
-    @property
-    def path(self) -> str:
-        """Where it is; "" if it is in an archive."""
-        return self.files.path
-
-    @property
-    def members(self) -> tuple[StoredMember, ...]:
-        """The members after the last entry; none if they are unknown."""
-        return self.configuration.members if self.configuration else ()
-
-    @property
-    def snapshot(self) -> Snapshot | None:
-        """The newest undamaged snapshot. If there is none: none if the log is whole, or else the newest one, because
-        reading a part of it is better than nothing."""
-        candidates = [one for one in self.snapshots if one.sound] or ([] if self.is_whole else self.snapshots)
-        return candidates[-1] if candidates else None
-
-    @property
-    def has_all_pages(self) -> bool:
-        """Whether a node could start from its snapshot, or needs none."""
-        return self.snapshot is None or self.snapshot.sound
-
-    @property
-    def first(self) -> int:
-        """The index of the first entry in a segment; if there is none, one more than the last index."""
-        return next((one.first for one in self.segments if one.last >= one.first), self.last.index + 1)
-
-    @property
-    def dropped(self) -> list[LeftOut]:
-        """The transactions that are left out because of damage. The others are in files that were put aside."""
-        damaged = {one.file for one in self.damage}
-        return [one for one in self.left_out if one.file in damaged]
-
-    def term_at(self, index: int) -> int | None:
-        """The term of an entry; None if neither a segment nor the snapshot's name has it."""
-        if self.snapshot and index == self.snapshot.index:
-            return self.snapshot.term
-        if not self.first <= index <= self.last.index:
-            return None
-        return next((one.term for one in reversed(self.terms) if one.index <= index), None)
-
-
 def read_directory(files: Folder | str, collector: Collector | None = None) -> DataDirectory:
     """Read and check everything. The `collector` gets the pages of all databases, up to the last entry.
 
     `files`: the path of a stopped node's directory, or see files.py. Uses little memory, whatever they contain. Raises
     OSError if the directory itself cannot be read, and PermissionError if one of dqlite's files may not be read.
     """
-    files = Folder(files) if isinstance(files, str) else files
+    if isinstance(files, str):
+        files = Folder(files)
     collector = collector or Collector()
     stale: dict[str, str] = {}
+    # A stale segment is noticed only after some of its pages were passed on. So read everything again without it.
     while True:
         try:
             return _DirectoryReader(files, _FirstPages(collector), stale).read()
@@ -164,15 +64,16 @@ class _Stale(Exception):
 
 
 class _FirstPages(Collector):
-    """Passes pages on, and keeps the first page of each database.
+    """Passes pages on to another collector, and notices if a database goes back in time.
 
-    `went_back`: while it `is_watching`, one was older than the one before.
+    The header in page 1 shows that, so it reads this page even if the other collector does not want it.
     """
 
     def __init__(self, collector: Collector) -> None:
         self.collector = collector
-        self.pages: dict[str, bytes] = {}
-        self.is_watching = self.went_back = False
+        self.pages: dict[str, bytes] = {}  # the latest header of each database
+        self.is_watching = False  # the pages come from an open segment, which may be stale
+        self.went_back = False  # while it was watching, a header was older than the one before
         self.is_wanted = False  # by the collector: the first page that comes next
 
     def restart(self) -> None:
@@ -190,7 +91,8 @@ class _FirstPages(Collector):
 
     def take(self, database: str, number: int, page: bytes) -> None:
         if number == 1:
-            self.went_back |= self.is_watching and database in self.pages and is_older(page, self.pages[database])
+            if self.is_watching and database in self.pages:
+                self.went_back |= is_older(page, self.pages[database])
             self.pages[database] = page[:100]
             if not self.is_wanted:
                 return
@@ -198,13 +100,13 @@ class _FirstPages(Collector):
 
 
 class _DirectoryReader:
-    """`stale`: the open segments to leave out, and why."""
+    """One attempt to read a directory. Its steps fill in `directory`."""
 
     def __init__(self, files: Folder, collector: _FirstPages, stale: dict[str, str]) -> None:
         self.files = files
-        self.found = DataDirectory(files)
+        self.directory = DataDirectory(files)
         self.collector = collector
-        self.stale = stale
+        self.stale = stale  # the open segments to leave out, each with the reason
         self.names = files.names()
         self.covered = 0  # the index up to which a snapshot contains everything
 
@@ -215,58 +117,65 @@ class _DirectoryReader:
         self.check_term()
         self.check_incomplete_snapshots()
         self.compare_other_files(strays)
-        return self.found
+        return self.directory
 
     def damaged(self, file: str, error: Damaged | OSError) -> None:
-        self.found.damage.append(finding(file, error))
+        self.directory.damage.append(finding(file, error))
 
     def note(self, file: str, kind: str, what: str, at: int | None = None) -> None:
-        self.found.notes.append(Finding(file, kind, what, at))
+        self.directory.notes.append(Finding(file, kind, what, at))
 
     def read_metadata(self) -> None:
-        both = []
+        copies = []
         for name in METADATA:
             if name not in self.names:
                 continue
             try:
                 with self.files.open(name) as file:
-                    both.append(decode_metadata(file.read(64)))
+                    copies.append(decode_metadata(file.read(64)))
             except CutOff as error:
+                # This is no damage: a node removes such a file, and uses the other one.
                 self.note(name, error.kind, error.what, error.at)
             except (Damaged, OSError) as error:
                 self.damaged(name, error)
-        if len(both) == 2 and both[0].version == both[1].version:
-            self.damaged("metadata2", Damaged(f"version {both[0].version}, as in metadata1", 8))
-        self.found.metadata = max(both, key=lambda one: one.version, default=None)
+        if len(copies) == 2 and copies[0].version == copies[1].version:
+            self.damaged("metadata2", Damaged(f"version {copies[0].version}, as in metadata1", 8))
+        self.directory.metadata = max(copies, key=lambda metadata: metadata.version, default=None)
 
     def check_term(self) -> None:
         """Check the term, which a node writes before the first entry of that term."""
-        term = self.found.metadata.term if self.found.metadata else 0
-        if term < self.found.last.term and not any(one.file.startswith("metadata") for one in self.found.damage):
-            what = f"the term is {term}, but the log has entries of term {self.found.last.term}"
-            self.damaged(self.found.metadata.file if self.found.metadata else "metadata1", Damaged(what, 16, "behind"))
+        term, file = 0, "metadata1"
+        if metadata := self.directory.metadata:
+            term, file = metadata.term, metadata.file
+        is_reported = any(damage.file.startswith("metadata") for damage in self.directory.damage)
+        if term < self.directory.last.term and not is_reported:
+            what = f"the term is {term}, but the log has entries of term {self.directory.last.term}"
+            self.damaged(file, Damaged(what, 16, "behind"))
 
     def read_snapshots(self) -> None:
         """Read the snapshots, newest first, and take the pages of the first undamaged one."""
-        found = self.found.snapshots
-        there = snapshot_names(self.names)
-        complete = [name for name in there if name.file + META in self.names]
-        if there and not complete and not self.has_whole_log(0):
-            complete = there[-1:]  # no node starts from it, but it has the data
-        for name in reversed(there):
+        snapshots = self.directory.snapshots
+        names = snapshot_names(self.names)
+        complete = [name for name in names if name.file + META in self.names]
+        if names and not complete and not self.has_whole_log(0):
+            complete = names[-1:]  # no node starts from it, but it has the data
+        for name in reversed(names):
             if name not in complete:
                 self.note(name.file, "unused", f"without its {META}")
                 continue
-            collector = Collector() if any(one.sound for one in found) else self.collector
+            collector: Collector = self.collector
+            if any(newer.sound for newer in snapshots):
+                collector = Collector()  # an older snapshot is still checked, but nobody needs its pages
             collector.restart()
             if snapshot := self.read_snapshot(name, collector):
-                found.insert(0, snapshot)
-        if not found or any(one.sound for one in found):
+                snapshots.insert(0, snapshot)
+        if not snapshots or any(snapshot.sound for snapshot in snapshots):
             return
+        # All are damaged, and the collector has a part of the oldest one.
         self.collector.restart()
-        self.found.is_whole = self.has_whole_log(found[-1].index)
-        if not self.found.is_whole:  # a part of the newest one is better than nothing
-            with suppress(Damaged, OSError), self.files.source(found[-1].file) as source:
+        self.directory.is_whole = self.has_whole_log(snapshots[-1].index)
+        if not self.directory.is_whole:  # a part of the newest one is better than nothing
+            with suppress(Damaged, OSError), self.files.source(snapshots[-1].file) as source:
                 read_snapshot(source, self.collector)
 
     def has_whole_log(self, index: int) -> bool:
@@ -274,11 +183,16 @@ class _DirectoryReader:
         chosen = replace(chain(self.files, 0), opened=())
         problems: list[Finding] = []
         LogReader(self.files, chosen, problems.append, lambda _source, _entry: None).read()
-        return not problems and bool(chosen.used) and chosen.used[0].first == 1 and chosen.used[-1].last >= index
+        if problems or not chosen.used:
+            return False
+        return chosen.used[0].first == 1 and chosen.used[-1].last >= index
 
     def read_snapshot(self, name: SnapshotName, collector: Collector) -> Snapshot | None:
+        """Read both files of a snapshot, and record their damage. Returns None if its data file is empty."""
         configuration = None
-        size, compressed, wal, sound = 0, False, False, True
+        size = 0
+        compressed = wal = False
+        sound = True
         has_meta = name.file + META in self.names
         try:
             if not has_meta:
@@ -303,47 +217,43 @@ class _DirectoryReader:
 
     def read_log(self) -> Sequence[ClosedSegment]:
         """Read the log. Returns the segments that overlap it."""
-        snapshot = self.found.snapshot
+        snapshot = self.directory.snapshot
         if snapshot:
             self.covered = snapshot.index
-            self.found.last = Position(snapshot.term, snapshot.index)
-            self.found.configuration = snapshot.configuration
+            self.directory.last = Position(snapshot.term, snapshot.index)
+            self.directory.configuration = snapshot.configuration
         chosen = chain(self.files, self.covered)
         chosen = replace(chosen, opened=[name for name in chosen.opened if name not in self.stale])
-        self.reader = LogReader(self.files, chosen, self.found.damage.append, self.take)
+        self.reader = LogReader(self.files, chosen, self.directory.damage.append, self.take)
         self.reader.read()
-        self.found.damage += [Finding(name, "misplaced", why) for name, why in self.stale.items()]
-        self.found.segments = self.reader.segments
+        self.directory.damage += [Finding(name, "misplaced", why) for name, why in self.stale.items()]
+        self.directory.segments = self.reader.segments
         return chosen.strays
 
     def check_incomplete_snapshots(self) -> None:
         """Count what is lost. Even a part of a snapshot shows up to which entry the log once went."""
-        found = self.found
-        end = max([one.index for one in found.snapshots], default=0)
-        parts = [] if isinstance(self.files, HeldFolder) else list(filter(None, map(snapshot_in, self.names)))
-        newest = max(parts, key=lambda one: one.index, default=None)  # a running node may be receiving one
+        directory = self.directory
+        end = max([snapshot.index for snapshot in directory.snapshots], default=0)
+        newest = None
+        if not isinstance(self.files, HeldFolder):  # a running node may be receiving a snapshot
+            parts = [part for name in self.names if (part := snapshot_in(name))]
+            newest = max(parts, key=lambda part: part.index, default=None)
         if newest and newest.index > max(end, self.reader.next - 1):
             what = f"the snapshot is incomplete, and the log does not reach its entry {newest.index}"
-            found.damage.append(Finding(newest.file, "missing", what))
-            found.notes = [one for one in found.notes if one.file != newest.file]
+            directory.damage.append(Finding(newest.file, "missing", what))
+            directory.notes = [note for note in directory.notes if note.file != newest.file]
             end = newest.index
-        found.lost = self.reader.loss(found.last.index, end)
+        directory.lost = self.reader.loss(directory.last.index, end)
 
     def compare_other_files(self, strays: Sequence[ClosedSegment]) -> None:
         """Name the files that are no part of the log, and find the transactions that only they have."""
-        found = self.found
-        comparison = LogComparison(found.entries, self.covered)
-        suspects = [one.file for one in found.damage if not one.last and _is_segment(one.file)]
-        for name in self.names:
-            if name.startswith(PUT_ASIDE):
-                self.note(name, "put-aside", "a node could not read this file, and renamed it")
-                suspects.append(name)
-            elif name.startswith(INCOMPLETE):
-                self.note(name, "unused", "it was never completed")
-            elif name != LOCK and not is_read_by_nodes(name):
-                found.foreign.append(name)
-        closed = max([self.covered, *(one.last for one in found.segments if one.closed)])
-        for name in dict.fromkeys([*suspects, *(one.file for one in strays), *found.foreign]):
+        directory = self.directory
+        comparison = LogComparison(directory.entries, self.covered)
+        # Damage that names a range of entries is counted in `lost` already.
+        suspects = [damage.file for damage in directory.damage if not damage.last and _is_segment(damage.file)]
+        suspects += self.classify_names()
+        next_index = 1 + max([self.covered, *(part.last for part in directory.segments if part.closed)])
+        for name in dict.fromkeys([*suspects, *(stray.file for stray in strays), *directory.foreign]):
             segment = segment_in(name)
             try:
                 left_out = comparison.left_out(self.files, name, segment.first if segment else None)
@@ -352,53 +262,76 @@ class _DirectoryReader:
                     raise
                 continue  # a key, for example
             if left_out:
-                found.left_out.append(left_out)
-                if segment and name in found.foreign and segment.first <= closed + 1 <= segment.last:
-                    what = f"it has {entries(segment.first, segment.last)}, but no node reads it under this name"
-                    found.damage.append(Finding(name, "renamed", what))
-            elif segment and name.endswith(_PACKED) and segment.last > found.last.index:
+                directory.left_out.append(left_out)
+                if segment and name in directory.foreign:
+                    self.check_renamed(segment, next_index)
+            elif segment and name.endswith(_PACKED) and segment.last > directory.last.index:
                 self.lose_packed(segment)
-        differing = {one.file for one in found.left_out}
-        found.damage += [_stray(one, found, differs=one.file in differing) for one in strays]
+        differing = {left_out.file for left_out in directory.left_out}
+        directory.damage += [_stray_finding(stray, directory, differs=stray.file in differing) for stray in strays]
+
+    def check_renamed(self, segment: ClosedSegment, next_index: int) -> None:
+        """Report a segment under another name as damage, if it has the entry that follows the closed segments."""
+        if segment.first <= next_index <= segment.last:
+            what = f"it has {entries(segment.first, segment.last)}, but no node reads it under this name"
+            self.directory.damage.append(Finding(segment.file, "renamed", what))
+
+    def classify_names(self) -> list[str]:
+        """Note the files that no node reads. Returns those that a node has put aside."""
+        put_aside = []
+        for name in self.names:
+            if name.startswith(PUT_ASIDE):
+                self.note(name, "put-aside", "a node could not read this file, and renamed it")
+                put_aside.append(name)
+            elif name.startswith(INCOMPLETE):
+                self.note(name, "unused", "it was never completed")
+            elif name != LOCK and not is_read_by_nodes(name):
+                self.directory.foreign.append(name)
+        return put_aside
 
     def lose_packed(self, segment: ClosedSegment) -> None:
         """Count the entries of a segment that was compressed, for example to make room on a full disk."""
-        found = self.found
+        directory = self.directory
         what = f"it has {entries(segment.first, segment.last)}, but no node reads a compressed segment"
-        found.damage.append(Finding(segment.file, "packed", what))
-        found.lost = self.reader.loss(found.last.index, max(segment.last, found.lost.last if found.lost else 0))
+        directory.damage.append(Finding(segment.file, "packed", what))
+        directory.lost = self.reader.loss(directory.last.index, max(segment.last, directory.end))
 
     def take(self, source: ByteSource, entry: Entry) -> None:
-        found = self.found
+        """Take in the next entry of the log: its members, its pages, and its position. Raises _Stale, Damaged."""
+        directory = self.directory
         is_open = self.reader.file.startswith("open-") and entry.index > self.covered
         # Terms only go down if the node forgot its own, or in dqlite's own recovery, which writes a closed segment.
-        if is_open and found.metadata and entry.term < found.last.term <= found.metadata.term:
-            raise _Stale(self.reader.file, f"it has entries of term {entry.term}, after some of term {found.last.term}")
-        if entry.type == CONFIGURATION and (not found.configuration or entry.index > found.configuration.index):
+        if is_open and directory.metadata and entry.term < directory.last.term <= directory.metadata.term:
+            raise _Stale(
+                self.reader.file, f"it has entries of term {entry.term}, after some of term {directory.last.term}"
+            )
+        if entry.type == CONFIGURATION and (not directory.configuration or entry.index > directory.configuration.index):
             try:
-                found.configuration = decode_configuration(source.read(entry.at, entry.size), entry.index)
+                directory.configuration = decode_configuration(source.read(entry.at, entry.size), entry.index)
             except Damaged as error:
                 raise Damaged(error.what, entry.at + error.at, error.kind) from None
+        # The pages of earlier entries are in the snapshot, or were replaced by newer ones there.
         if entry.index > self.covered:
             self.collector.is_watching = is_open
             read_entry(source, entry, self.collector)
-            if self.collector.went_back and found.has_all_pages:
+            if self.collector.went_back and directory.has_all_pages:
                 raise _Stale(self.reader.file, "it has older pages than the entries before it")
-        found.entries[entry.index] = fingerprint(source, entry)
-        if not found.terms or found.terms[-1].term != entry.term:
-            found.terms.append(Position(entry.term, entry.index))
+        directory.entries[entry.index] = fingerprint(source, entry)
+        if not directory.terms or directory.terms[-1].term != entry.term:
+            directory.terms.append(Position(entry.term, entry.index))
         if entry.index >= self.covered:
-            found.last = Position(entry.term, entry.index)
+            directory.last = Position(entry.term, entry.index)
 
 
-def _stray(segment: ClosedSegment, found: DataDirectory, *, differs: bool) -> Finding:
+def _stray_finding(segment: ClosedSegment, directory: DataDirectory, *, differs: bool) -> Finding:
     """The finding for a file that is named like a segment, but is no part of the log, or not as a whole."""
-    others = (one for one in found.segments if one.file != segment.file)
-    other = next((one.file for one in others if one.first <= segment.last and segment.first <= one.last), "")
+    others = (part for part in directory.segments if part.file != segment.file)
+    other = next((part.file for part in others if part.first <= segment.last and segment.first <= part.last), "")
     if not other and not differs:
         return Finding(segment.file, "overlap", "it is named like a segment, but the log does not need it")
-    how = "has other entries with the same numbers" if differs else "has entries with the same numbers"
-    return Finding(segment.file, "overlap", f"the segment {other} {how}" if other else f"another segment {how}")
+    which = f"the segment {other}" if other else "another segment"
+    what = "other entries" if differs else "entries"
+    return Finding(segment.file, "overlap", f"{which} has {what} with the same numbers")
 
 
 def _is_segment(name: str) -> bool:

@@ -110,6 +110,15 @@ def test_a_trigger_with_fail_makes_no_doubt_of_what_has_nothing_to_do_with_it(se
     assert values(session, "t") == values(session, "child") == []
 
 
+def test_a_value_or_a_column_makes_no_doubt(session: Session) -> None:
+    assert violation(session, "INSERT INTO t VALUES ('guarded'), ('guarded')").outcome is Outcome.NOT_APPLIED
+    session.run("DROP TRIGGER guard")
+    session.run("DROP TABLE failing")
+    session.run('INSERT INTO "failures are OR" VALUES (1), (2)')
+    error = violation(session, 'UPDATE "failures are OR" SET fail = 1 WHERE 0 OR fail = 2')
+    assert error.outcome is Outcome.NOT_APPLIED
+
+
 def test_an_error_that_ends_the_transaction_leaves_nothing_and_no_doubt(session: Session) -> None:
     session.run("INSERT INTO t VALUES (1)")
     session.run("BEGIN")

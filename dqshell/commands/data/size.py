@@ -31,7 +31,10 @@ def size(call: Call, database: str | None = None, *, directory: str | None) -> N
       dqshell size library -f json | jq '.[] | select(.type == "free") | .bytes'
     """
     console = call.console
-    database = database or (None if directory is not None else call.database)
+    database = database or None
+    if database is None and directory is None:  # the configured database is one of the cluster, not of a directory
+        database = call.database
+    # An SQLite file holds only one database, so that needs no name.
     if database is None and not (directory is not None and is_sqlite_file(directory)):
         raise InterfaceError("name the database", advice="dqshell size DATABASE")
     if directory is not None:

@@ -11,10 +11,12 @@ from ...config.schema import number
 from ...errors import ExitCode, InterfaceError
 from ...files import exporting
 from ...files.header_mark import mark_headerless
-from ...files.importing import run
+from ...files.importing.plan import ImportPlan
 from ...files.importing.reading import form_of
+from ...files.importing.run import Import
 from ...files.importing.source import ImportSource
 from ...files.importing.tokens import Tokens
+from ...output.console import Console
 from ...output.output_file import kind_of
 from ...render.settings import Settings
 from ...sql.executor import check_reads
@@ -30,17 +32,17 @@ from ..framework.options import (
 )
 from ..framework.parsing import Command, Kind
 from ..sql.kubernetes import warn_of_import
-from .copies import check_order
+from .arguments import check_order
 
-# Names that results must not get, because the files would be something else. A format can be chosen for the last ones.
+# Endings that an export must not get, because the file would not be what its name says.
 _OTHERS = frozenset(
     """
     7z arrow avro db doc docx duckdb feather lz4 mdb numbers odb ods odt orc parquet pdf pptx rar sqlite sqlite3 tar tgz
     xls xlsb xlsm zst
     """.split()
 )
-_WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # if it is asked for
-_OTHER_TEXTS = ("toml", "xml", "yaml", "yml")
+_OTHER_TEXTS = ("toml", "xml", "yaml", "yml")  # the same, but these are allowed if -f chooses a format
+_WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a header only if it is asked for
 
 
 @click.command("import", cls=Command, changes=True)
@@ -134,7 +136,9 @@ def import_(
         skip_lines=skip_lines,
         sheet=sheet,
     )
-    plan = run.ImportPlan(
+    if on_error is None:
+        on_error = "skip" if reject else "stop"
+    plan = ImportPlan(
         file,
         table,
         form=form,
@@ -143,23 +147,29 @@ def import_(
         skip=skip,
         null=null,
         batch=batch,
-        stops=(on_error or ("skip" if reject else "stop")) == "stop",
+        stops=on_error == "stop",
         reject=reject,
         types=types,
     )
     call.values.update(format=None, headers=None)  # they are about the file, not about results
-    source = ImportSource("standard input", call.environment.stdin) if file == "-" else ImportSource.open(file)
+    if file == "-":
+        source = ImportSource("standard input", call.environment.stdin)
+    else:
+        source = ImportSource.open(file)
     with source, call.session(database, asks=False) as session:
         warn_of_import(call.console, session, table)
         with Tokens(session):
-            return run.Import(session, call.console, plan).run(source)
+            return Import(session, call.console, plan).run(source)
 
 
 def settings_for(path: str, mode: str = "") -> Settings:
-    """The settings for a file: its mode, or the one that its name says. Raises InterfaceError if they contradict each
-    other, or if a result cannot be such a file."""
+    """Return the settings for writing a file in this mode, or else in the one that its name says.
+
+    Raises InterfaceError if mode and name contradict each other, or if a result cannot be such a file.
+    """
     ending, packed = kind_of(path)
-    if ending in _OTHERS or (ending == "xlsx" and packed != "xlsx") or (ending in _OTHER_TEXTS and not mode):
+    is_packed_spreadsheet = ending == "xlsx" and packed != "xlsx"  # as in .xlsx.gz
+    if ending in _OTHERS or is_packed_spreadsheet or (ending in _OTHER_TEXTS and not mode):
         raise InterfaceError(
             f"{path}: results cannot be written as .{ending}",
             advice="Use .csv, .tsv, .json, .jsonl, .sql, .md, .html or .xlsx. Text can be packed, as in .csv.gz.",
@@ -209,15 +219,10 @@ def export(
     path = None if output in ("-", "/dev/stdout") else output  # the file may have other writers
     if (table is None) is (query is None):
         raise InterfaceError("name a table, or use --query SQL")
+    _check_output(path, private, format)
     if path is None:
-        if private:
-            raise InterfaceError("--private needs a file: -o FILE")
-        if format == "xlsx":
-            raise InterfaceError("a spreadsheet must be a file: -o FILE.xlsx")
         settings = call.console.settings
     else:
-        if os.path.isdir(path):
-            raise InterfaceError(f"--output: {path!r} is a directory")
         call.values["format"] = None  # it is that of the file
         settings = settings_for(path, format or "")
         if headers:
@@ -226,11 +231,14 @@ def export(
     if table is not None and settings.table == Settings().table:  # otherwise, -f 'insert NAME' has named one
         settings.table = table
     with call.session(database) as session:
-        text = str(query) if table is None else exporting.all_rows(session, table)
+        if table is None:
+            sql = str(query)
+        else:
+            sql = exporting.all_rows(session, table)
         is_table = table is not None  # do not run a query twice, because it may take long
         may_freeze = table is not None and not exporting.is_view(session, table)
         export = partial(
-            exporting.export, session, text, settings, tell=console.notice, is_table=is_table, may_freeze=may_freeze
+            exporting.export, session, sql, settings, tell=console.notice, is_table=is_table, may_freeze=may_freeze
         )
         check = partial(check_reads, session, console)
         if path is None:
@@ -240,7 +248,25 @@ def export(
         else:
             size = exporting.export_to_file(export, settings, path, check, private)
             if size is not None:
-                lacks_header = not settings.headers and settings.mode in _WITH_HEADER
-                if lacks_header and size:
-                    mark_headerless(path)
-                console.notice(f"{path}: {size:,} bytes" + ", without a header (-H adds one)" * lacks_header)
+                _report_file(console, path, size, settings)
+
+
+def _check_output(path: str | None, private: bool, format: str | None) -> None:
+    """Raise InterfaceError if an export cannot go to this file, or to standard output if that is None."""
+    if path is None:
+        if private:
+            raise InterfaceError("--private needs a file: -o FILE")
+        if format == "xlsx":
+            raise InterfaceError("a spreadsheet must be a file: -o FILE.xlsx")
+    elif os.path.isdir(path):
+        raise InterfaceError(f"--output: {path!r} is a directory")
+
+
+def _report_file(console: Console, path: str, size: int, settings: Settings) -> None:
+    """Report an exported file. If it has no header, mark it, so that an import does not take its first row for one."""
+    notice = f"{path}: {size:,} bytes"
+    if not settings.headers and settings.mode in _WITH_HEADER:
+        notice += ", without a header (-H adds one)"
+        if size:
+            mark_headerless(path)
+    console.notice(notice)

@@ -15,15 +15,16 @@ from ...kube.catalog import ObjectCatalog, Stored, hide_secrets
 from ...kube.columns import duration, status
 from ...kube.protobuf import Object
 from ...kube.resources import Resource, split
-from ...kube.values import Encrypted, dig, in_bytes, seconds
+from ...kube.values import Encrypted, dig, seconds
 from ...output.console import Cell, Console
-from ...wording import counted
+from ...wording import counted, readable_size
 from ..framework.call import Call
 from ..framework.options import one_of, show_options
 from ..framework.parsing import Command, Kind
 from . import options
 
 _COLUMNS = ("resource", "namespace", "name", "status", "created", "revision", "bytes")
+_PRINTERS = {"yaml": (printing.as_yaml, printing.list_as_yaml), "json": (printing.as_json, printing.list_as_json)}
 
 
 @click.command(cls=Command)
@@ -58,47 +59,61 @@ def get(
         catalog = ObjectCatalog(source.kine)
         resources, names = options.resources_and_names(catalog, words)
         namespace = options.chosen_namespace(call, resources)
-        showing = _Showing(console, catalog, show_managed_fields, show_secrets, source.has_revisions)
+        display = _ObjectDisplay(console, catalog, show_managed_fields, show_secrets, source.has_revisions)
         is_single = len(resources) == len(names) == 1
-        found: Iterable[Stored]
+        objects: Iterable[Stored]
         if names:
-            found = _named(catalog, resources, namespace, names)
+            objects = _objects_named(catalog, resources, namespace, names)
             if is_single and output in ("yaml", "json"):
-                _check_readable(found[0])
+                _check_readable(objects[0])
         elif resources:
-            found = chain.from_iterable(catalog.objects(one, namespace) for one in resources)
+            objects = chain.from_iterable(catalog.objects(resource, namespace) for resource in resources)
         else:
-            found = catalog.objects(None, namespace)
-        found = showing.watch(found)
+            objects = catalog.objects(None, namespace)
+        objects = display.watch(objects)
         if output in ("yaml", "json"):
-            showing.documents(found, output, is_single)
+            display.documents(objects, output, is_single)
         elif output == "name":
-            showing.names(found)
+            display.names(objects)
         else:
-            showing.table(found, len(resources) != 1, namespace is None, output == "wide")
-        showing.finish(namespace if any(one.is_namespaced for one in resources) or not resources else None)
-        return ExitCode.FAILED if showing.has_failed or source.is_damaged else ExitCode.OK
+            display.table(
+                objects, has_resource=len(resources) != 1, has_namespace=namespace is None, is_wide=output == "wide"
+            )
+        if resources and not any(resource.is_namespaced for resource in resources):
+            namespace = None  # it did not limit the search, so the notice about an empty list must not name it
+        display.finish(namespace)
+        if display.has_failed or source.is_damaged:
+            return ExitCode.FAILED
+        return ExitCode.OK
 
 
-def _named(
+def _objects_named(
     catalog: ObjectCatalog, resources: Sequence[Resource], namespace: str | None, names: Sequence[str]
 ) -> list[Stored]:
-    found = []
+    """Return the objects with these names. Raises Error if one of them is missing."""
+    objects = []
     for key in [options.key_of(resource, namespace, name) for resource in resources for name in names]:
         stored = catalog.object(key)
         if stored is None:
-            is_deleted = catalog.kine.latest(key) is not None
-            raise Error(f"{split(key)} not found", advice="It was deleted: see dqshell kube undelete." * is_deleted)
-        found.append(stored)
-    return found
+            advice = ""
+            if catalog.kine.latest(key) is not None:  # a tombstone
+                advice = "It was deleted: see dqshell kube undelete."
+            raise Error(f"{split(key)} not found", advice=advice)
+        objects.append(stored)
+    return objects
+
+
+def _is_damaged(stored: Stored) -> bool:
+    """Whether the value cannot be decoded. An encrypted one cannot be read either, but nothing is wrong with it."""
+    return stored.problem is not None and not isinstance(stored.problem, Encrypted)
 
 
 def _check_readable(stored: Stored) -> None:
-    if stored.problem and not isinstance(stored.problem, Encrypted):
+    if _is_damaged(stored):
         raise DataError(f"{stored.key} cannot be decoded: {stored.problem}")
 
 
-class _Showing:
+class _ObjectDisplay:
     """Shows objects, and then says what was hidden or could not be read."""
 
     def __init__(
@@ -109,71 +124,90 @@ class _Showing:
         self._has_managed_fields = has_managed_fields
         self._has_secrets = has_secrets
         self._has_revisions = has_revisions
-        self._count = self._hidden = 0
-        self._warnings: Counter[str] = Counter()
+        self._count = 0  # objects so far
+        self._hidden = 0  # Secrets whose data were hidden
+        self._warnings: Counter[str] = Counter()  # each with the number of objects that it concerns
         self.has_failed = False
 
     def watch(self, objects: Iterable[Stored]) -> Iterator[Stored]:
+        """Yield the same objects, and note for `finish` how many there are, and which are damaged."""
         for stored in objects:
             self._count += 1
-            if stored.problem and not isinstance(stored.problem, Encrypted):
+            if _is_damaged(stored):
                 self.has_failed = True
                 self._warnings[f"{stored.key} cannot be decoded: {stored.problem}"] = 1
             yield stored
 
     def finish(self, namespace: str | None) -> None:
         for text, count in self._warnings.items():
-            options.warn(self._console, text + f" ({counted(count, 'object')})" * (count > 1))
+            if count > 1:
+                text += f" ({counted(count, 'object')})"
+            options.warn(self._console, text)
         if self._hidden:
             self._console.notice(f"the data of {counted(self._hidden, 'Secret')} are hidden: use --show-secrets")
         if not self._count:
-            self._console.notice("no objects found" + (f" in the namespace {namespace}" if namespace else ""))
+            self._console.notice(options.nothing_found("objects", namespace))
 
     def documents(self, objects: Iterable[Stored], output: str, is_single: bool) -> None:
-        readable = (self._shown(one) for one in objects if not one.problem or isinstance(one.problem, Encrypted))
+        """Write the objects as YAML or JSON: a single one by itself, and any other number as a List."""
+        readable = (self._document_of(stored) for stored in objects if not _is_damaged(stored))
+        as_document, as_list = _PRINTERS[output]
+        pieces: Iterator[str]
         if is_single:
-            pieces: Iterable[str] = map(printing.as_yaml if output == "yaml" else printing.as_json, readable)
+            pieces = map(as_document, readable)
         else:
-            pieces = (printing.list_as_yaml if output == "yaml" else printing.list_as_json)(readable)
+            pieces = as_list(readable)
         for piece in pieces:
             self._console.write(piece)
 
-    def _shown(self, stored: Stored) -> Object:
-        found, key = stored.object, stored.key
+    def _document_of(self, stored: Stored) -> Object:
+        """Return the object as it is to be shown. Of an encrypted one, only what its key tells is known."""
+        obj, key = stored.object, stored.key
         if isinstance(stored.problem, Encrypted):
             self._warnings[f"{key.resource.name}: only the name is shown, because {stored.problem}"] += 1
             resource = self._catalog.at(key.path)
             metadata = {"name": key.name, "resourceVersion": str(stored.head.id)}
-            metadata |= {"namespace": key.namespace} if key.namespace else {}
-            found = {"kind": resource.kind or resource.name, "metadata": metadata, "encrypted": stored.problem.how}
+            if key.namespace:
+                metadata["namespace"] = key.namespace
+            obj = {"kind": resource.kind or resource.name, "metadata": metadata, "encrypted": stored.problem.provider}
         elif stored.lacks:
             self._warnings[f"{key.resource.name}: {stored.lacks}"] += 1
         if not self._has_managed_fields:
-            found["metadata"].pop("managedFields", None)
+            obj["metadata"].pop("managedFields", None)
         if not self._has_revisions:
-            del found["metadata"]["resourceVersion"]
-        if not self._has_secrets:
-            self._hidden += hide_secrets(found)
-        return found
+            del obj["metadata"]["resourceVersion"]
+        if not self._has_secrets and hide_secrets(obj):
+            self._hidden += 1
+        return obj
 
     def names(self, objects: Iterable[Stored]) -> None:
         for stored in objects:
             resource = self._catalog.at(stored.key.path)
-            kind = ".".join(filter(None, (resource.kind.lower() or resource.plural, resource.group)))
+            kind = resource.kind.lower() or resource.plural
+            if resource.group:
+                kind += f".{resource.group}"
             self._console.line(f"{kind}/{stored.key.name}")
 
     def table(self, objects: Iterable[Stored], has_resource: bool, has_namespace: bool, is_wide: bool) -> None:
-        """Programs get fixed columns. People get those that tell something."""
+        """Write the objects as a table. Programs get fixed columns, and people only those that tell something."""
         console = self._console
         rows = [self._row(stored) for stored in objects]
         if not console.is_for_a_person:
             console.show(_COLUMNS, rows)
         elif rows:
             columns = dict(zip(_COLUMNS, map(list, zip(*rows, strict=True)), strict=True))
-            columns["age"] = [duration(time() - then) if (then := seconds(one)) else "" for one in columns["created"]]
-            columns["size"] = list(map(in_bytes, columns["bytes"]))
-            shown = ["resource"] * has_resource + ["namespace"] * (has_namespace and any(columns["namespace"]))
-            shown += ["name"] + ["status"] * any(columns["status"]) + ["age"] + ["revision", "size"] * is_wide
+            columns["age"] = list(map(_age, columns["created"]))
+            columns["size"] = list(map(readable_size, columns["bytes"]))
+            is_shown = {
+                "resource": has_resource,
+                "namespace": has_namespace and any(columns["namespace"]),
+                "name": True,
+                "status": any(columns["status"]),
+                "age": True,
+                "revision": is_wide,
+                "size": is_wide,
+            }
+            shown = [name for name in is_shown if is_shown[name]]
             renderer = console.renderer(fits=not is_wide)
             renderer.columns(shown)
             renderer.rows([tuple(cell or "" for cell in row) for row in zip(*map(columns.get, shown), strict=True)])
@@ -184,3 +218,10 @@ class _Showing:
         created = dig(stored.object, "metadata", "creationTimestamp", of=str) or None
         revision = head.id if self._has_revisions else None
         return [key.resource.name, key.namespace or None, key.name, status(stored), created, revision, head.size]
+
+
+def _age(created: str | None) -> str:
+    created_at = seconds(created)
+    if created_at:
+        return duration(time() - created_at)
+    return ""

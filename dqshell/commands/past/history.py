@@ -17,6 +17,7 @@ from ...errors import Error, ExitCode, InterfaceError, ProgrammingError
 from ...output.console import Console
 from ...past.changes import UNKNOWN, UNREADABLE
 from ...past.history import HistoryEntry
+from ...past.lines import masked, step_lines
 from ...past.log import Log, open_rest
 from ...past.reach import reach_of
 from ...past.selection import HiddenEntries, Selection, product_of, tables_at_end
@@ -25,10 +26,10 @@ from ...products import Product, by_name
 from ...render.json_text import json_of
 from ...sqltext.quoting import fold
 from ...system.shell_command import shell_command
+from ...wording import plural
 from ..framework.call import Call
 from ..framework.options import data_options, directory_option, one_of, output_options
 from ..framework.parsing import Command, Kind
-from .lines import masked, step_lines
 from .summary import show_summary
 from .undo import print_undo, read_span
 
@@ -94,10 +95,11 @@ def history(
       dqshell history library --directory node1 --undo 5120..5123 | dqshell -s 10.0.0.1:9001 library
       dqshell history library --directory node1 -f json | jq '.[] | select(.change == "delete")'
     """
-    directory = call.data_directories()[0] if directory is None else directory
+    if directory is None:
+        directory = call.data_directories()[0]
     console = call.console
     hides_secrets = console.on_terminal and not show_secrets
-    since, until = _minutes(console, since), _minutes(console, until)
+    since, until = _read_as_minutes(console, since), _read_as_minutes(console, until)
     selection = Selection(database, table, key, since, until, last, grep, tuple(only or ()), tuple(without or ()))
     if undo:
         if selection != Selection(database) or summary:
@@ -106,37 +108,50 @@ def history(
         return ExitCode.OK
     if partial:
         raise InterfaceError("--partial needs --undo")
-    selection = replace(selection, hides_noise=not (heartbeats or summary or format or table or key))
-    with find_data([directory]) as places, selection.open(places) as (log, found, left_out):
+    # Heartbeats are left out only of the plain list. A summary, a format, a table or a row must be complete.
+    must_be_complete = summary or format or table or key
+    selection = replace(selection, hides_noise=not (heartbeats or must_be_complete))
+    return _list_changes(call, directory, selection, hides_secrets, summary=summary, as_table=format is not None)
+
+
+def _list_changes(
+    call: Call, directory: str, selection: Selection, hides_secrets: bool, *, summary: bool, as_table: bool
+) -> ExitCode:
+    """Show the selected changes, and then what the list lacks. Raises Error."""
+    console = call.console
+    database, table = selection.database, selection.table
+    with find_data([directory]) as places, selection.open(places) as (log, selected, left_out):
         for notice in log.left_out():
             console.notice(notice)
+        # Damage may be the reason why a database or a table is not found. It is reported at the end.
         is_damaged = log.loss or log.follows_damage
-        if log.last < log.first and not is_damaged:
-            raise Error(f"{directory} has no entries")
-        if database is not None and database not in log.databases() and not is_damaged:
-            advice = f"Its databases: {', '.join(log.databases()) or 'none'}."
-            raise ProgrammingError(f"{directory} has no changes of a database {database!r}", advice=advice)
-        watch = _Watch(log, hides_secrets, by_name(call.product))
-        steps = watch(found)
+        if not is_damaged:
+            _check_log(log, database, directory)
+        caveats = _Caveats(log, hides_secrets, by_name(call.product))
+        steps = caveats.watch(selected)
         if summary:
             show_summary(console, steps, with_database=database is None)
-        elif format is not None:
+        elif as_table:
             _show_table(console, steps)
         else:
-            width = console.environment.width if console.is_for_a_person else None
-            for step in steps:
-                for line in step_lines(step, database is None, width):
-                    console.line(line)
-                console.shown()
-                if watch.transactions == 1:  # the next one may be far away
-                    console.flush()
-        if table is not None and not (left_out.has_table or left_out.near or watch.transactions or is_damaged):
+            _show_lines(console, steps, with_database=database is None)
+        was_table_seen = left_out.has_table or left_out.near or caveats.transactions
+        if table is not None and not was_table_seen and not is_damaged:
             _check_table(console, log, database, table)
         _tell_left_out(console, left_out)
-        return watch.tell(console, selection, directory)
+        return caveats.tell(console, selection, directory)
 
 
-def _minutes(console: Console, time: str | None) -> str | None:
+def _check_log(log: Log, database: str | None, directory: str) -> None:
+    """Raise Error if the log is empty, or does not know the database."""
+    if log.last < log.first:
+        raise Error(f"{directory} has no entries")
+    if database is not None and database not in log.databases():
+        advice = f"Its databases: {', '.join(log.databases()) or 'none'}."
+        raise ProgrammingError(f"{directory} has no changes of a database {database!r}", advice=advice)
+
+
+def _read_as_minutes(console: Console, time: str | None) -> str | None:
     """Read a time like 1M as minutes, and say so."""
     if time is None or not MINUTES_OR_MONTHS.fullmatch(time.strip()):
         return time
@@ -148,6 +163,7 @@ def _check_table(console: Console, log: Log, database: str | None, table: str) -
     """Warn if there is no such table."""
     names = {name for tables in tables_at_end(log, database) for name in tables}
     if isinstance(log.files, PackedFolder) and fold(table) not in map(fold, names):
+        # Only a part of an archive was read, and the table may have been created later.
         with open_rest(log) as end:
             names.update(*tables_at_end(end, database))
     if fold(table).startswith("sqlite_"):
@@ -155,90 +171,136 @@ def _check_table(console: Console, log: Log, database: str | None, table: str) -
         console.tell("hint", "--only schema lists changed definitions.", shown=True)
     elif names and fold(table) not in map(fold, names):
         spelled = {fold(name): name for name in names}
-        similar = [repr(spelled[one]) for one in get_close_matches(fold(table).rpartition(".")[2], spelled)]
-        advice = f"Did you mean {' or '.join(similar)}?" if similar else "--summary lists the tables that were changed."
+        bare_name = fold(table).rpartition(".")[2]  # the list shows DATABASE.TABLE, which may have been copied
+        similar = [repr(spelled[name]) for name in get_close_matches(bare_name, spelled)]
+        advice = "--summary lists the tables that were changed."
+        if similar:
+            advice = f"Did you mean {' or '.join(similar)}?"
         console.tell("warning", f"there is no table {table!r}, and these entries have changed none", shown=True)
         console.tell("hint", advice, shown=True)
 
 
 def _tell_left_out(console: Console, left_out: HiddenEntries) -> None:
-    def some(found: Sequence[int]) -> str:
-        return f"{len(found)} of the entries {found[0]} to {found[-1]}" if len(found) > 1 else f"entry {found[0]}"
-
+    """Say which entries the list does not show, although they may matter."""
     if left_out.noise:
-        console.notice(f"left out: {left_out.product}'s heartbeats in {some(left_out.noise)}; --heartbeats shows them")
+        entries = _name_entries(left_out.noise)
+        console.notice(f"left out: {left_out.product}'s heartbeats in {entries}; --heartbeats shows them")
     if left_out.unknown:
-        console.notice(f"{some(left_out.unknown)} may match, too: the node has removed what came before")
+        console.notice(f"{_name_entries(left_out.unknown)} may match, too: the node has removed what came before")
     if near := left_out.near:
         options = f"--since {near[0]} --until {near[-1]}"
-        console.notice(f"times are estimates, so {some(near)} may belong to this span, too; see {options}")
+        console.notice(f"times are estimates, so {_name_entries(near)} may belong to this span, too; see {options}")
 
 
-class _Watch:
-    """Passes the steps on, perhaps without their secrets. Then it tells what they lack, or what is not certain."""
+def _name_entries(indexes: Sequence[int]) -> str:
+    if len(indexes) == 1:
+        return f"entry {indexes[0]}"
+    return f"{len(indexes)} of the entries {indexes[0]} to {indexes[-1]}"
+
+
+class _Caveats:
+    """Watches the steps on their way to the output, and afterwards tells what they lack or what is not certain.
+
+    It also masks secrets, if `hides_secrets` is true.
+    """
 
     def __init__(self, log: Log, hides_secrets: bool, product: Product | None) -> None:
-        """`product`: the one that the user has named. Before a snapshot, the tables may not tell."""
         self._log = log
-        self._product = product
+        self._product = product  # the one that the user has named; before a snapshot, the tables may not tell
         self._hides_secrets = hides_secrets
         self._is_empty = True
         self._has_unknown = self._has_masked = False
         self._unreadable: dict[int, str] = {}  # the reason for each entry
-        self._doubtful = 0  # the first one that may not be committed
+        self._first_doubtful = 0  # the first entry that may not be committed
         self.transactions = 0
 
-    def __call__(self, steps: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
+    def watch(self, steps: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
+        """Yield the steps, and note what must be said about them."""
         committed = self._log.committed
         for step in steps:
             self._is_empty = False
-            self._has_unknown |= any(one.change == UNKNOWN for one in step.changes)
-            if why := next((one.why for one in step.changes if one.change == UNREADABLE), ""):
+            self._has_unknown |= any(change.change == UNKNOWN for change in step.changes)
+            if why := next((change.why for change in step.changes if change.change == UNREADABLE), ""):
                 self._unreadable[step.event.index] = why
-            self.transactions += bool(step.database)
-            if step.event.index > committed and step.database:
-                self._doubtful = self._doubtful or step.event.index
+            if step.database:  # otherwise, it is an election or a change of the members
+                self.transactions += 1
+                if step.event.index > committed and not self._first_doubtful:
+                    self._first_doubtful = step.event.index
             if self._hides_secrets and (product := product_of(step.tables) or self._product):
-                changes = [masked(one, product) for one in step.changes]
+                changes = [masked(change, product) for change in step.changes]
                 self._has_masked |= changes != list(step.changes)
                 yield replace(step, changes=changes)
             else:
                 yield step
 
     def tell(self, console: Console, selection: Selection, directory: str) -> ExitCode:
-        """Returns FAILED if damage has made the list shorter. Raises Error if it has made rows unknown."""
+        """Say what the list lacks.
+
+        Returns FAILED if damage has made it shorter. Raises Error if damage has made rows unknown.
+        """
         log = self._log
-        lost = [log.loss.described(selection.database)] if log.loss else []
         if self._is_empty:
             console.notice(f"no changes in entries {log.first} to {log.last} match")
         if self._has_masked:
             console.notice("secrets are masked; --show-secrets shows them")
-        if self._doubtful:
-            console.notice(f"entries from {self._doubtful} on may not be committed yet: only the leader knows")
+        if self._first_doubtful:
+            console.notice(f"entries from {self._first_doubtful} on may not be committed yet: only the leader knows")
+
+        lost = []
         if selection.reaches_back(log, self.transactions):
             if log.follows_damage:
-                lost.insert(0, f"the entries before {log.first}")
-            elif isinstance(log.files, PackedFolder) and (gap := log.files.missing()):
-                console.notice(
-                    f"there is a gap before entry {gap[1] + 1}; --until {gap[0] - 1} shows what was before it"
-                )
+                lost.append(f"the entries before {log.first}")
             else:
-                console.notice(f"the log begins with entry {log.first}: earlier changes were removed")
-        if not (lost or self._unreadable) and (reach := reach_of(log.files)):
-            console.notice(str(reach))
-        if self._has_unknown and not lost:
-            try:
-                log.check_snapshots("some rows are unknown")
-            except InterfaceError as error:  # the exit code is that for other damage
-                raise Error(error.message, advice=error.advice) from None
-        for index, why in list(self._unreadable.items())[:_MOST_NAMED]:
-            console.tell("warning", f"entry {index} cannot be read: {why}", shown=True)
-        if len(self._unreadable) > _MOST_NAMED:
-            console.tell("warning", f"{len(self._unreadable) - _MOST_NAMED} more entries cannot be read", shown=True)
+                console.notice(_why_it_begins(log))
+        if log.loss:
+            lost.append(log.loss.described(selection.database))
+
+        if not lost:
+            self._tell_reach(console)
+        self._tell_unreadable(console)
         if lost:
             console.say(f"warning: lost because of damage: {', and '.join(lost)}")
             console.say(f"hint: {shell_command('dqshell', 'inspect', directory)}")
-        return ExitCode.FAILED if lost or self._unreadable else ExitCode.OK
+        if lost or self._unreadable:
+            return ExitCode.FAILED
+        return ExitCode.OK
+
+    def _tell_reach(self, console: Console) -> None:
+        """Say from where on old values are certain. Raises Error if a damaged snapshot has made some unknown."""
+        if not self._unreadable and (reach := reach_of(self._log.files)):
+            console.notice(str(reach))
+        if self._has_unknown:
+            try:
+                self._log.check_snapshots("some rows are unknown")
+            except InterfaceError as error:  # the exit code is that for other damage
+                raise error.converted(Error, advice=error.advice) from None
+
+    def _tell_unreadable(self, console: Console) -> None:
+        for index, why in list(self._unreadable.items())[:_MOST_NAMED]:
+            console.tell("warning", f"entry {index} cannot be read: {why}", shown=True)
+        more = len(self._unreadable) - _MOST_NAMED
+        if more > 0:
+            console.tell("warning", f"{more} more {plural(more, 'entry', 'entries')} cannot be read", shown=True)
+
+
+def _why_it_begins(log: Log) -> str:
+    """Why an undamaged log has no earlier entries."""
+    if isinstance(log.files, PackedFolder) and (gap := log.files.missing()):
+        first, last = gap
+        return f"there is a gap before entry {last + 1}; --until {first - 1} shows what was before it"
+    return f"the log begins with entry {log.first}: earlier changes were removed"
+
+
+def _show_lines(console: Console, steps: Iterable[HistoryEntry], *, with_database: bool) -> None:
+    width = console.environment.width if console.is_for_a_person else None
+    has_shown_rows = False
+    for step in steps:
+        for line in step_lines(step, with_database, width):
+            console.line(line)
+        console.shown()
+        if step.database and not has_shown_rows:  # the next transaction may be far away
+            console.flush()
+            has_shown_rows = True
 
 
 def _show_table(console: Console, steps: Iterable[HistoryEntry]) -> None:
@@ -247,13 +309,14 @@ def _show_table(console: Console, steps: Iterable[HistoryEntry]) -> None:
     renderer.columns(("entry", "term", "time", "database", "table", "change", "key", "before", "after"))
     for count, step in enumerate(steps):
         time = datetime.fromtimestamp(step.time).astimezone().isoformat(timespec="seconds")
-        about = step.event.index, step.event.term, time, step.database or None
+        entry_cells = step.event.index, step.event.term, time, step.database or None
         rows: list[Any] = []
-        for one in step.changes:
-            cells: tuple[Any, ...] = one.key, one.before, one.after
+        for change in step.changes:
+            cells: tuple[Any, ...] = change.key, change.before, change.after
             if not is_json:
+                # Other formats cannot nest values, so a row or a composite key becomes a JSON text.
                 cells = tuple([json_of(cell) if isinstance(cell, (dict, tuple)) else cell for cell in cells])
-            rows.append((*about, one.table or None, one.change, *cells))
+            rows.append((*entry_cells, change.table or None, change.change, *cells))
         renderer.rows(rows)
         console.shown()
         if not count:  # the next one may be far away

@@ -11,32 +11,35 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from ...driver import Session, Value
-from ...driver.bulk.insert import Rejected
+from ...driver.bulk.batch import Rejected
 from ...driver.bulk.pack import JoinedPack, Pack
 from ...driver.quirks.typed_values import needs_fitting
-from ...errors import Cancelled, Error, InterfaceError, Interrupted, interrupted_behind
+from ...errors import Cancelled, Error, InterfaceError, Interrupted, Partial, interrupted_behind
 from ...output.console import Console
 from ...render.delimited import c_literal
 from ...render.settings import Settings
 from ...sqltext.quoting import quoted
+from ...wording import counted
 from .delimited import ASCII, CSV, DelimitedRecords, Field, OpenFields, Separators
-from .loading import Loading
+from .loading import AnyError, Loading
 from .records import Readable, Record, Records
 from .rows import RowMaker
 from .source import ImportSource
 from .table import TargetTable, check_number, column_names, create_table
 
 
-def _of_the_mode(settings: Settings) -> Separators:
-    """The separators of the output mode. For CSV, rows end with a newline, as in most files."""
+def _separators_of_mode(settings: Settings) -> Separators:
+    """Return the separators of the output mode, which `.import` uses by default. Raises InterfaceError."""
+    # The mode csv writes CR LF, but most files end their rows with a newline alone.
     if settings.mode == "csv" and settings.row_separator == "\r\n":
         settings.row_separator = "\n"
-    for separator, what in ((settings.separator, "column"), (settings.row_separator, "row")):
+    for separator, kind in ((settings.separator, "column"), (settings.row_separator, "row")):
         if len(separator) != 1 or not separator.isascii():
-            raise InterfaceError(f"the {what} separator must be one character for .import, and is {separator!r}")
+            raise InterfaceError(f"the {kind} separator must be one character for .import, and is {separator!r}")
     if settings.separator in "\r\n" or settings.separator == settings.row_separator:
         raise InterfaceError(f"the column separator cannot be {settings.separator!r} for .import")
-    quote = "" if settings.mode == "ascii" or '"' in (settings.separator, settings.row_separator) else '"'
+    has_quotes = settings.mode != "ascii" and '"' not in (settings.separator, settings.row_separator)
+    quote = '"' if has_quotes else ""
     return Separators(settings.separator, settings.row_separator, quote)
 
 
@@ -52,41 +55,51 @@ class DotImport:
         self._skip = options.get("skip", 0)
         named = [{"csv": CSV, "ascii": ASCII}[option] for option in options if option in ("csv", "ascii")]
         self._is_by_mode = not named
-        self._separators = named[-1] if named else _of_the_mode(console.settings)
+        if named:
+            self._separators = named[-1]  # the last option wins
+        else:
+            self._separators = _separators_of_mode(console.settings)
         self._failed = 0
         self._loading = Loading(self._table, self._skip, self._reject)
         self._file = ""  # its name in messages
-        self._is_part_of_more = session.transaction.is_open
+        self._is_in_transaction = session.transaction.is_open
 
     def run(self) -> None:
         try:
             with ImportSource.open(self._path) as source:
                 self._run(source)
-        except (Error, Cancelled) as error:
-            if isinstance(error, (Cancelled, Interrupted)):
-                raise self.interrupted(error if isinstance(error, Interrupted) else None) from None
-            self._add_progress(error)
-            raise
+        except Cancelled:
+            raise self.interrupted() from None
+        except Interrupted as error:
+            raise self.interrupted(error) from None
+        except Error as error:
+            raise self._with_progress(error) from None
 
     def _run(self, source: ImportSource) -> None:
         self._file = source.name
         if self._verbose >= 2 or (self._verbose and self._is_by_mode):
             row, column = c_literal(self._separators.row.encode()), c_literal(self._separators.column.encode())
             self._console.line(f"Column separator {column}, row separator {row}")
-        is_common = self._separators.row == "\n" or not self._separators.quote
-        found = (DelimitedRecords if is_common else _OtherRows)(source, self._separators)
-        found.keeps_empty = True
+        if self._separators.row == "\n" or not self._separators.quote:  # without quotes, Python's csv is not needed
+            records = DelimitedRecords(source, self._separators)
+        else:
+            records = _RecordsWithOtherEnd(source, self._separators)
+        records.keeps_empty = True
         for _ in range(self._skip):
-            next(found, None)
-        columns = None if self._session.is_missing() else self._table.columns()
+            next(records, None)
+        columns = None
+        if not self._session.is_missing():
+            columns = self._table.columns()
         check_number(len(columns or ()))
         if columns is None:
-            columns = self._create(next(found, (0, None))[1])
+            _, header = next(records, (0, None))
+            columns = self._create(header)
         if columns:
             kinds = dict(self._table.ordinary_columns() or ())
-            self._load(_TextRowMaker(found, [(name, kinds.get(name, "")) for name in columns], self._warn), source)
+            self._load(_TextRowMaker(records, [(name, kinds.get(name, "")) for name in columns], self._warn), source)
 
     def _create(self, fields: list[Field] | None) -> list[str]:
+        """Create the table with the columns that the first record names, and return their names."""
         if fields is None:
             raise InterfaceError(f"{self._file}: empty file")
         names, changed = column_names([field and field.partition("\0")[0] for field in fields])
@@ -107,55 +120,59 @@ class DotImport:
         loading = self._loading
         loading.run(rows, source, self._console, width=rows.width)
         loading.settle()
+        inserted, failed = self._inserted, self._failed
         if self._verbose:
-            done = loading.read - loading.skipped - self._failed
-            self._console.line(f"Added {done} rows with {self._failed} errors using {loading.last_line} lines of input")
-        if self._failed:
-            raise Error(self._left_out())
+            self._console.line(f"Added {inserted} rows with {failed} errors using {loading.last_line} lines of input")
+        if failed:
+            raise Error(f"{failed} rows of {self._file} were not inserted, {inserted} were")
 
-    def _left_out(self) -> str:
-        inserted = self._loading.read - self._loading.skipped - self._failed
-        return f"{self._failed} rows of {self._file} were not inserted, {inserted} were"
+    @property
+    def _inserted(self) -> int:
+        """The number of inserted rows, once the loading is complete."""
+        return self._loading.read - self._loading.skipped - self._failed
 
     def interrupted(self, error: Interrupted | None = None) -> Interrupted:
         """The error for an interrupt, also for one outside of a statement, or after the end."""
-        if self._loading.is_complete and not self._is_part_of_more:
-            error = interrupted_behind(".import")
-            if self._failed:  # not a success, however late the interrupt came
-                error.stays = True
-                error.message = f"interrupted; {self._left_out()}"
-                error.advice = "The whole file was read."
-            return error
-        error = error or Interrupted("interrupted")
-        self._add_progress(error)
-        return error
+        if self._is_in_transaction or not self._loading.is_complete:
+            return self._with_progress(error or Interrupted("interrupted"))
+        too_late = interrupted_behind(".import")
+        if not self._failed:
+            return too_late
+        # Rows were left out, so it is not a success, however late the interrupt came.
+        partial = Partial(
+            done=f"{counted(self._inserted, 'row')} inserted", left=f"{counted(self._failed, 'row')} of {self._file}"
+        )
+        return too_late.amended(reason="interrupted", partial=partial, advice="The whole file was read.")
 
-    def _add_progress(self, error: Error) -> None:
+    def _with_progress(self, error: AnyError) -> AnyError:
+        """The error, with how far the import came if it has committed a part by itself."""
         loading = self._loading
-        if self._is_part_of_more or (loading.bulk is None and loading.skipped == self._skip):
-            return
-        if not loading.is_complete:
-            loading.tell(error)
+        has_begun = loading.bulk is not None or loading.skipped != self._skip  # creating the table skips a record
+        if self._is_in_transaction or not has_begun or loading.is_complete:
+            return error
+        return loading.with_progress(error)
 
     def _reject(self, rejected: Rejected) -> None:
         self._failed += 1
         self._warn(rejected.line, f"INSERT failed: {rejected.error}")
 
-    def _warn(self, line: int, what: str) -> None:
-        self._tell(f"{self._file}:{line}: {what}")
+    def _warn(self, line: int, problem: str) -> None:
+        self._tell(f"{self._file}:{line}: {problem}")
 
     def _tell(self, text: str) -> None:
         self._console.tell("warning", text, shown=True)
 
 
-class _OtherRows(DelimitedRecords):
-    """Records that end with another character than a newline. Python's csv cannot read them, so the two characters
-    change places, and back in the fields."""
+class _RecordsWithOtherEnd(DelimitedRecords):
+    """Reads records that end with another character than a newline.
+
+    Python's csv cannot do that. So the two characters change places in its input, and change back in the fields.
+    """
 
     def __init__(self, file: Readable, separators: Separators) -> None:
         self._file = file
         self._swapped = bytes.maketrans(f"\n{separators.row}".encode(), f"{separators.row}\n".encode())
-        self._back = {10: separators.row, ord(separators.row): "\n"}
+        self._back = {ord("\n"): separators.row, ord(separators.row): "\n"}
         super().__init__(self, Separators(separators.column, quote=separators.quote))
 
     def read(self, size: int) -> bytes:
@@ -171,12 +188,12 @@ class _OtherRows(DelimitedRecords):
 
 
 class _TextRowMaker(RowMaker):
-    """Rows as in sqlite3: with one value for each column, and without NULs."""
+    """Makes rows as sqlite3 does: records are padded or cut to the table's width, and texts end at a NUL."""
 
     def __init__(
         self, records: Records, columns: Sequence[tuple[str, str]], warn: Callable[[int, str], object]
     ) -> None:
-        # sqlite3 keeps the texts in all columns but those that would end servers.
+        # sqlite3 inserts texts into every column. So do we, except where the declared type would make servers crash.
         kinds = [(name, kind if needs_fitting(kind) else "TEXT") for name, kind in columns]
         super().__init__(records, kinds, "csv", None)
         self._warn = warn
@@ -190,9 +207,11 @@ class _TextRowMaker(RowMaker):
             if isinstance(fields, OpenFields):
                 self._warn(fields.line, 'unterminated "-quoted field')
             if len(fields) != width:
-                rest = "filling the rest with NULL" if len(fields) < width else "extras ignored"
+                rest = "extras ignored"
+                if len(fields) < width:
+                    rest = "filling the rest with NULL"
                 self._warn(line, f"expected {width} columns but found {len(fields)} - {rest}")
-        return [*fields, *[None] * width][:width]
+        return [*fields, *[None] * width][:width]  # padded with NULL, or cut
 
     def _pack(self, taken: Pack) -> Pack:
         if isinstance(taken, JoinedPack) and not self._converters and b"\0" not in taken.data:
@@ -200,4 +219,4 @@ class _TextRowMaker(RowMaker):
         return Pack(self._values(taken.values), self.width, taken.origin)  # type: ignore[arg-type]  # texts
 
     def _values(self, fields: Sequence[str | None]) -> Sequence[Value]:
-        return self._converted([field and field.partition("\0")[0] for field in fields])
+        return self._apply_converters([field and field.partition("\0")[0] for field in fields])

@@ -9,15 +9,17 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
-from typing import Any
+from typing import Any, TypeVar
 
 from ...driver import Value
-from ...driver.bulk.insert import MAX_PARAMS, ROWS, SIZE, Bulk, Rejected, most_rows
+from ...driver.bulk.batch import MAX_PARAMS, Rejected, most_rows
+from ...driver.bulk.insert import ROWS, SIZE, Bulk
 from ...driver.sessions.schema_changes import change_schema
-from ...errors import DataError, Error, LocalProtocolError, Outcome
+from ...errors import DataError, Error, LocalProtocolError, Outcome, Partial
 from ...output.console import Console
 from ...output.progress import ProgressLine
 from ...sqltext.quoting import fold, quoted
+from ...wording import counted
 from .json_records import UnknownKeys
 from .records import Record
 from .rows import Chunk, RowMaker
@@ -25,30 +27,33 @@ from .source import ImportSource
 from .stray_records import StrayRecords
 from .table import TargetTable
 
-# Takes a number of records, and returns them as a chunk. None: there are no more, or we would have to wait, unless
-# it `may_wait`.
+AnyError = TypeVar("AnyError", bound=Error)
+
+# Returns the next records as a chunk, given their number and whether it may wait for the file. It returns None if there
+# are no more, or if it would have to wait and may not.
 Take = Callable[[int, bool], Chunk | None]
 
 Widen = Callable[[Sequence[str]], None]  # adds columns with these names
 
 
 class Loading:
-    """One run.
+    """The loading of one file.
 
-    skipped    records before the first row: left out, or used as names of columns
-    reject     called for each bad record, in order; without it, the first one is an error
-    read       number of records so far
-    last_line  line of the last one
-    added      called for each column that is added for a new key of JSON; without it, such a key makes a bad record
+    --skip counts records, but Bulk counts rows, and never sees a record that could not be converted to one. `done`
+    translates between the two. Such a record is reported only when all rows before it are settled, because until then,
+    a resumed import would come to it again.
+
+    `reject` is called for each bad record, in order. Without it, the first one is an error.
     """
 
     def __init__(self, table: TargetTable, skipped: int, reject: Callable[[Rejected], object] | None) -> None:
         self._table = table
-        self.skipped = skipped
-        self.read = 0
-        self.last_line = 0
+        self.skipped = skipped  # records before the first row: left out, or used as names of columns
+        self.read = 0  # records so far
+        self.last_line = 0  # the line of the last of them
         self.stray_records = StrayRecords()
         self.bulk: Bulk | None = None
+        # Is called for each column that is added for a new key of JSON. Without it, such a key makes a bad record.
         self.added: Callable[[str], object] | None = None
         self._reject = reject
         self._bad: list[int] = []  # numbers of records that were not rows
@@ -64,40 +69,40 @@ class Loading:
         try:
             self._table.session.run(statement)
         except Error as error:
-            table, skip = self._table.name, self.skipped + 1
-            if error.outcome is Outcome.APPLIED:
-                error.stays = True
-                error.message = f"interrupted; the table {table} was created"
-                error.advice = f"To resume, run the import with --skip {skip}."
-            elif error.outcome is Outcome.UNKNOWN:
-                error.stays = True
-                error.advice += (
-                    f" Then run the import with --skip {skip} if there is a table {table}, with --skip {skip - 1} if "
-                    "not."
-                )
+            table = self._table.name
+            advice = f"run the import with --skip {self.skipped + 1}"
+            if error.outcome is Outcome.APPLIED:  # an interrupt came after the statement
+                created = Partial(done=f"the table {table} was created")
+                raise error.amended(reason="interrupted", partial=created, advice=f"To resume, {advice}.") from None
+            if error.outcome is Outcome.UNKNOWN:
+                in_doubt = Partial(done="", unknown=f"the creation of the table {table}")
+                advice += f" if there is a table {table}, with --skip {self.skipped} if not"
+                raise error.amended(partial=in_doubt, advice=f"{error.advice} Then {advice}.") from None
             raise
         self.skipped += 1
 
-    def run(self, rows: RowMaker, source: ImportSource, console: Console, batch: int = ROWS, **more: Any) -> None:
-        """Load everything. `more`: arguments of Bulk.
+    def run(
+        self, rows: RowMaker, source: ImportSource, console: Console, batch: int = ROWS, **bulk_options: Any
+    ) -> None:
+        """Load all records.
 
         Raises Error; `bulk` says how far the load came, and `done` where to resume.
         """
         table = self._table
-        chunks = Ahead(rows.take, most_rows(rows.width), batch, source)
-        make = partial(
-            Bulk, table.session, table.sql, rows=batch, reject=self._reject, meanwhile=chunks.read_on, **more
+        chunks = ReadAhead(rows.take, most_rows(rows.width), batch, source)
+        make_bulk = partial(
+            Bulk, table.session, table.sql, rows=batch, reject=self._reject, meanwhile=chunks.read_on, **bulk_options
         )
-        bulk = make()
+        bulk = make_bulk()
         bulk.check()
         self.bulk = bulk
-        columns = list(more.get("columns", ()))
+        columns = list(bulk_options.get("columns", ()))
 
         def widen(names: Sequence[str]) -> None:
             self._add_columns(names, rows)
             columns.extend(map(quoted, names))
             chunks.limit(most_rows(rows.width))
-            self._go_on_with(make(columns=columns))
+            self._go_on_with(make_bulk(columns=columns))
 
         progress = ProgressLine(console, source.name.rpartition("/")[2], "rows", source.total)
         self.read = self.skipped
@@ -127,6 +132,7 @@ class Loading:
             self.added(name)
 
     def _go_on_with(self, bulk: Bulk) -> None:
+        """Replace the Bulk by one for more columns, and keep its counters."""
         assert self.bulk is not None
         bulk.applied, bulk.settled = self.bulk.applied, self.bulk.settled
         self.bulk = bulk
@@ -137,8 +143,10 @@ class Loading:
             try:
                 return rows.row(record)
             except UnknownKeys as error:
+                # Keys that differ only in case share a column, and an empty one is named "?".
                 names = list({fold(key): key or "?" for key in error.keys}.values())
-                if self.added is None or rows.width + len(names) > MAX_PARAMS or "\0" in "".join(names):
+                are_possible = rows.width + len(names) <= MAX_PARAMS and "\0" not in "".join(names)
+                if self.added is None or not are_possible:
                     return error
             except DataError as error:
                 return error
@@ -147,7 +155,8 @@ class Loading:
     def _add_one_by_one(self, records: Iterable[Record], rows: RowMaker, widen: Widen) -> None:
         """Add records of which some are bad, or need more columns."""
         for record in records:
-            row, bulk = self._row(record, rows, widen), self.bulk
+            row = self._row(record, rows, widen)
+            bulk = self.bulk  # adding a column has replaced it
             assert bulk is not None
             self.read += 1
             self.last_line = record[0]
@@ -180,46 +189,63 @@ class Loading:
 
     def done(self, settled: int) -> int:
         """How many records the next run can skip after this many settled rows."""
-        place = self.skipped
+        # Walk from one bad record to the next, and use up the settled rows that lie between them.
+        position = self.skipped
         for bad in self._bad:
-            rows = bad - place - 1
+            rows = bad - position - 1
             if rows > settled:
                 break
             settled -= rows
-            place = bad
-        return place + settled
+            position = bad
+        return position + settled
 
-    def tell(self, error: Error) -> None:
-        """Add to the error how far this came, and how to resume it."""
-        bulk = self.bulk
-        applied, settled, doubtful = (bulk.applied, bulk.settled, bulk.doubtful) if bulk else (0, 0, 0)
-        done = self.done(settled)
-        error.stays = done + doubtful > 0  # at least a table was created, even if it has no rows
-        error.message += f"; {applied:,} rows were certainly imported into {self._table.name}"
+    def with_progress(self, error: AnyError) -> AnyError:
+        """A copy of the error that says how far the loading came, and how to resume it."""
+        applied = settled = doubtful = 0
+        if self.bulk is not None:
+            applied, settled, doubtful = self.bulk.applied, self.bulk.settled, self.bulk.doubtful
+        advice = self._how_to_resume(error, settled, doubtful)
+        imported = f"{counted(applied, 'row')} certainly imported into {self._table.name}"
+        # Records that were skipped count as progress, too: the first one may have created the table.
+        if self.done(settled) + doubtful == 0:
+            return error.amended(detail=imported, advice=advice, stays=False)
+        unknown = ""
         if error.outcome is Outcome.UNKNOWN:
-            error.advice = (
-                f"It is unknown whether the next {doubtful:,} were. {error.advice} Then run the import with --skip "
-                f"{self.done(settled + doubtful)} if they were, with --skip {done} if not."
+            unknown = f"the next {counted(doubtful, 'row')}"
+        return error.amended(partial=Partial(imported, unknown), advice=advice)
+
+    def _how_to_resume(self, error: Error, settled: int, doubtful: int) -> str:
+        done = self.done(settled)
+        advice = error.advice
+        if error.outcome is Outcome.UNKNOWN:
+            advice += (
+                f" Then run the import with --skip {self.done(settled + doubtful)} if those rows were imported, with "
+                f"--skip {done} if not."
             )
         elif done:
-            error.advice = f"To resume, run the import with --skip {done}."
-        if bulk is not None and bulk.stopped_at is not None:
-            also = f" To also skip line {bulk.stopped_at.line}: --skip {done + 1}."
-            error.advice = f"{error.advice or ''}{also}".lstrip()
+            advice = f"To resume, run the import with --skip {done}."
+        if self.bulk is not None and self.bulk.stopped_at is not None:
+            advice += f" To also skip line {self.bulk.stopped_at.line}: --skip {done + 1}."
+        return advice.lstrip()
 
 
-class Ahead:
-    """Yields all records in chunks. `some`: the number of records in a chunk, unless they are large, or the chunk ends
-    a `batch`."""
+class ReadAhead:
+    """Yields all records in chunks, and can read some in advance while the servers work.
 
-    def __init__(self, take: Take, some: int, batch: int, source: ImportSource) -> None:
+    A chunk has `chunk_size` records, unless they are large, or it is the last one of a batch.
+    """
+
+    def __init__(self, take: Take, chunk_size: int, batch: int, source: ImportSource) -> None:
         self._take = take
-        self._some = self._number = min(some, batch)
-        self._batch = self._left = batch  # records in a batch, and those still missing
+        self._usual_count = min(chunk_size, batch)  # records in a chunk
+        self._next_count = self._usual_count  # records in the next one
+        self._batch = batch  # records in a batch
+        self._left = batch  # records that the present batch still lacks
         self._source = source
-        self._waiting: deque[Chunk] = deque()
-        self._ahead = 0  # number of waiting records
-        self._taken = self._read = 0  # bytes in the chunks that were taken, and that were read
+        self._waiting: deque[Chunk] = deque()  # read in advance
+        self._ahead = 0  # the number of records in them
+        self._taken = 0  # bytes of the file up to the end of the last chunk that was yielded
+        self._read = 0  # the same for the last chunk that was read
         self._error: Exception | None = None
 
     def __iter__(self) -> Iterator[Chunk]:
@@ -236,20 +262,22 @@ class Ahead:
             self._taken = chunk.size
             yield chunk
 
-    def limit(self, some: int) -> None:
+    def limit(self, chunk_size: int) -> None:
         """Take at most so many records in each further chunk."""
-        self._some, self._number = min(self._some, some), min(self._number, some)
+        self._usual_count = min(self._usual_count, chunk_size)
+        self._next_count = min(self._next_count, chunk_size)
 
     def read_on(self) -> bool:
         """Read one more chunk, unless the batch is complete. Returns whether there may be more.
 
         Never waits, and never raises: errors are raised when their record is reached.
         """
-        if self._error is not None or self._ahead >= min(self._batch, ROWS) or self._read - self._taken > SIZE:
+        has_enough = self._ahead >= min(self._batch, ROWS) or self._read - self._taken > SIZE
+        if self._error is not None or has_enough:
             return False
         self._source.is_ahead = True
         try:
-            chunk = self._next(may_wait=self._source.total > 0)
+            chunk = self._next(may_wait=self._source.total > 0)  # only a pipe, whose size is unknown, can stall
         except Exception as error:
             self._error = error
             return False
@@ -260,17 +288,20 @@ class Ahead:
         if chunk.pack is not None:
             try:
                 chunk.pack.encode()
-            except LocalProtocolError:
+            except LocalProtocolError:  # it is raised again when the pack is sent
                 pass
         self._waiting.append(chunk)
         self._ahead += chunk.count
         return True
 
     def _next(self, may_wait: bool) -> Chunk | None:
-        chunk = self._take(min(self._number, self._left), may_wait)
+        chunk = self._take(min(self._next_count, self._left), may_wait)
         if chunk is not None:
-            self._left = self._left - chunk.count or self._batch
+            self._left -= chunk.count
+            if self._left == 0:
+                self._left = self._batch
             chunk.size = self._source.size
-            self._number = self._some if chunk.size - self._read < SIZE else 1
+            # After a chunk of large records, take them singly, so that a statement stays small.
+            self._next_count = self._usual_count if chunk.size - self._read < SIZE else 1
             self._read = chunk.size
         return chunk

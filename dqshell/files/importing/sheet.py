@@ -24,9 +24,9 @@ _GET_IT = (
     "or, from Debian 13 on, apt install python3-openpyxl."
 )
 _MOST_TEXTS = 1 << 28  # bytes of unpacked texts, which are loaded together
-_MOST = 1 << 30  # bytes of an unpacked sheet
-_MUCH = 1 << 26  # bytes that take several seconds
-_LOOK = 20  # rows
+_MOST_DATA = 1 << 30  # bytes of an unpacked sheet
+_SLOW_SIZE = 1 << 26  # bytes that take several seconds
+_SAMPLE_ROWS = 20  # at the beginning of a sheet, in which a header or values are looked for
 _PROPERTIES = "docProps/app.xml"
 _PIECE = 1 << 20  # bytes
 _LONGEST = 1 << 14  # bytes of a formula's cell
@@ -61,8 +61,8 @@ class SheetRecords(Records):
     """
 
     def __init__(self, source: ImportSource, form: Form, width: int, names_columns: bool, tell: Tell) -> None:
-        records = _undamaged(_read(source, form.sheet, form.skip_lines, width, tell), source.name)
-        first = list(islice(records, _LOOK))
+        records = _reporting_damage(_read(source, form.sheet, form.skip_lines, width, tell), source.name)
+        first = list(islice(records, _SAMPLE_ROWS))
         if names_columns:
             check_header(first, form, tell)
         self._records = chain(first, records)
@@ -77,8 +77,8 @@ class SheetRecords(Records):
         return 1 << 20  # it never has to be waited for
 
 
-def _undamaged(records: Iterator[Record], name: str) -> Iterator[Record]:
-    """The same records. Raises InterfaceError for the many kinds of errors that damaged files cause."""
+def _reporting_damage(records: Iterator[Record], name: str) -> Iterator[Record]:
+    """Yield the records, and turn the many kinds of errors that damaged files cause into InterfaceError."""
     try:
         yield from records
     except InterfaceError:
@@ -89,6 +89,7 @@ def _undamaged(records: Iterator[Record], name: str) -> Iterator[Record]:
 
 
 def _read(source: ImportSource, name: str, skip_lines: int, width: int, tell: Tell) -> Iterator[Record]:
+    """Open the workbook, check it, and yield the records of the chosen sheet."""
     if not source.path:
         raise InterfaceError("a spreadsheet must be a file, not a stream")
     try:
@@ -99,45 +100,53 @@ def _read(source: ImportSource, name: str, skip_lines: int, width: int, tell: Te
     # openpyxl warns about parts that it ignores, and about a number that it replaces with the text #VALUE!.
     warnings.filterwarnings("ignore", module="openpyxl")
     warnings.filterwarnings("error", r"Cell \w+ is marked as a date")
-    size, is_ours = _checked(source.path)
-    if size > _MUCH:
+    size, is_ours = _inspect_archive(source.path)
+    if size > _SLOW_SIZE:
         tell(f"{source.name} has {size >> 20} MiB when unpacked, which takes a while to read")
     book = load_workbook(source.again(), read_only=True, data_only=True)
     is_old = [int(part) for part in re.findall(r"\d+", __version__)] < [3, 1, 3]
     if is_old and getattr(book, "_timedelta_formats", True):  # the styles of cells that hold durations
         raise InterfaceError(f"openpyxl {__version__} is too old: it reads durations as dates", advice=_GET_IT)
-    sheets = book.worksheets
-    names = [sheet.title for sheet in sheets]
-    if name.isdecimal() and name not in names:
-        place = int(name) - 1
-    elif name:
-        place = names.index(name) if name in names else -1
-    else:
-        visible = [place for place, sheet in enumerate(sheets) if sheet.sheet_state == "visible"]
-        place = next((place for place in visible if _has_values(sheets[place])), [*visible, 0][0])
-        if len(names) > 1:
-            tell(f"the sheet {names[place]!r} is imported, one of {len(names)} (--sheet)")
-    if not 0 <= place < len(sheets):
-        raise InterfaceError(f"there is no sheet {name!r}", advice=f"There are: {', '.join(names)}.")
-    sheet = sheets[place]
-    with ZipFile(source.path) as archive, archive.open(sheet._worksheet_path) as part:  # type: ignore[attr-defined]
+    sheet = _chosen_sheet(book.worksheets, name, tell)
+    with ZipFile(source.path) as archive, archive.open(sheet._worksheet_path) as part:
         _check_formulas(part)
     sheet.reset_dimensions()  # some programs write wrong ones, and openpyxl would read no further
-    below = partial(sheet.iter_rows, min_row=skip_lines + 1, values_only=True)
-    margin = 0 if is_ours else _margin(below(), width)
+    read_rows = partial(sheet.iter_rows, min_row=skip_lines + 1, values_only=True)
+    margin = 0 if is_ours else _margin(read_rows(), width)  # our exports have none, but may begin with NULLs
     if margin:
         tell(f"the table begins in column {get_column_letter(margin + 1)}")
-    yield from _records(enumerate((row[margin:] for row in below()), skip_lines + 1), is_ours, tell)
+    yield from _records(enumerate((row[margin:] for row in read_rows()), skip_lines + 1), is_ours, tell)
+
+
+def _chosen_sheet(sheets: Sequence[Any], name: str, tell: Tell) -> Any:
+    """The sheet with this name or number. Without one, the first visible sheet with values. Raises InterfaceError."""
+    names = [sheet.title for sheet in sheets]
+    if name and name in names:
+        return sheets[names.index(name)]
+    if name.isdecimal() and 1 <= int(name) <= len(sheets):
+        return sheets[int(name) - 1]
+    if name or not sheets:
+        raise InterfaceError(f"there is no sheet {name!r}", advice=f"There are: {', '.join(names)}.")
+    visible = [sheet for sheet in sheets if sheet.sheet_state == "visible"]
+    chosen = next(filter(_has_values, visible), (visible or sheets)[0])
+    if len(sheets) > 1:
+        tell(f"the sheet {chosen.title!r} is imported, one of {len(sheets)} (--sheet)")
+    return chosen
 
 
 def _margin(rows: Iterable[Sequence[object]], width: int) -> int:
     """How many blank columns there are left of the table. Those that it needs to have `width` columns are its own."""
-    first, end = None, 0
+    first: int | None = None  # the leftmost column with a value
+    end = 0  # behind the rightmost one
     for row in rows:
         look()
-        if filled := [place for place, value in enumerate(row) if value is not None]:
-            first, end = filled[0] if first is None else min(first, filled[0]), max(end, filled[-1] + 1)
-        if first == 0:
+        filled = [place for place, value in enumerate(row) if value is not None]
+        if not filled:
+            continue
+        if first is None or filled[0] < first:
+            first = filled[0]
+        end = max(end, filled[-1] + 1)
+        if first == 0:  # no other row can change that
             break
     return max(min(first or 0, end - width), 0)
 
@@ -145,34 +154,40 @@ def _margin(rows: Iterable[Sequence[object]], width: int) -> int:
 def _has_values(sheet: Any) -> bool:
     """Whether there are any at its beginning. New workbooks have an empty sheet, which many programs leave there."""
     sheet.reset_dimensions()
-    return any(value is not None for row in islice(sheet.iter_rows(values_only=True), _LOOK) for value in row)
+    return any(value is not None for row in islice(sheet.iter_rows(values_only=True), _SAMPLE_ROWS) for value in row)
 
 
 def _records(rows: Iterable[tuple[int, Sequence[object]]], is_ours: bool, tell: Tell) -> Iterator[Record]:
-    last = skipped = 0
+    """Yield the rows without their empty cells at the end. Blank rows are skipped, unless we wrote the file."""
+    last = 0  # the number of the last row that was yielded
+    skipped = 0
     for number, row in rows:
         values = list(map(_as_value, row))
         while values and values[-1] is None:
             values.pop()
         if values or (is_ours and row):
-            skipped += number - last - 1 if last else 0
+            if last:  # blank rows above the table are not worth a notice
+                skipped += number - last - 1
             last = number
             yield number, values
     if skipped:
         tell(f"blank rows that were skipped between others: {skipped:,}")
 
 
-def _checked(path: str) -> tuple[int, bool]:
-    """The size of the largest part when unpacked, and whether we wrote the file. Raises InterfaceError if there is too
-    much."""
+def _inspect_archive(path: str) -> tuple[int, bool]:
+    """Return the size of the largest part when unpacked, and whether we wrote the file.
+
+    Raises InterfaceError if a part is too large.
+    """
     largest = 0
     with ZipFile(path) as archive:
         for part in archive.infolist():
-            is_text = part.filename == "xl/sharedStrings.xml"
-            if part.file_size > (_MOST_TEXTS if is_text else _MOST):
+            content, limit = "data", _MOST_DATA
+            if part.filename == "xl/sharedStrings.xml":
+                content, limit = "texts", _MOST_TEXTS
+            if part.file_size > limit:
                 raise InterfaceError(
-                    f"the spreadsheet has {part.file_size >> 20} MiB of {'texts' if is_text else 'data'}, which is too "
-                    "much",
+                    f"the spreadsheet has {part.file_size >> 20} MiB of {content}, which is too much",
                     advice="Save it as csv.",
                 )
             largest = max(largest, part.file_size)
@@ -185,10 +200,10 @@ def _check_formulas(part: IO[bytes]) -> None:
     text = b""
     while piece := part.read(_PIECE):
         look()
-        text = text[-_LONGEST:] + piece
-        if found := _NO_RESULT.search(text):
+        text = text[-_LONGEST:] + piece  # overlap, because a cell may span two pieces
+        if match := _NO_RESULT.search(text):
             raise InterfaceError(
-                f"the formula in cell {found[1].decode()} has no result",
+                f"the formula in cell {match[1].decode()} has no result",
                 advice="Open the file in a spreadsheet program, which calculates it, and save it there.",
             )
 
@@ -200,19 +215,27 @@ def _as_value(cell: object) -> Value:
     if cell is None or isinstance(cell, int):
         return cell
     if isinstance(cell, str):
-        return _ESCAPE.sub(lambda found: chr(int(found[1], 16)), cell) if "_x" in cell else cell
+        if "_x" not in cell:
+            return cell
+        return _ESCAPE.sub(lambda match: chr(int(match[1], 16)), cell)
     if isinstance(cell, float):
+        # Beyond 2**53, a float does not hold every integer, so its last digits mean nothing.
         return int(cell) if cell.is_integer() and abs(cell) < 1 << 53 else cell
     if isinstance(cell, timedelta):
-        return _clock(cell)
-    if isinstance(cell, datetime) and cell.time() == time():
+        return _duration_text(cell)
+    if not isinstance(cell, datetime):
+        return str(cell)
+    if cell.time() == time():  # a spreadsheet stores a date as its midnight
         return cell.date().isoformat()
-    return cell.isoformat(" ") if isinstance(cell, datetime) else str(cell)
+    return cell.isoformat(" ")
 
 
-def _clock(duration: timedelta) -> str:
+def _duration_text(duration: timedelta) -> str:
     """A duration as a spreadsheet shows it: "26:03:00"."""
     size = abs(duration)
     minutes, second = divmod(size.days * 86400 + size.seconds, 60)
-    fraction = f".{size.microseconds:06}".rstrip("0") if size.microseconds else ""
-    return f"{'-' * (duration.days < 0)}{minutes // 60:02}:{minutes % 60:02}:{second:02}{fraction}"
+    fraction = ""
+    if size.microseconds:
+        fraction = f".{size.microseconds:06}".rstrip("0")
+    sign = "-" if duration.days < 0 else ""
+    return f"{sign}{minutes // 60:02}:{minutes % 60:02}:{second:02}{fraction}"

@@ -7,51 +7,61 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cached_property
-from itertools import groupby
 from typing import Any
 
 from ...driver import Value
 from ...errors import Error
+from ...sqltext.definition import Definition
 from ...sqltext.quoting import fold, quoted
+from ...sqltext.schema import SchemaReader
 from ..changes import Fields
 from ..log import Log, open_rest
 from ..opened import open_moment
 
-_ROWIDS = "rowid", "_rowid_", "oid"
 _WRITES = sqlite3.SQLITE_INSERT, sqlite3.SQLITE_UPDATE, sqlite3.SQLITE_DELETE
+# The first of these that a declared type contains decides its affinity (https://sqlite.org/datatype3.html).
+_AFFINITIES = {
+    "int": int,
+    "char": str,
+    "clob": str,
+    "text": str,
+    "blob": None,
+    "real": float,
+    "floa": float,
+    "doub": float,
+}
 
 
 @dataclass(frozen=True)
-class Column:
-    """`default` is SQL. `affinity`: the type to which it converts values, if they allow it."""
+class WritableColumn:
+    """A column that is not generated, with what an undo must know to compare its values."""
 
     name: str
-    default: str
-    affinity: type | None
+    default: str  # as SQL; "NULL" if it has none
+    affinity: type | None  # the type to which it converts values, if they allow it
 
 
 @dataclass(frozen=True)
-class Table:
-    """An ordinary table.
-
-    columns  those that can be written, by name
-    keys     the columns of the primary key
-    rowid    a name of the rowid, if the table has one that no column represents, or ""
-    uniques  the columns of each unique index that covers all rows, with their collations
-    """
+class CurrentTable:
+    """An ordinary table as it is at the end of the log, with what identifies its rows and what must be unique."""
 
     name: str
     sql: str
-    columns: dict[str, Column]
-    keys: tuple[str, ...]
+    columns: dict[str, WritableColumn]  # by name
+    keys: tuple[str, ...]  # the columns of the primary key
     is_keyed_by_rowid: bool
-    rowid: str
-    uniques: tuple[dict[str, str], ...]
+    rowid: str  # a name for the rowid, if the table has one that no column represents; otherwise ""
+    uniques: tuple[dict[str, str], ...]  # for each unique index that covers all rows, the collation of each column
 
-    @property
+    @cached_property
     def counts_ids(self) -> bool:
         """Whether SQLite never gives the id of a deleted row to another."""
-        return self.is_keyed_by_rowid and "autoincrement" in fold(self.sql)
+        return self.is_keyed_by_rowid and Definition(self.sql).has_autoincrement
+
+    @property
+    def has_conflict_clause(self) -> bool:
+        """Whether one of its constraints says ON CONFLICT."""
+        return bool(Definition(self.sql).conflict_actions)
 
 
 @dataclass(frozen=True)
@@ -68,6 +78,7 @@ class Reference:
 def open_present(log: Log, database: str) -> Iterator[Present]:
     """Open a private copy of the database. Raises Error."""
     with open_rest(log) as end, open_moment(end, database, end.last, "present") as node:
+        # A text need not be valid UTF-8, and sqlite3 would fail on it.
         node.connection.text_factory = lambda data: data.decode("utf-8", "surrogateescape")
         try:
             yield Present(node.connection)
@@ -77,19 +88,23 @@ def open_present(log: Log, database: str) -> Iterator[Present]:
 
 
 class Present:
-    """The private copy in `connection`. Raises sqlite3.Error."""
+    """The database at the end of the log, in a private copy that may be changed. Methods raise sqlite3.Error."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
-        self._tables: dict[str, Table | None] = {}
+        self.schema = SchemaReader(lambda sql, params: self.rows(sql, *params))
+        self._tables: dict[str, CurrentTable | None] = {}
 
     def rows(self, sql: str, *values: Value) -> list[Any]:
         return self._connection.execute(sql, values).fetchall()
 
     def definition(self, kind: object, name: object) -> str | None:
         """The SQL of a table, index, view or trigger, if it exists."""
-        found = self.rows("SELECT sql FROM sqlite_master WHERE type = ? AND name = ?", str(kind), str(name))
-        return str(found[0][0]) if found else None
+        entry = self.schema.find(str(name), str(kind))
+        # The rows of the log are known by the exact name, so a table that differs in case is another one.
+        if entry is not None and entry.name == name:
+            return entry.sql
+        return None
 
     def change(self, sql: str) -> None:
         """Create or drop something in the copy, as the script will."""
@@ -97,96 +112,100 @@ class Present:
         self.rows(sql)
         self.rows("PRAGMA foreign_keys=ON")
         self._tables.clear()
-        self.__dict__.pop("references", None)
+        self.__dict__.pop("references", None)  # the value of the cached property
 
     @cached_property
     def virtual(self) -> set[str]:
-        return {name for (name,) in self.rows("SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage = 0")}
+        """The names of the virtual tables."""
+        return {table.name for table in self.schema.objects("table") if table.is_virtual}
 
     def names(self) -> list[str]:
         """The names of all ordinary tables."""
-        sql = "SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage > 0"
-        return [name for (name,) in self.rows(sql) if not name.startswith("sqlite_")]
+        return [table.name for table in self.schema.objects("table") if table.is_stored_table and not table.is_internal]
 
-    def table(self, name: str) -> Table | None:
+    def table(self, name: str) -> CurrentTable | None:
+        """Return the ordinary table with this name; None if it is virtual or does not exist."""
         if name not in self._tables:
             sql = self.definition("table", name)
-            self._tables[name] = None if sql is None or name in self.virtual else self._read(name, sql)
+            if sql is None or name in self.virtual:
+                self._tables[name] = None
+            else:
+                self._tables[name] = self._read_table(name, sql)
         return self._tables[name]
 
-    def _read(self, name: str, sql: str) -> Table:
-        found = self.rows(f"PRAGMA table_xinfo({quoted(name)})")
-        columns = {row[1]: Column(row[1], row[4] or "NULL", _affinity(row[2])) for row in found if not row[6]}
-        keys = tuple([row[1] for row in sorted(found, key=lambda row: row[5]) if row[5]])
-        uniques, has_key_index, has_rowid = [], False, True
-        for _, index, is_unique, origin, is_partial in self.rows(f"PRAGMA index_list({quoted(name)})"):
-            parts = self.rows(f"PRAGMA index_xinfo({quoted(index)})")
-            if origin == "pk":
-                has_key_index, has_rowid = True, any(part[1] == -1 for part in parts)
-            unique = {part[2]: part[4] for part in parts if part[5]}
-            if is_unique and not is_partial and None not in unique:  # None: an expression
-                uniques.append(unique)
-        is_keyed_by_rowid = bool(keys) and not has_key_index
-        taken = {fold(row[1]) for row in found}
-        rowid = next((one for one in _ROWIDS if one not in taken), "") if has_rowid and not is_keyed_by_rowid else ""
-        return Table(name, sql, columns, keys, is_keyed_by_rowid, rowid, tuple(uniques))
+    def _read_table(self, name: str, sql: str) -> CurrentTable:
+        table = self.schema.table(name)
+        assert table is not None
+        columns = {
+            column.name: WritableColumn(column.name, column.default or "NULL", _affinity(column.type))
+            for column in table.writable_columns
+        }
+        uniques = []
+        for index in reversed(self.schema.indexes(name)):
+            has_expression = any(column is None for column, _ in index.columns)
+            if index.is_unique and not index.is_partial and not has_expression:
+                uniques.append({str(column): collation for column, collation in index.columns})
+        return CurrentTable(
+            name, sql, columns, table.primary_key, table.is_keyed_by_rowid, table.hidden_rowid, tuple(uniques)
+        )
 
     @cached_property
     def references(self) -> list[Reference]:
         """All foreign keys whose table exists."""
-        found = []
+        references = []
         names = {fold(name): name for name in self.names()}
-        for child in names.values():
-            for _, same in groupby(self.rows(f"PRAGMA foreign_key_list({quoted(child)})"), lambda row: row[0]):
-                parts = list(same)
-                if parent := self.table(names.get(fold(parts[0][2]), "")):
-                    spelled = {fold(one): one for one in parent.columns}
-                    to = tuple([spelled.get(fold(part[4]), part[4]) for part in parts if part[4]]) or parent.keys
-                    if len(to) == len(parts):
-                        found.append(Reference(child, tuple([part[3] for part in parts]), parent.name, to))
-        return found
+        for key in self.schema.foreign_keys():
+            parent = self.table(names.get(fold(key.parent), ""))
+            if parent is not None and key.fits_parent:
+                # A REFERENCES clause may spell names in another letter case than their definition does.
+                spelled = {fold(column): column for column in parent.columns}
+                to = tuple(spelled.get(fold(column), column) for column in key.parent_columns)
+                references.append(Reference(key.table, key.columns, parent.name, to))
+        return references
 
     def find(self, table: str, columns: Sequence[str], values: Sequence[Value]) -> Fields | None:
-        """The row with these values."""
-        where = " AND ".join(f"{quoted(one)} = ?" for one in columns)
+        """Return a row that has these values in these columns, or None."""
+        where = " AND ".join(f"{quoted(column)} = ?" for column in columns)
         try:
             cursor = self._connection.execute(f"SELECT * FROM {quoted(table)} WHERE {where} LIMIT 1", values)
         except UnicodeEncodeError:  # the text is not UTF-8
             return None
         row = cursor.fetchone()
-        return row and dict(zip([one[0] for one in cursor.description], row, strict=True))
+        if row is None:
+            return None
+        names = [description[0] for description in cursor.description]
+        return dict(zip(names, row, strict=True))
 
     def reached(self, statement: str) -> tuple[set[str], set[str]]:
-        """The tables that a statement may write to: by its triggers, and by itself or its foreign keys."""
+        """Return the tables that a statement may write to: those by triggers, and those by itself or foreign keys."""
         by_triggers: set[str] = set()
         others: set[str] = set()
 
         def note(action: int, table: str | None, _column: object, _database: object, trigger: str | None) -> int:
             if action in _WRITES and table and not table.startswith("sqlite_"):
-                (by_triggers if trigger else others).add(table)
+                written = by_triggers if trigger else others
+                written.add(table)
             return sqlite3.SQLITE_OK
 
+        # While SQLite compiles a statement, it asks the authorizer about each write, also those of triggers and foreign
+        # keys. EXPLAIN compiles it without running it.
         self._connection.set_authorizer(note)
         try:
             self.rows(f"EXPLAIN {statement}")
         except sqlite3.OperationalError:  # a trigger needs a function that only the node has
             by_triggers.update(self.names())
         finally:
+            # Before Python 3.11, None does not remove an authorizer.
             self._connection.set_authorizer(lambda *_: sqlite3.SQLITE_OK)
         return by_triggers, others
 
 
 def _affinity(declared: str) -> type | None:
-    """By SQLite's rules (https://sqlite.org/datatype3.html). NUMERIC converts as INTEGER does."""
-    words = {
-        "int": int,
-        "char": str,
-        "clob": str,
-        "text": str,
-        "blob": None,
-        "real": float,
-        "floa": float,
-        "doub": float,
-    }
-    otherwise = None if fold(declared) in ("", "any") else int
-    return next((kind for word, kind in words.items() if word in fold(declared)), otherwise)
+    """Return the type to which a column with this declared type converts values; None if it converts nothing."""
+    declared = fold(declared)
+    if declared in ("", "any"):
+        return None
+    for word, affinity in _AFFINITIES.items():
+        if word in declared:
+            return affinity
+    return int  # NUMERIC, which converts as INTEGER does
