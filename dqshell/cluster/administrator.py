@@ -51,8 +51,12 @@ class Administrator:
     def members(self, patient: bool = False) -> tuple[View, list[Member]]:
         """The same, and its members with all that is known about them."""
         view = self.survey(patient)
-        members = drains.marked(self.policy.members(view))
-        return view, [self._with_marker(member, members) for member in members]
+        return view, self.known_members()
+
+    def known_members(self) -> list[Member]:
+        """The members of the latest view."""
+        members = drains.marked(self.policy.members(self.view))
+        return [self._with_marker(member, members) for member in members]
 
     def _with_marker(self, member: Member, members: Sequence[Member]) -> Member:
         if member.weight != DRAINED_WEIGHT or member.replaced:
@@ -64,6 +68,8 @@ class Administrator:
 
     def marker_of(self, node: Member) -> DrainMarker | None:
         """The drain marker that a node has now; None if it has none, or does not answer."""
+        if not node.answers:
+            return None
         try:
             with self.target.network.connect(node.address) as connection:
                 return read_marker(connection)

@@ -78,7 +78,7 @@ def _record(plan: Plan, node: Member) -> DrainRecord:
 
 def _mark(admin: Administrator, node: Member, marker: DrainMarker) -> None:
     """Raises Refused if a rolling restart finds another marker there: it tells a restart by the loss of its own."""
-    present = admin.marker_of(node) if node.answers else None
+    present = admin.marker_of(node)
     if present is None:
         admin.weigh(node, marker.weight)
     elif marker.is_rolling and present != marker:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from time import monotonic
@@ -13,7 +14,7 @@ from ..errors import Busy, ConnectionDropped, DatabaseError, NoAnswer
 from ..system.interrupts import sleep
 from .policy import Policy
 
-PROBE_DATABASE = "dqshell_probe"  # is opened if no database is known; nothing is ever written to it
+_OWN_DATABASE = "dqshell_probe_"  # followed by 64 random bits
 
 _WRITERS = 5.0  # seconds for running write transactions to end
 _RETRY = 0.001  # seconds between two attempts to get the write lock; a busy database is free only for moments
@@ -75,10 +76,17 @@ def is_stuck(leader: str, members: Sequence[ServerInfo], network: Network, polic
     release = release_of(leader, network)
     if release is None or not release.may(HANGS_ON_CUT_RESULTS):
         return False  # on some older servers, even opening a database is a risk (see releases.MIXES_DATABASES)
+    known = _known_database(members, policy)
+    if not known and release.may(KEEPS_TRANSACTIONS):
+        # Opening a database creates it, and 1.18.2 cannot delete one. A second one would make a return to an older
+        # release dangerous.
+        return False
     try:
         with network.connect(leader) as connection:
-            connection.open(_database_to_ask(members, policy))
+            connection.open(known or _OWN_DATABASE + os.urandom(8).hex())
             connection.query("SELECT 1").fetchall()
+            if not known:
+                _delete_database(connection)
     except ConnectionDropped:
         return False  # that is the fault of the network between us and the node
     except NoAnswer:
@@ -88,14 +96,18 @@ def is_stuck(leader: str, members: Sequence[ServerInfo], network: Network, polic
     return False
 
 
-def _database_to_ask(members: Sequence[ServerInfo], policy: Policy) -> str:
-    """Opening a database creates it, so prefer one that is known to exist."""
-    if policy.database:
-        return policy.database
+def _known_database(members: Sequence[ServerInfo], policy: Policy) -> str:
+    """One that is known to exist; "" if there is none."""
     known = policy.databases
-    if known is None:
-        return PROBE_DATABASE
-    return next((name for name in known.names(members) if known.has(name, members)), PROBE_DATABASE)
+    if policy.database or known is None:
+        return policy.database
+    return next((name for name in known.names(members) if known.has(name, members)), "")
+
+
+def _delete_database(connection: Connection) -> None:
+    """If that fails, a database of one page stays."""
+    with suppress(DatabaseError):
+        connection.exec("BEGIN IMMEDIATE; PRAGMA delete_database; COMMIT")
 
 
 def _mark_if_it_leads(address: str, network: Network) -> bool:

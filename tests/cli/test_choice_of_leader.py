@@ -14,6 +14,7 @@ import pytest
 from dqshell.cluster.choice import best_leader, substitute
 from dqshell.cluster.quorum import Member
 from dqshell.driver import STANDBY, VOTER
+from tests.aftermath.check import check, running_cluster
 from tests.aftermath.client import QUERY_SQL, Client
 from tests.cli.program import within
 from tests.cluster.reboots import restart, term_of
@@ -155,6 +156,19 @@ def test_a_second_administrator_is_told_to_wait(three: Sandbox, monkeypatch: pyt
 
 
 @pytest.mark.slow
+def test_the_query_to_a_new_leader_leaves_no_database_behind() -> None:
+    with running_cluster() as cluster:
+        assert run(cluster, "health", "--prove", "--yes").code == 0
+        for address in cluster.addresses:
+            restart(cluster, address)  # they apply the log again
+        assert run(cluster, "health", "--prove", "--yes").code == 0
+        check(cluster, "shop")
+        for node in cluster.nodes:
+            found = within("inspect", node.home).stdout
+            assert ("shop" in found, "dqshell_" in found) == (True, False), found
+
+
+@pytest.mark.slow
 @pytest.mark.servers(since="1.18.2")
 @pytest.mark.parametrize("words", [["drain"], ["drain", "--no-proof"], ["transfer", "--away-from"]])
 def test_the_leadership_does_not_stay_on_a_node_that_serves_nobody(
@@ -167,6 +181,8 @@ def test_the_leadership_does_not_stay_on_a_node_that_serves_nobody(
         client.execute("BEGIN; INSERT INTO t VALUES (1)")
         client.send(QUERY_SQL, 0, "SELECT b FROM t")
         client.receive()
+    if server_version() == (1, 18, 2):
+        assert run(three, "shop", "SELECT 1").code == 0, "there, only a known database is asked"
     assert run(three, "transfer", "--yes", leader).code == 0
     with Client(three, leader, "shop") as client:
         client.execute("INSERT INTO t VALUES (2)")

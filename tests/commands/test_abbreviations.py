@@ -12,8 +12,8 @@ PROMISED = """
     ad[d] as[sign] bac[kup] bai[l] ch[anges] cl[uster] com[pare] co[nnect] da[tabases] de[scribe] dr[ain] du[mp]
     ec[ho] ed[it] eq[p] exc[el] ex[it] head[ers] heal[th] hel[p] im[port] in[dexes] la[st] le[ader] lo[g] m[ode]
     model[s] no[des] nu[llvalue] on[ce] ou[tput] pa[rameter] pl[an] pr[int] que[ry-models] q[uit] rea[d] rec[onnect]
-    ref[erences] rem[ove] res[tore] ru[n] sa[ve] sc[hema] sep[arator] set she[ll] sho[w] si[ze] sy[stem] t[ables]
-    timeo[ut] timer tr[ansfer] un[drain] us[e] wa[tch] we[ight] wi[dth]
+    ref[erences] rem[ove] res[tore] ro[lling-restart] ru[n] sa[ve] sc[hema] sep[arator] set she[ll] sho[w] si[ze]
+    sy[stem] t[ables] timeo[ut] timer tr[ansfer] un[drain] us[e] wa[tch] we[ight] wi[dth]
 """
 IRREGULAR = {"h": "headers", "indices": "indexes"}
 

@@ -72,7 +72,7 @@ class Planner:
         """Put the nodes in order, and plan all drains. That of an unfinished turn may have to be done again."""
         state, turn = self._state, self._state.turn
         self._notice_other_leader()
-        members = self._members()
+        members = self._admin.known_members()
         done = list(state.restarted)
         if turn is not None and turn.phase is not Phase.DRAINING:
             state.heard.pop(turn.address, None)
@@ -88,14 +88,14 @@ class Planner:
         state = self._state
         members = look_at_all(self._admin, self.absent)
         _demand_all_up([one for one in self._others(members) if one.address not in self.absent])
+        pending = set(state.order)
+        self._notice_other_leader()
+        members = self._admin.known_members()
         by_address = {one.address: one for one in members}
-        for address in state.order:
+        for address in pending:
             if address not in by_address:
                 raise Refused(f"{address} is no longer a member of this cluster")
-        pending = set(state.order)
-        if self._notice_other_leader():
-            members = self._members()
-            self._put_in_order(members, pending)
+        self._put_in_order(members, pending)
         node = by_address[state.order[0]]
         if not node.online:
             raise Refused(f"not done: {node.absence}", advice="Wait until it is back, or start it.")
@@ -119,9 +119,6 @@ class Planner:
             if not member.online and member.address not in self.absent:
                 raise Refused(f"{member.absence}, so {address} must not go down", advice="Wait until it is back.")
 
-    def _members(self) -> list[Member]:
-        return drains.marked(self._admin.policy.members(self._admin.view))
-
     def _others(self, members: Members) -> list[Member]:
         """The members but for the one whose turn it is."""
         turn = self._state.turn
@@ -138,24 +135,24 @@ class Planner:
         pending = pending.difference(first)
         # An order is made for the quorum checks that came before, so it stays as long as it can.
         order = [address for address in state.order if address in pending]
-        if set(order) != pending:
+        has_urgent = any(one.needs_restart and one.address in pending for one in members)
+        if has_urgent or set(order) != pending:
             order = order_nodes(members, pending, self._checks, self.own)
         state.order = [*first, *order]
 
-    def _notice_other_leader(self) -> bool:
-        """Whether the leadership has moved without us. Then the earlier checks and the order no longer hold."""
+    def _notice_other_leader(self) -> None:
+        """If the leadership has moved without us, the earlier checks and the order no longer hold."""
         state, leader = self._state, self._admin.view.leader
         assert leader is not None
         expected = state.leader
         state.leader = leader.address
         if expected in ("", leader.address):
-            return False
+            return
         self._admin.listener.notice(f"{leader.address} leads now instead of {expected}, so the rest is planned anew")
         if expected in self.lead_once:
             state.former_leaders.add(expected)
         self._forget_checks()
         state.order = []
-        return True
 
     def _forget_checks(self) -> None:
         """A former leader on 1.18.2 cannot take part in a new check, so what is known about it has to do."""

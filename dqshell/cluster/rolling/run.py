@@ -88,9 +88,9 @@ class RollingRestart:
         except (Error, Cancelled) as error:
             self._keep_state()
             raise stopped_by(error, state) from None
-        state.forget()
         if self.options.checks and (self._has_moved_leadership or self.schedule.last_transfer):
             self._end_on_best_leader()
+        state.forget()  # last, or a run after an interrupt would restart all nodes again
 
     def _take_turn(self, node: Member, plan: Plan) -> None:
         report = self.reports[node.address]

@@ -97,6 +97,7 @@ def _run(operator: Operator, rolling: RollingRestart, with_steps: bool) -> None:
     try:
         rolling.run()
     except (Error, Cancelled):
+        operator.console.waiting("")
         _show_nodes(operator, rolling, with_steps)
         raise
 
