@@ -1,7 +1,7 @@
 """Move the leadership to another voter, and make sure that it arrived.
 
 `plan` chooses the next leader. `move` makes attempts (see handover.py) until the leadership has moved, and sees to it
-that the node which leads in the end answers queries.
+that the node which leads in the end serves clients.
 """
 
 from __future__ import annotations
@@ -137,7 +137,7 @@ def move(
     one_election  do not try again after a lost election that the network may have caused
 
     Returns the address of the new leader, and for how many milliseconds there was none; None if this request was not
-    the only cause. Raises as `hand_over` does, and Refused if the requested node answers no query.
+    the only cause. Raises as `hand_over` does, and Refused if the requested node serves nobody.
     """
     target = target.reached_through(node.address for node in plan.view.nodes)
     return _Move(plan, target, listener, policy or Policy(), anywhere, one_election).run()
@@ -234,7 +234,7 @@ class _Move:
     def _move_on_from(self, stuck: str) -> str:
         """Take the leadership from a node that serves nobody. Returns the new leader, if any one is good enough."""
         problem = Refused(
-            f"as the leader, {stuck} answered no query within {self._target.network.timeout:g} s",
+            f"as the leader, {stuck} served no client",
             advice=f"Restart {stuck}; it may need kill -9. A client has probably died in the middle of a result there.",
         )
         self._listener.warning(f"{problem.message}, so the leadership moves on. {problem.advice}")

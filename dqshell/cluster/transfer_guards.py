@@ -10,12 +10,13 @@ from time import monotonic
 from ..driver import Connection, Listener, Network, ServerInfo
 from ..driver.node.restart_marker import RestartMark, set_mark
 from ..driver.quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, Releases, identify
-from ..errors import Busy, ConnectionDropped, DatabaseError, NoAnswer
+from ..errors import Busy, ConnectionDropped, ConnectionLost, DatabaseError, NoAnswer, NodeUnreachable
 from ..system.interrupts import sleep
 from .policy import Policy
 
 _OWN_DATABASE = "dqshell_probe_"  # followed by 64 random bits
 
+_CONNECTIONS = 2  # that a new leader must close in a row, before that counts against it
 _WRITERS = 5.0  # seconds for running write transactions to end
 _RETRY = 0.001  # seconds between two attempts to get the write lock; a busy database is free only for moments
 
@@ -48,16 +49,16 @@ def between_writes(leader: str, database: str, network: Network, listener: Liste
                 connection = stack.enter_context(network.connect(leader))  # closing it releases the lock
                 keeps_transactions = identify(connection).may(KEEPS_TRANSACTIONS)
                 connection.open(database)
-                if not _take_write_lock(connection):
+                if not _take_write_lock(connection, _WRITERS):
                     listener.notice(f"a write transaction in {database!r} has not ended within {_WRITERS:g} s")
                 elif keeps_transactions:
                     connection.exec("ROLLBACK")  # or our own transaction would stay open on that node
         yield
 
 
-def _take_write_lock(connection: Connection) -> bool:
+def _take_write_lock(connection: Connection, seconds: float) -> bool:
     """Returns False if others have held it all the time. Raises DatabaseError."""
-    end = monotonic() + _WRITERS
+    end = monotonic() + seconds
     while monotonic() < end:
         try:
             connection.exec("BEGIN IMMEDIATE")
@@ -68,46 +69,66 @@ def _take_write_lock(connection: Connection) -> bool:
 
 
 def is_stuck(leader: str, members: Sequence[ServerInfo], network: Network, policy: Policy) -> bool:
-    """Whether a new leader leaves a query unanswered for the whole --timeout. Then it is marked for a restart.
+    """Whether a new leader serves nobody, although it has the whole --timeout. Then it is marked for a restart.
 
-    A node whose client has died in the middle of a result applies no more changes, to any database (see
-    releases.HANGS_ON_CUT_RESULTS). It still votes and wins elections, but as the leader it serves nobody.
+    A node whose client has died in the middle of a result still votes and wins elections (see
+    releases.HANGS_ON_CUT_RESULTS). What its clients then meet depends on the release:
+
+        up to 1.18.1  nothing; and on some, to open a database is a risk (see releases.MIXES_DATABASES)
+        1.18.2        that one database stays locked, or the node closes each connection that opens it
+        from 1.18.3   it answers no query, in any database
     """
     release = release_of(leader, network)
     if release is None or not release.may(HANGS_ON_CUT_RESULTS):
-        return False  # on some older servers, even opening a database is a risk (see releases.MIXES_DATABASES)
-    known = _known_database(members, policy)
-    if not known and release.may(KEEPS_TRANSACTIONS):
-        # Opening a database creates it, and 1.18.2 cannot delete one. A second one would make a return to an older
-        # release dangerous.
         return False
-    try:
-        with network.connect(leader) as connection:
-            connection.open(known or _OWN_DATABASE + os.urandom(8).hex())
+    databases = _known_databases(members, policy)
+    for _ in range(_CONNECTIONS):
+        try:
+            if release.may(KEEPS_TRANSACTIONS):
+                has_failed = any(_stays_locked(leader, database, network) for database in databases)
+            else:
+                has_failed = _leaves_a_query_unanswered(leader, databases, network)
+        except ConnectionDropped:
+            return False  # that is the fault of the network between us and the node
+        except (NodeUnreachable, ConnectionLost):
+            continue
+        except DatabaseError:
+            return False  # a refusal is an answer, too
+        return has_failed and _mark_if_it_leads(leader, network)
+    return _mark_if_it_leads(leader, network)
+
+
+def _known_databases(members: Sequence[ServerInfo], policy: Policy) -> list[str]:
+    """Those that are known to exist. To open another one would create it."""
+    if policy.database:
+        return [policy.database]
+    if policy.databases is None:
+        return []
+    return [name for name in policy.databases.names(members) if policy.databases.has(name, members)]
+
+
+def _stays_locked(leader: str, database: str, network: Network) -> bool:
+    """Raises DatabaseError."""
+    with network.connect(leader) as connection:
+        connection.open(database)
+        if not _take_write_lock(connection, network.timeout):
+            return True
+        connection.exec("ROLLBACK")
+        return False
+
+
+def _leaves_a_query_unanswered(leader: str, databases: Sequence[str], network: Network) -> bool:
+    """Ask in one of the `databases`, or else in one that is made for it. Raises DatabaseError."""
+    with network.connect(leader) as connection:
+        connection.open(databases[0] if databases else _OWN_DATABASE + os.urandom(8).hex())
+        try:
             connection.query("SELECT 1").fetchall()
-            if not known:
-                _delete_database(connection)
-    except ConnectionDropped:
-        return False  # that is the fault of the network between us and the node
-    except NoAnswer:
-        return _mark_if_it_leads(leader, network)
-    except DatabaseError:
-        pass  # a refusal is an answer, too
+        except NoAnswer as error:
+            return not isinstance(error, ConnectionDropped)
+        if not databases:
+            with suppress(DatabaseError):  # then a database of one page stays
+                connection.exec("BEGIN IMMEDIATE; PRAGMA delete_database; COMMIT")
     return False
-
-
-def _known_database(members: Sequence[ServerInfo], policy: Policy) -> str:
-    """One that is known to exist; "" if there is none."""
-    known = policy.databases
-    if policy.database or known is None:
-        return policy.database
-    return next((name for name in known.names(members) if known.has(name, members)), "")
-
-
-def _delete_database(connection: Connection) -> None:
-    """If that fails, a database of one page stays."""
-    with suppress(DatabaseError):
-        connection.exec("BEGIN IMMEDIATE; PRAGMA delete_database; COMMIT")
 
 
 def _mark_if_it_leads(address: str, network: Network) -> bool:

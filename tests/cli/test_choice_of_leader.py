@@ -182,13 +182,15 @@ def test_the_leadership_does_not_stay_on_a_node_that_serves_nobody(
         client.send(QUERY_SQL, 0, "SELECT b FROM t")
         client.receive()
     if server_version() == (1, 18, 2):
-        assert run(three, "shop", "SELECT 1").code == 0, "there, only a known database is asked"
+        assert run(three, "shop", "SELECT count(*) FROM t", DQSHELL_CREATE="").code == 0, (
+            "there, only a known database is asked"
+        )
     assert run(three, "transfer", "--yes", leader).code == 0
     with Client(three, leader, "shop") as client:
         client.execute("INSERT INTO t VALUES (2)")
     dsn = f"dqlite://{leader}/?preferred_leaders={stuck}"
     done = within("-s", dsn, "--timeout", "2", "--yes", *words, leader)
-    assert done.stderr == Facts(f"{stuck} answered no query", f"Restart {stuck}"), done
+    assert done.stderr == Facts(f"{stuck} served no client", f"Restart {stuck}"), done
     assert (done.code, by_role(three)[0]) == (7 if words == ["drain"] else 0, other), done
     assert run(three, "shop", "INSERT INTO t VALUES (3)").code == 0
     assert run(three, "health").stdout == Facts(f"{stuck} must be restarted")

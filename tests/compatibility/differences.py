@@ -57,6 +57,10 @@ DIFFERENCES = [
         },
     ),
     Difference(
+        "A drain of the leader made a fourth voter before it moved the leadership, which stopped writes for seconds.",
+        {"45629e6": "test_the_vote_and_the_leadership_go_and_the_vote_comes_back"},
+    ),
+    Difference(
         "Damage to the first line of an archive's file went unnoticed. The release cannot read the new checksum.",
         {"e150fa5": "tests/archive/test_archive.py test_a_damaged_snapshot_is_named_with_the_way_around_it"},
     ),

@@ -163,8 +163,8 @@ def test_of_five_voters_one_may_be_mute_but_not_two(new_site: Callable[..., Site
     check_refusal(site, "drain", node.address)
     site.heal()
     until(lambda: run(site, "health").code == 0, "all to follow")
-    site.mute(next(one for one in site.by_role()[1:] if one is not node))
-    check_that_it_can_go(site, node)
+    site.mute(mute)
+    check_that_it_can_go(site, other)  # its connections may need some more seconds to recover
 
 
 def test_a_spare_that_takes_the_vote_makes_up_for_a_mute_voter(new_site: Callable[..., Site]) -> None:

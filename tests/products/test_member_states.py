@@ -6,8 +6,11 @@ import pytest
 
 from dqshell import products
 from dqshell.cluster import product_members
+from dqshell.cluster.choice import best_leader
 from dqshell.cluster.kept_connections import reusing_connections
+from dqshell.cluster.policy import Policy
 from dqshell.cluster.probe import Poller
+from dqshell.cluster.quorum_check import in_turn
 from dqshell.cluster.target import Target
 from dqshell.driver import Listener, Network
 from dqshell.driver.routing.databases import exists
@@ -48,6 +51,15 @@ def test_plans_know_who_is_evacuated_or_offline_and_the_failure_domains(lxd):
     assert [node.is_evacuated for node in view.nodes] == [True, False, False]
     assert [node.is_offline_for_product for node in view.nodes] == [False, True, False]
     assert [member.domain for member in view.members()] == [2, 1, 0]
+
+
+def test_an_evacuated_member_is_not_chosen_to_lead(lxd):
+    for name in "m1", "m2", "m3":
+        lxd.run("UPDATE nodes SET state = 2 * (name = ?)", name)
+        members = Policy().members(poller_for_lxd(lxd.addresses).look_with_leader())
+        evacuated = members[int(name[1]) - 1]
+        assert evacuated.avoided == "is evacuated"
+        assert evacuated.address not in [best_leader(members).address, *in_turn(members)]
 
 
 def test_the_configured_threshold_decides_who_is_offline(lxd):
