@@ -264,7 +264,8 @@ def test_the_leader_dies_inside_a_transaction(fresh_cluster: ClusterFactory, tmp
         assert "transaction was lost" in text
         assert "hint: Run ROLLBACK" in text
         assert terminal.prompt().endswith("!>")
-        assert "statement was not run" in " ".join(terminal.run("INSERT INTO t VALUES (3);"))
+        words = " ".join(terminal.run("INSERT INTO t VALUES (3);")).split()  # the message is wrapped and indented
+        assert "statement was not run" in " ".join(words)
         terminal.run("ROLLBACK;")
         assert not terminal.prompt().endswith(("!>", "*>"))
         assert terminal.run("SELECT count(*) FROM t;") == ["0"]
