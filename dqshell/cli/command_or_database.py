@@ -18,16 +18,18 @@ from ..driver.routing.cluster_cache import Databases
 from ..system.interrupts import wait
 
 _AS_OLD_AS_DIRECTORY = ("archive", "compare", "history", "report")  # commands of the release that brought --directory
-_PATIENCE = 0.5  # seconds to wait for input: ssh gives each command a pipe, in which nothing may ever arrive
-_BEGINNING = 4096  # bytes
+_WAIT_FOR_INPUT = 0.5  # seconds to wait for input: ssh gives each command a pipe, in which nothing may ever arrive
+_PEEK_SIZE = 4096  # bytes
 
 
 def is_database(name: str, arguments: Sequence[str], stdin: BinaryIO) -> bool:
     """Whether SQL comes with `name`: in the other words of the command line, or on standard input."""
-    found = peek(options_of(sql_options), arguments)
-    options, words = set(found.meta[ORDER]), found.args
+    parsed = peek(options_of(sql_options), arguments)
+    options = set(parsed.meta[ORDER])
+    words = parsed.args
     has_unknown_option = "--" not in arguments and any(word.startswith("-") for word in words)
-    if has_unknown_option or ("directory" in options and name in _AS_OLD_AS_DIRECTORY):  # no such script has them
+    has_newer_option = "directory" in options and name in _AS_OLD_AS_DIRECTORY
+    if has_unknown_option or has_newer_option:  # no script for an earlier release can have these
         return False
     if not options.isdisjoint(("execute", "read")):
         return True
@@ -35,7 +37,8 @@ def is_database(name: str, arguments: Sequence[str], stdin: BinaryIO) -> bool:
         return _is_sql(words[0]) and not os.path.exists(words[0])
     # If such a database is known, input is probably on its way, however long its generator takes.
     is_known = Databases(settings.databases()).has_anywhere(name)
-    beginning = _peek(stdin, None if is_known else _PATIENCE)
+    timeout = None if is_known else _WAIT_FOR_INPUT
+    beginning = _peek_at_input(stdin, timeout)
     return _is_sql(beginning.decode("utf-8-sig", "replace"))
 
 
@@ -47,22 +50,22 @@ def _is_sql(text: str) -> bool:
     return "/" not in first and is_to_be_run(text.lstrip())
 
 
-def _peek(stdin: BinaryIO, seconds: float | None) -> bytes:
+def _peek_at_input(stdin: BinaryIO, timeout: float | None) -> bytes:
     """The beginning of a file or a pipe. It stays there, because it may be for the shell that has started us."""
     try:
-        file = stdin.fileno()
-        mode = os.fstat(file).st_mode
+        descriptor = stdin.fileno()
+        mode = os.fstat(descriptor).st_mode
         if stat.S_ISREG(mode):
-            return os.pread(file, _BEGINNING, os.lseek(file, 0, os.SEEK_CUR))
+            return os.pread(descriptor, _PEEK_SIZE, os.lseek(descriptor, 0, os.SEEK_CUR))
     except OSError:
         return b""
-    if not (stat.S_ISFIFO(mode) and wait(file, POLLIN, seconds)):
+    if not (stat.S_ISFIFO(mode) and wait(descriptor, POLLIN, timeout)):
         return b""
     from ctypes import CDLL, c_size_t
 
     # tee(2) copies from one pipe to another without consuming anything. Python has no function for it.
     reader, writer = os.pipe()
-    CDLL(None).tee(file, writer, c_size_t(_BEGINNING), os.SPLICE_F_NONBLOCK)
+    CDLL(None).tee(descriptor, writer, c_size_t(_PEEK_SIZE), os.SPLICE_F_NONBLOCK)
     os.close(writer)
     with open(reader, "rb") as copy:
         return copy.read()

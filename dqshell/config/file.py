@@ -32,15 +32,15 @@ _SECTIONS = ("clusters", "shell", "queries")
 
 
 class ConfigFile:
-    """The content of the file: `clusters` by name, `shell`, and `queries` (SQL by name)."""
+    """A parsed config.toml: the settings that are valid, and the problems of the others."""
 
     def __init__(self, path: str, text: str) -> None:
         self.path = path
         self._text = text
-        self.clusters: dict[str, dict[str, Setting]] = {}
+        self.clusters: dict[str, dict[str, Setting]] = {}  # by name
         self.shell: dict[str, Setting] = {}
-        self.queries: dict[str, str] = {}
-        self.problems = list(self._take())
+        self.queries: dict[str, str] = {}  # SQL by name
+        self.problems = list(self._parse())
 
     def where(self, *place: str) -> str:
         """The file's path, and the line of the setting with these names."""
@@ -57,24 +57,28 @@ class ConfigFile:
 
     def messages(self) -> list[str]:
         """All problems, in the order of their lines."""
-        found = []
+        numbered = []
         for text, place in self.problems:
             line = place if isinstance(place, int) else self._lines.get(place, 1)
-            found.append((line, text))
-        return [f"{self.path}, line {line}: {text}" for line, text in sorted(found)]
+            numbered.append((line, text))
+        return [f"{self.path}, line {line}: {text}" for line, text in sorted(numbered)]
 
     @cached_property
     def _lines(self) -> Mapping[tuple[str, ...], int]:
         return lines(self._text)
 
-    def _take(self) -> Iterator[Problem]:
+    def _parse(self) -> Iterator[Problem]:
+        """Store all valid settings, and yield a problem for each other one."""
         try:
             document = tomllib.loads(self._text)
         except tomllib.TOMLDecodeError as error:
-            what, _, where = str(error).partition(" (at ")
-            at = re.match(r"line (\d+)", where)
-            line = int(at[1]) if at else self._text.count("\n") + 1  # otherwise it is "at end of document"
-            yield what[:1].lower() + what[1:], line
+            # Before Python 3.14, only the text of the error has the position: "... (at line 3, column 7)".
+            problem, _, position = str(error).partition(" (at ")
+            if line_match := re.match(r"line (\d+)", position):
+                line = int(line_match[1])
+            else:  # "at end of document"
+                line = self._text.count("\n") + 1
+            yield problem[:1].lower() + problem[1:], line
             return
         except RecursionError:
             yield "too deeply nested", 1
@@ -82,27 +86,28 @@ class ConfigFile:
         sections: dict[str, Mapping[str, object]] = {name: {} for name in _SECTIONS}
         for section, value in document.items():
             if section not in _SECTIONS:
-                yield _unknown("section", section, _SECTIONS), (section,)
+                yield _unknown_name("section", section, _SECTIONS), (section,)
             elif not isinstance(value, dict):
                 yield f"{section!r} is a section: expected [{section}]", (section,)
             else:
                 sections[section] = value
-        yield from self._take_clusters(sections["clusters"])
-        yield from _take_table(sections["shell"], SHELL, ("shell",), self.shell)
+        yield from self._parse_clusters(sections["clusters"])
+        yield from _parse_table(sections["shell"], SHELL, ("shell",), self.shell)
         for name, sql in sections["queries"].items():
             if isinstance(sql, str):
                 self.queries[name] = sql
             else:
-                yield f"query {name!r}: expected SQL as text, not {_shown(sql)}", ("queries", name)
+                yield f"query {name!r}: expected SQL as text, not {_describe_value(sql)}", ("queries", name)
 
-    def _take_clusters(self, clusters: Mapping[str, object]) -> Iterator[Problem]:
+    def _parse_clusters(self, clusters: Mapping[str, object]) -> Iterator[Problem]:
         for name, table in clusters.items():
             place = ("clusters", name)
             if not isinstance(table, dict):
                 yield f"{name!r} is where a cluster is expected: [clusters.NAME]", place
                 continue
             cluster = self.clusters[name] = {}
-            yield from _take_table(table, CLUSTER, place, cluster)
+            yield from _parse_table(table, CLUSTER, place, cluster)
+            # Relative paths begin at the file, wherever the program is run.
             cluster.update(from_directory(os.path.dirname(self.path), cluster))
 
 
@@ -123,19 +128,19 @@ def lines(text: str) -> dict[tuple[str, ...], int]:
 
     tomllib tells no positions. So each header and setting is parsed by itself, which gives its names.
     """
-    found: dict[tuple[str, ...], int] = {}
+    numbers: dict[tuple[str, ...], int] = {}
     table: tuple[str, ...] = ()
     for number, piece in _pieces(text):
         look()  # a file may have very many lines
         is_header = piece.lstrip().startswith("[")
         if is_header:
             table = ()
-        paths = list(_paths(tomllib.loads(piece), table))
+        paths = list(_key_paths(tomllib.loads(piece), table))
         for path in paths:
-            found.setdefault(path, number)
+            numbers.setdefault(path, number)
         if is_header:
             table = paths[-1]
-    return found
+    return numbers
 
 
 def _pieces(text: str) -> Iterator[tuple[int, str]]:
@@ -146,6 +151,7 @@ def _pieces(text: str) -> Iterator[tuple[int, str]]:
             depth += 1
         elif mark[0] in ("]", "}"):
             depth -= 1
+        # Inside brackets, a value goes on in the next line.
         elif mark[0] == "\n" and not depth:
             piece = text[begin : mark.end()]
             yield line, piece
@@ -154,33 +160,35 @@ def _pieces(text: str) -> Iterator[tuple[int, str]]:
     yield line, text[begin:]
 
 
-def _paths(table: Mapping[str, Any], above: tuple[str, ...]) -> Iterator[tuple[str, ...]]:
+def _key_paths(table: Mapping[str, Any], above: tuple[str, ...]) -> Iterator[tuple[str, ...]]:
+    """The full name of each key and nested table in a table, whose own name is `above`."""
     for name, value in table.items():
         yield (*above, name)
         if isinstance(value, dict):
-            yield from _paths(value, (*above, name))
+            yield from _key_paths(value, (*above, name))
 
 
-def _take_table(
+def _parse_table(
     table: Mapping[str, object], keys: Mapping[str, Key], place: tuple[str, ...], into: dict[str, Setting]
 ) -> Iterator[Problem]:
+    """Put the valid settings of a table `into` a dictionary, and yield a problem for each other one."""
     for name, value in table.items():
         if name not in keys:
-            yield _unknown("key", name, keys), (*place, name)
+            yield _unknown_name("key", name, keys), (*place, name)
             continue
         try:
             into[name] = keys[name].kind.check(value)
         except ValueError as error:
-            yield f"{name}: expected {error}, not {_shown(value)}", (*place, name)
+            yield f"{name}: expected {error}, not {_describe_value(value)}", (*place, name)
 
 
-def _unknown(what: str, name: str, known: Mapping[str, object] | tuple[str, ...]) -> str:
+def _unknown_name(kind: str, name: str, known: Mapping[str, object] | tuple[str, ...]) -> str:
     if close := get_close_matches(name, list(known), 1):
-        return f"unknown {what} {name!r}: did you mean {close[0]}?"
-    return f"unknown {what} {name!r} (there are: {', '.join(known)})"
+        return f"unknown {kind} {name!r}: did you mean {close[0]}?"
+    return f"unknown {kind} {name!r} (there are: {', '.join(known)})"
 
 
-def _shown(value: object) -> str:
+def _describe_value(value: object) -> str:
     """A value for a message. Long or structured values are shown only by their type."""
     if isinstance(value, dict):
         return "a section"
@@ -189,4 +197,6 @@ def _shown(value: object) -> str:
     if isinstance(value, bool):
         return str(value).lower()  # as TOML writes it
     text = repr(value)
-    return text if len(text) <= 40 else f"{text[:37]}..."
+    if len(text) > 40:
+        return f"{text[:37]}..."
+    return text

@@ -1,5 +1,7 @@
-"""Define profiles: names that stand for the settings of a cluster on this machine. `dqshell.products` has all but the
-sandbox's. Nothing is ever written where they look."""
+"""Define profiles: names that stand for the settings of a cluster on this machine.
+
+`dqshell.products` has all profiles but the sandbox's. Nothing is ever written where they look.
+"""
 
 from __future__ import annotations
 
@@ -14,12 +16,11 @@ from .schema import Setting
 
 
 class Absent(Exception):
-    """The product is not installed, or cannot be reached in this form. The message gives the reason. `advice`: what
-    works instead."""
+    """The product is not installed, or cannot be reached in this form. The message gives the reason."""
 
     def __init__(self, reason: str, advice: str = "") -> None:
         super().__init__(reason)
-        self.advice = advice
+        self.advice = advice  # what works instead
 
 
 class Denied(Exception):
@@ -27,6 +28,8 @@ class Denied(Exception):
 
 
 class Profile(Protocol):
+    """A way to find the cluster of one product on this machine, which is chosen with -C NAME."""
+
     @property
     def name(self) -> str: ...
 
@@ -35,7 +38,7 @@ class Profile(Protocol):
 
     @property
     def directories(self) -> tuple[str, ...]:
-        """Where it looks."""
+        """The directories in which it looks for the product."""
 
     @property
     def static(self) -> dict[str, Setting]:
@@ -51,23 +54,25 @@ class Profile(Protocol):
 class _Sandbox:
     """The cluster of `dqshell sandbox up`."""
 
-    name, description, directories = "sandbox", "the sandbox", ()
+    name = "sandbox"
+    description = "the sandbox"
+    directories = ()
 
     @property
     def static(self) -> dict[str, Setting]:
         return {"database": "demo"}
 
     def find(self, variables: Mapping[str, str]) -> dict[str, Setting]:
-        if below := root(variables):
-            raise Absent(f"not looked for below {below}")
+        if other_root := root(variables):
+            raise Absent(f"not looked for below {other_root}")
         try:
             sandbox = record.read(record.default_directory())
         except SandboxError as error:
             raise Absent(error.message) from None
-        found = {**self.static, "create": True, "servers": ",".join(sandbox.addresses), "transport": "tcp"}
+        settings = {**self.static, "create": True, "servers": ",".join(sandbox.addresses), "transport": "tcp"}
         if sandbox.tls:
-            found |= {"transport": "tls", "cert": sandbox.cert, "key": sandbox.key}
-        return found
+            settings |= {"transport": "tls", "cert": sandbox.cert, "key": sandbox.key}
+        return settings
 
     def data_directories(self, variables: Mapping[str, str]) -> list[str]:
         self.find(variables)

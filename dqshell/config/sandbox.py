@@ -24,12 +24,12 @@ STATE_FILE = "sandbox.json"
 
 @dataclass(eq=False)
 class SandboxNode:
-    """One node. `number` counts from 1; `home` is the directory of its data and log."""
+    """One node of a sandbox."""
 
-    number: int
+    number: int  # counted from 1
     id: int
     address: str
-    home: str
+    home: str  # the directory of its data and log
 
     @property
     def log(self) -> Path:
@@ -68,6 +68,7 @@ class SandboxRecord:
     def rewrite(self) -> None:
         """Record that a node's id or address has changed."""
         path = os.path.join(self.directory, STATE_FILE)
+        # Other processes read the file at any time, and must never see half of it.
         draft = f"{path}.{os.getpid()}"
         self.write(draft)
         os.replace(draft, path)

@@ -11,39 +11,41 @@ from .schema import CLUSTER, Setting
 
 SCHEME = "dqlite://"
 
+_VOTER = 0  # as a Role in cluster.yaml
+
 # A DSN has other places for the servers and the database.
 _PARAMETERS = {name: key for name, key in CLUSTER.items() if name not in ("servers", "database")}
 
 
 class GivenServers:
-    """`addresses` to start with. If they come from a `file`, `listed` has its addresses by id, and `flaws` describes
-    its problems."""
+    """The servers at which the search for the leader begins."""
 
     def __init__(self, addresses: Iterable[str], file: str = "") -> None:
-        self.addresses = list(dict.fromkeys(addresses))
-        self.file = file
-        self.listed: dict[int, str] = {}
-        self.flaws: list[str] = []
+        self.addresses = list(dict.fromkeys(addresses))  # without duplicates
+        self.file = file  # the cluster.yaml that they come from, or ""
+        self.listed: dict[int, str] = {}  # the addresses in that file, by id
+        self.flaws: list[str] = []  # a sentence for each inconsistency in that file
 
 
 def read(text: str) -> GivenServers:
     """Read `a,b,c` or `file://cluster.yaml`. Raises ConfigurationError."""
     if text.startswith("file://"):
-        return _stored(text[len("file://") :])
-    found = [address for part in text.split(",") if (address := part.strip())]
-    if not found:
+        return _read_cluster_yaml(text.removeprefix("file://"))
+    addresses = [address for part in text.split(",") if (address := part.strip())]
+    if not addresses:
         raise ConfigurationError(
             "no servers given",
             advice="Use -s host:port[,host:port...] or -s file:///path/cluster.yaml, or set DQSHELL_SERVERS. "
             "'dqshell sandbox' starts a cluster to play with.",
         )
-    if any(map(_has_other_separator, found)):
+    if any(map(_has_other_separator, addresses)):
         meant = text.replace(";", " ").replace("|", " ").replace(",", " ").split()
-        if all(one.rpartition(":")[2].isdecimal() for one in meant):  # otherwise it may be anything, such as a key
+        # Without ports, the text may be anything, such as a private key, which no message may repeat.
+        if all(word.rpartition(":")[2].isdecimal() for word in meant):
             raise ConfigurationError(
                 f"only commas separate servers, not as in {text!r}", advice=f"Did you mean {','.join(meant)}?"
             )
-    return GivenServers(found)
+    return GivenServers(addresses)
 
 
 def _has_other_separator(address: str) -> bool:
@@ -52,24 +54,24 @@ def _has_other_separator(address: str) -> bool:
     return ";" in address or "|" in address or len(address.split()) > 1
 
 
-def _stored(path: str) -> GivenServers:
+def _read_cluster_yaml(path: str) -> GivenServers:
     """The content of a cluster.yaml: voters first, otherwise in the file's order."""
-    entries = sorted(_entries(path), key=lambda entry: entry.get("Role") != 0)
+    entries = sorted(_read_entries(path), key=lambda entry: entry.get("Role") != _VOTER)
     servers = GivenServers((entry["Address"] for entry in entries), path)
     for entry in entries:
-        number, address = entry.get("ID"), entry["Address"]
-        if number == 0:
+        node_id, address = entry.get("ID"), entry["Address"]
+        if node_id == 0:
             servers.flaws.append(f"{path}: {address} has the id 0, as after a join that failed")
-        elif isinstance(number, int) and number in servers.listed:
-            servers.flaws.append(f"{path}: {servers.listed[number]} and {address} have the same id {number:x}")
-        elif isinstance(number, int):
-            servers.listed[number] = address
+        elif isinstance(node_id, int) and node_id in servers.listed:
+            servers.flaws.append(f"{path}: {servers.listed[node_id]} and {address} have the same id {node_id:x}")
+        elif isinstance(node_id, int):
+            servers.listed[node_id] = address
     if len(servers.addresses) < len(entries):
         servers.flaws.append(f"{path}: an address occurs twice")
     return servers
 
 
-def _entries(path: str) -> list[dict[str, Any]]:
+def _read_entries(path: str) -> list[dict[str, Any]]:
     """The entries of a cluster.yaml: mappings with ID, Address and Role.
 
     The info.yaml beside it is a single mapping, for its own node.
@@ -82,10 +84,11 @@ def _entries(path: str) -> list[dict[str, Any]]:
         hint = "Try sudo." if isinstance(error, PermissionError) else None
         raise ConfigurationError(f"cannot read {path}: {reason_of(error)}", advice=hint) from None
     except (yaml.YAMLError, RecursionError) as error:
-        where = getattr(error, "problem_mark", None)
-        line = f", line {where.line + 1}" if where is not None else ""
+        place = path
+        if (mark := getattr(error, "problem_mark", None)) is not None:
+            place += f", line {mark.line + 1}"
         problem = getattr(error, "problem", None) or str(error).partition("\n")[0]
-        raise ConfigurationError(f"{path}{line}: not YAML: {problem}") from None
+        raise ConfigurationError(f"{place}: not YAML: {problem}") from None
     if isinstance(entries, dict) and "Address" in entries and "ID" in entries:
         entries = [entries]
     if not isinstance(entries, list) or not all(isinstance(entry, dict) for entry in entries):
@@ -111,36 +114,39 @@ def read_dsn(text: str, origin: str) -> dict[str, Setting]:
         raise ConfigurationError(f"{origin}: a DSN cannot have a user or password, because dqlite has neither")
     if not hosts.strip(", "):
         raise ConfigurationError(f"{origin}: no servers in {text.partition('?')[0]!r}")
-    found: dict[str, Setting] = {"servers": unquote(hosts)}
+    settings: dict[str, Setting] = {"servers": unquote(hosts)}
     if "/" in database:
         raise ConfigurationError(f"{origin}: {database!r} is not a database; write a slash in its name as %2F")
     if database:
-        found["database"] = unquote(database)
+        settings["database"] = unquote(database)
     if query:
-        found |= _read_parameters(query, origin)
-    return found
+        settings |= _read_parameters(query, origin)
+    return settings
 
 
 def _read_parameters(query: str, origin: str) -> dict[str, Setting]:
     """The settings after the question mark of a DSN. A name without a value switches a flag on."""
     from urllib.parse import unquote
 
-    found: dict[str, Setting] = {}
+    settings: dict[str, Setting] = {}
     for pair in query.split("&"):
         name, equals, value = pair.partition("=")
         key = _PARAMETERS.get(unquote(name).replace("-", "_"))
         if key is None:
             raise _unknown_parameter(name, origin)
-        if key.name == "via" and "via" in found:  # repeatable, like the option
-            value = f"{found.pop('via')},{value}"
-        if key.name in found:
+        if key.name == "via" and "via" in settings:  # repeatable, like the option
+            value = f"{settings.pop('via')},{value}"
+        if key.name in settings:
             raise ConfigurationError(f"{origin}: {name} occurs twice")
+        text = unquote(value) if equals else "true"
         try:
-            found[key.name] = key.kind.parse(unquote(value) if equals else "true")
+            settings[key.name] = key.kind.parse(text)
         except ValueError as error:
-            given = "" if key.kind.is_path else f", not {unquote(value)!r}"  # the value may be a private key
-            raise ConfigurationError(f"{origin}: {name}: expected {error}{given}") from None
-    return found
+            message = f"{origin}: {name}: expected {error}"
+            if not key.kind.is_path:  # in place of a path, there may be a private key
+                message += f", not {unquote(value)!r}"
+            raise ConfigurationError(message) from None
+    return settings
 
 
 def _unknown_parameter(name: str, origin: str) -> ConfigurationError:

@@ -27,16 +27,16 @@ if TYPE_CHECKING:
 CONFIG = "DQSHELL_CONFIG"
 NAME = "DQSHELL_CLUSTER"
 
-_TRUST = {"ca", "pin", "insecure"}
+_TRUST = {"ca", "pin", "insecure"}  # the settings that decide which servers are trusted
 
 
 class ChosenSettings:
-    """The settings that apply, by key. `name`: the cluster's name, if one was given."""
+    """The settings that apply, by key. They are collected from several sources, of which the first one wins."""
 
     def __init__(self, keys: Mapping[str, Key], name: str | None = None) -> None:
-        self.name = name
+        self.name = name  # of the cluster, if it was chosen by name
         self._keys = keys
-        self._found: dict[str, tuple[Setting, Callable[[], str]]] = {}  # values, and where they come from
+        self._values: dict[str, tuple[Setting, Callable[[], str]]] = {}  # values, and where they come from
         self._lasting: set[str] = set()  # the keys that the file or the profile sets
         self._trust: set[str] = set()  # the keys of _TRUST in the first source that has any
 
@@ -62,17 +62,21 @@ class ChosenSettings:
             self._trust = {key for key in _TRUST if values.get(key)}
         for key in values.keys() - ignored:
             # The origin is worked out only on request, because finding a line in the file parses it again.
-            self._found.setdefault(key, (values[key], partial(origin, set_by[key])))
+            self._values.setdefault(key, (values[key], partial(origin, set_by[key])))
             if is_lasting and values[key]:
                 self._lasting.add(key)
 
     def __getitem__(self, key: str) -> Setting | None:
-        return self._found[key][0] if key in self._found else self._keys[key].default
+        if key in self._values:
+            value, _ = self._values[key]
+            return value
+        return self._keys[key].default
 
     def origin(self, key: str) -> str:
         """A description of where the value comes from; "" if there is none."""
-        if key in self._found:
-            return self._found[key][1]()
+        if key in self._values:
+            _, describe_origin = self._values[key]
+            return describe_origin()
         return "" if self[key] is None else "default"
 
     def text(self, key: str) -> str | None:
@@ -131,11 +135,11 @@ def load(variables: Mapping[str, str]) -> ConfigFile | None:
     try:
         is_pipe = stat.S_ISFIFO(os.stat(path).st_mode)
     except FileNotFoundError:
-        if CONFIG not in variables:
+        if CONFIG not in variables:  # only a file that was named must exist
             return None
     except OSError:
         pass  # reading it reports the problem
-    from .file import read
+    from .file import read  # a run without the file needs no TOML parser
 
     file = read(path)
     file.check()
@@ -159,19 +163,23 @@ def cluster(
     file: ConfigFile | None,
     profiles: Sequence[Profile] = (),
 ) -> ChosenSettings:
-    """The settings for the chosen cluster. `profiles`: the names that need no file. Raises ConfigurationError."""
+    """The settings for the chosen cluster. Raises ConfigurationError.
+
+    `profiles` are the clusters that can be chosen by name without being in the file.
+    """
     given = _from_options(options)
     exported = _from_variables(variables)
     if options.get("cluster") is not None:  # the other variables are about another cluster
         exported = {key: value for key, value in exported.items() if key == "read_only"}
     chosen = ChosenSettings(CLUSTER, named(options, variables))
-    chosen.add(given, lambda key: _option(key, given[key]))
+    chosen.add(given, lambda key: _flag_of(key, given[key]))
     chosen.add(exported, lambda key: CLUSTER[key].variable)
     if chosen.name is not None:
         _add_named(chosen, chosen.name, variables, file, profiles)
     if via := chosen.text("via"):
+        # If no other source names servers, the members in --via are the servers.
         members = ",".join(pair.partition("=")[0] for pair in via.split(","))
-        chosen.add({"servers": members}, lambda _: chosen.origin("via"))  # unless there are some
+        chosen.add({"servers": members}, lambda _: chosen.origin("via"))
     return chosen
 
 
@@ -201,7 +209,8 @@ def _from_variables(variables: Mapping[str, str]) -> dict[str, Setting]:
     return exported
 
 
-def _option(key: str, value: Setting) -> str:
+def _flag_of(key: str, value: Setting) -> str:
+    """The option that gives a setting this value, such as --readonly or --no-readonly."""
     name = CLUSTER[key].off if value is False else CLUSTER[key].option
     return f"--{name.replace('_', '-')}"
 
@@ -220,14 +229,14 @@ def _add_named(
         chosen.add(clusters[name], origin, is_lasting=True, base=os.path.dirname(file.path))
     profile = next((profile for profile in profiles if profile.name == name), None)
     if profile is not None:
-        found = _of_profile(profile, variables, has_servers=chosen["servers"] is not None)
-        chosen.add(found, lambda _: f"profile {name}", is_lasting=True)
+        settings = _of_profile(profile, variables, has_servers=chosen["servers"] is not None)
+        chosen.add(settings, lambda _: f"profile {name}", is_lasting=True)
     elif name not in clusters:
         raise _no_such_cluster(name, [*sorted(clusters), *(profile.name for profile in profiles)])
 
 
 def _of_profile(profile: Profile, variables: Mapping[str, str], has_servers: bool) -> dict[str, Setting]:
-    """The settings of a product. `has_servers`: they were given, so its cluster need not be on this machine."""
+    """The settings of a product. If the user has given servers, its cluster need not be on this machine."""
     from .profiles import Absent, Denied
 
     try:
@@ -245,13 +254,15 @@ def _of_profile(profile: Profile, variables: Mapping[str, str], has_servers: boo
 def _no_such_cluster(name: str, known: Sequence[str]) -> ConfigurationError:
     from difflib import get_close_matches  # only a mistake needs it
 
-    close = get_close_matches(name, known, 1)
-    advice = f"Did you mean {close[0]}?" if close else f"There are: {', '.join(known)}."
+    if close := get_close_matches(name, known, 1):
+        advice = f"Did you mean {close[0]}?"
+    else:
+        advice = f"There are: {', '.join(known)}."
     return ConfigurationError(f"there is no cluster {name!r}", advice=advice)
 
 
 class Preferences(ChosenSettings):
-    """The settings for the prompt, by the names in schema.SHELL, and `queries`: SQL by name. `set` is for `.set`.
+    """The user's settings for the prompt, by the names in schema.SHELL, and the named queries.
 
     Raises ConfigurationError.
     """
@@ -259,8 +270,9 @@ class Preferences(ChosenSettings):
     def __init__(self, variables: Mapping[str, str]) -> None:
         super().__init__(SHELL)
         file = load(variables)
-        self.queries = {} if file is None else file.queries
+        self.queries: dict[str, str] = {}  # SQL by name
         if file is not None:
+            self.queries = file.queries
             self.add(file.shell, lambda key: file.where("shell", key))
         if "PAGER" in variables:
             self.add({"pager": variables["PAGER"]}, lambda _: "PAGER")
@@ -271,6 +283,6 @@ class Preferences(ChosenSettings):
     def set(self, name: str, text: str) -> None:
         """Change a setting until the program ends. Raises InterfaceError."""
         try:
-            self._found[name] = SHELL[name].kind.parse(text), str
+            self._values[name] = SHELL[name].kind.parse(text), str
         except ValueError as error:
             raise InterfaceError(f"{name}: expected {error}, not {text!r}") from None

@@ -82,7 +82,7 @@ def test_while_the_error_waits_behind_results_that_nobody_reads():
     ("target", "words"),
     [
         ("driver.sessions.session.Session.run", ["--keep-going", "db", "DELETE FROM t; SELECT 1"]),
-        ("cli.main._call", ["nodes"]),
+        ("cli.main._invoke", ["nodes"]),
     ],
 )
 def test_while_an_unknown_outcome_is_on_its_way_to_the_user(monkeypatch, target, words):
