@@ -33,6 +33,7 @@ Cell = str | int | float | bool | None | list[str] | list[Fields]
 
 _HELD_BACK = 0.05  # seconds for which rows may be buffered
 _RED, _PLAIN = "\x1b[31m", "\x1b[0m"
+_CLEAR_LINE = "\r\x1b[K"
 
 
 class SeenEnough(Exception):
@@ -41,17 +42,17 @@ class SeenEnough(Exception):
 
 @dataclass(eq=False)
 class Verbosity:
-    """How much to write to stderr, and in which form. `log`: a file that gets all messages, even hidden ones."""
+    """How much to write to stderr, and in which form."""
 
     _: KW_ONLY
     quiet: bool = False
     verbose: bool = False
     as_json: bool = False
-    log: str = ""
+    log: str = ""  # a file that gets all messages, even hidden ones
 
 
 class Console(Listener):
-    """The output of a run, and the settings for results. `assume_yes`: answer all questions with yes.
+    """The output of a run: results, messages, progress and questions. It also has the settings for results.
 
     Raises ConfigurationError if the log cannot be written.
     """
@@ -61,9 +62,9 @@ class Console(Listener):
     ) -> None:
         self.environment = environment
         self.settings = settings
-        self._assume_yes = assume_yes
+        self._assume_yes = assume_yes  # answer all questions with yes
         self._verbosity = verbosity or Verbosity()
-        self.usual_database = ""
+        self.usual_database = ""  # the database of the settings, if the user has named another one
         self.cluster = ""  # the name with which it was chosen
         self.prompt_color = "none"
         self.must_be_fresh = False  # whether reads must be current: see check_reads
@@ -71,12 +72,12 @@ class Console(Listener):
         self.listed: Mapping[int, str] = {}  # addresses by id from a cluster.yaml, until they were compared
         self._status = ""  # what the line shows that the next message replaces: "waiting", "progress" or nothing
         self._last_detail = ""
-        self._pondered = 0.0  # seconds spent waiting for answers to questions
-        self._flushed = 0.0  # time of the last flush
-        self._rendering: Renderer | None = None  # the latest renderer
+        self._time_in_questions = 0.0  # seconds spent waiting for answers to questions
+        self._flushed_at = 0.0  # time of the last flush
+        self._renderer: Renderer | None = None  # the latest renderer
         self._preferences: Preferences | None = None
         self._output_file: OutputFile | None = None
-        self._log = ""
+        self._log = ""  # the path of the log
         self.log_to(self._verbosity.log)
 
     @property
@@ -95,7 +96,10 @@ class Console(Listener):
 
     @property
     def on_terminal(self) -> bool:
-        return self._output_file.is_terminal if self._output_file is not None else self.environment.stdout_is_terminal
+        """Whether results go directly to a terminal."""
+        if self._output_file is not None:
+            return self._output_file.is_terminal
+        return self.environment.stdout_is_terminal
 
     @property
     def is_plain(self) -> bool:
@@ -118,8 +122,10 @@ class Console(Listener):
             raise SeenEnough from None  # `done` reports the cause
 
     def send_to(self, output_file: OutputFile | None) -> None:
-        """Send results to a file or command from now on; None means stdout. Raises Error if earlier results could not
-        be written."""
+        """Send results to a file or command from now on; None means stdout.
+
+        Raises Error if earlier results could not be written.
+        """
         before, self._output_file = self._output_file, output_file
         if output_file is not None:
             output_file.is_pressed = self.environment.is_pressed
@@ -132,15 +138,19 @@ class Console(Listener):
 
     def line(self, text: str) -> None:
         """Write a line of our own, which may contain data."""
-        self.write((safe(text) if self.on_terminal else text) + "\n")
+        if self.on_terminal:
+            text = safe(text)
+        self.write(text + "\n")
 
     def renderer(self, fits: bool = True) -> Renderer:
-        """A renderer for one result set, in the selected mode. `fits`: tables are cut to the width of a terminal."""
-        own = self._output_file.settings if self._output_file is not None else None
+        """A renderer for one result set, in the selected mode. If it `fits`, tables are cut to a terminal's width."""
         self.settings.max_width = self.environment.width if fits and self.on_terminal else None
-        settings = own or self.settings
-        self._rendering = open_renderer(settings, self._write_stored if settings.exact_widths else self.write)
-        return self._rendering
+        settings = self.settings
+        if self._output_file is not None and self._output_file.settings is not None:
+            settings = self._output_file.settings
+        write = self._write_stored if settings.exact_widths else self.write
+        self._renderer = open_renderer(settings, write)
+        return self._renderer
 
     def _write_stored(self, text: str) -> None:
         """Write rows that were stored until the last one came. No wait for a node notices an interrupt then."""
@@ -148,8 +158,10 @@ class Console(Listener):
         self.write(text)
 
     def show(self, columns: Sequence[str], rows: Sequence[Sequence[Cell]]) -> None:
-        """Show a small table of our own. JSON keeps booleans, nulls and lists. Other modes show yes, no, nothing, and
-        lists as text."""
+        """Show a small table of our own.
+
+        JSON keeps booleans, nulls and lists. Other modes show yes, no, nothing, and lists as text.
+        """
         if self.settings.mode in ("json", "jsonl"):
             objects = [json.dumps(dict(zip(columns, row, strict=True))) for row in rows]
             if self.settings.mode == "json":
@@ -171,13 +183,13 @@ class Console(Listener):
 
     def shown(self) -> None:
         """Some rows were written. Do not buffer them for long while more arrive."""
-        if monotonic() - self._flushed > _HELD_BACK:
+        if monotonic() - self._flushed_at > _HELD_BACK:
             self.pass_on()
 
     def pausing(self) -> None:
         try:
-            if self._rendering is not None:
-                self._rendering.rows(())  # a table may have waited long enough for the widths of its columns
+            if self._renderer is not None:
+                self._renderer.rows(())  # a table may have waited long enough for the widths of its columns
             self.pass_on()
         except (OSError, SeenEnough):
             pass  # it will fail again at the end, when the outcome of the statement is known
@@ -185,7 +197,7 @@ class Console(Listener):
     def pass_on(self) -> None:
         """Flush, but do not wait for a slow reader if that endangers a node."""
         self.environment.stdout.flush()
-        self._flushed = monotonic()
+        self._flushed_at = monotonic()
 
     def flush(self) -> None:
         """Flush everything, because something else follows."""
@@ -196,22 +208,25 @@ class Console(Listener):
         """Tell a user at a prompt what a statement did, after its result."""
 
     def done(self) -> None:
-        """End a statement or command: hide waiting messages, and flush the result for people. Raises Error if the
-        result went to a file or command that failed."""
+        """End a statement or command: hide waiting messages, and flush the result for people.
+
+        Raises Error if the result went to a file or command that failed.
+        """
         self.waiting("")
         if self.environment.stdout_is_terminal:
             self.flush()
         output_file = self._output_file
-        if output_file is not None:
-            if output_file.lasts is not None:
-                output_file.lasts -= 1
-            try:
-                output_file.flush()
-            except Error:
-                self._output_file = None  # it failed, and would fail again
-                raise
-            if output_file.lasts == 0:
-                self.send_to(None)
+        if output_file is None:
+            return
+        if output_file.lasts is not None:
+            output_file.lasts -= 1
+        try:
+            output_file.flush()
+        except Error:
+            self._output_file = None  # it failed, and would fail again
+            raise
+        if output_file.lasts == 0:
+            self.send_to(None)
 
     # Messages.
 
@@ -239,14 +254,16 @@ class Console(Listener):
         text = "\n".join(explain(error, place))
         self._log_line(text)
         try:
-            self.say(explain_as_json(error, place) if self._verbosity.as_json else text)
+            if self._verbosity.as_json:
+                text = explain_as_json(error, place)
+            self.say(text)
         except Cancelled:  # handle it after the error, so that the exit code stays
             note()
 
     def say(self, text: str, end: str = "\n") -> None:
         """Write a text to stderr, after everything that was written to stdout."""
         try:
-            if current_thread() is main_thread():  # which may be waiting in the middle of a write
+            if current_thread() is main_thread():  # the main thread may be in the middle of a write
                 self.flush()
         except OutputFailed:
             pass  # the next flush fails again; here, it would replace the error that is being reported
@@ -299,13 +316,18 @@ class Console(Listener):
         return can_rewrite and not self._verbosity.quiet and not self._verbosity.as_json
 
     def waiting(self, message: str) -> None:
-        if message or self._status == "waiting":
-            self._show_status(f"{message} (Ctrl-C cancels)" if message else "", "waiting")
+        if message:
+            self._show_status(f"{message} (Ctrl-C cancels)", "waiting")
+        elif self._status == "waiting":  # a line of progress stays
+            self._show_status("", "waiting")
 
     def stuck(self, message: str) -> None:
-        if not self.shows_progress:  # otherwise `waiting` shows it
-            limit = "" if "statement_timeout" in self.lacks else ", and --statement-timeout SECONDS limits it"
-            self.notice(f"{message}. Ctrl-C or SIGTERM ends the wait{limit}")
+        if self.shows_progress:  # then `waiting` shows it
+            return
+        message += ". Ctrl-C or SIGTERM ends the wait"
+        if "statement_timeout" not in self.lacks:
+            message += ", and --statement-timeout SECONDS limits it"
+        self.notice(message)
 
     def progress(self, message: str) -> None:
         """Show the progress of long work; "" at the end."""
@@ -315,7 +337,8 @@ class Console(Listener):
     def _show_status(self, text: str, kind: str) -> None:
         self._status = kind if text else ""
         if self.shows_progress:
-            self.environment.stderr.write("\r\x1b[K" + safe(text)[: self.environment.width - 1])
+            # A line that wraps could not be replaced any more.
+            self.environment.stderr.write(_CLEAR_LINE + safe(text)[: self.environment.width - 1])
             self.environment.stderr.flush()
 
     # Questions, and the databases and members that a session finds.
@@ -341,7 +364,7 @@ class Console(Listener):
         try:
             answer = self.environment.stdin.readline()
         finally:
-            self._pondered += monotonic() - asked
+            self._time_in_questions += monotonic() - asked
             if not answer:  # Ctrl-D or Ctrl-C leaves the cursor after the question
                 self.say("")
         if answer.strip().lower() not in (b"y", b"yes"):
@@ -349,7 +372,7 @@ class Console(Listener):
 
     def clock(self) -> float:
         """The time in seconds, without time spent waiting for the user's answers."""
-        return monotonic() - self._pondered
+        return monotonic() - self._time_in_questions
 
     def creates(self, database: str, allowed: bool) -> None:
         """On a terminal, ask before a database is created. Otherwise only report it. Raises Refused."""
@@ -357,16 +380,21 @@ class Console(Listener):
             raise Refused(f"there is no database {database!r}", advice=self.no_such_database(database))
         if self._assume_yes or not self.environment.interactive:
             self.notice(f"the database {database!r} is new")
-        else:
-            usual = f"; the usual one is {self.usual_database!r}" if self.usual_database else ""
-            self.confirm(f"This creates the database {database!r}, which does not exist{usual}")
+            return
+        question = f"This creates the database {database!r}, which does not exist"
+        if self.usual_database:
+            question += f"; the usual one is {self.usual_database!r}"
+        self.confirm(question)
 
     def no_such_database(self, database: str) -> str:
         """A message that a database does not exist, with the name that may have been meant."""
-        usual = f" The usual one is {self.usual_database!r}." if self.usual_database else ""
-        return f"Nothing was ever created in the database {database!r}.{usual}"
+        message = f"Nothing was ever created in the database {database!r}."
+        if self.usual_database:
+            message += f" The usual one is {self.usual_database!r}."
+        return message
 
     def joined(self, members: Sequence[ServerInfo]) -> None:
+        """Report once where the given cluster.yaml differs from the members that the leader knows."""
         if self.listed:
             from ..cluster.agreement import outdated
 
@@ -384,16 +412,23 @@ def _in_words(cell: Cell) -> str | int | float:
     if isinstance(cell, bool):
         return "yes" if cell else "no"
     if isinstance(cell, list):
-        return "; ".join([one if isinstance(one, str) else " ".join(map(str, one.values())) for one in cell])
+        return "; ".join(map(_element_in_words, cell))
     return "" if cell is None else cell
+
+
+def _element_in_words(element: str | Fields) -> str:
+    if isinstance(element, str):
+        return element
+    return " ".join(map(str, element.values()))
 
 
 def _add_to_log(path: str, text: str) -> None:
     """Add to a log, which only its owner can read. A group that may read it was chosen on purpose."""
     flags = os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NONBLOCK  # a pipe without a reader is an error
     descriptor = os.open(path, flags, 0o600)
-    found = os.fstat(descriptor)
-    if stat.S_ISREG(found.st_mode) and found.st_mode & 0o004 and found.st_uid == os.geteuid():
+    status = os.fstat(descriptor)
+    is_own_file = stat.S_ISREG(status.st_mode) and status.st_uid == os.geteuid()
+    if is_own_file and status.st_mode & stat.S_IROTH:
         os.fchmod(descriptor, 0o600)
     os.set_blocking(descriptor, True)
     with open(descriptor, "w", encoding="utf-8", errors="surrogateescape") as file:

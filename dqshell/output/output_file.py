@@ -15,6 +15,8 @@ from ..system.interrupts import wait_for_end
 if TYPE_CHECKING:
     from subprocess import Popen
 
+_BUFFER_SIZE = 1 << 16
+
 
 def start_command(
     command: str, variables: Mapping[str, str] | None = None, is_pressed: Callable[[], bool] = bool
@@ -29,34 +31,32 @@ def start_command(
 
 
 class OutputFile:
-    """A file, or a command after "|".
+    """A destination for results: a file, or a command if the path begins with "|".
 
-        lasts     for how many more commands; None for no limit
-        adds      keep the file's content
-        settings  how results look in it, if different
-
-    Raises InterfaceError if it cannot be opened, or if results cannot be such a file.
+    If it `adds`, the content of the file is kept. Raises InterfaceError if it cannot be opened, or if results cannot be
+    such a file.
     """
 
     def __init__(
         self, path: str, lasts: int | None = None, adds: bool = False, settings: Settings | None = None
     ) -> None:
         self.path = path
-        self.lasts = lasts
-        self.settings = settings
+        self.lasts = lasts  # for how many more commands it is used; None for no limit
+        self.settings = settings  # how results look in it, if not as on the console
         self.is_pressed: Callable[[], bool] = bool  # see Writer
         self._process: Popen[bytes] | None = None
         self._target: BufferedWriter | None = None  # what a compressed file is written into
-        self._failure: OSError | None = None
+        self._failure: OSError | None = None  # of a write, until `flush` reports it
         if path.startswith("|"):
             self._process, self._writer = start_command(path[1:], is_pressed=self._is_pressed)
-            file: IO[bytes] = BufferedWriter(self._writer, 1 << 16)
+            file: IO[bytes] = BufferedWriter(self._writer, _BUFFER_SIZE)
         elif kind_of(path)[1] == "xlsx" and settings is None:
             raise InterfaceError(f"{path} would be no spreadsheet", advice=f".excel {path} writes one.")
         else:
             try:
-                self._writer = Writer(path, "a" if adds else "w", is_pressed=self._is_pressed)
-                self._target = BufferedWriter(self._writer, 1 << 16)
+                mode = "a" if adds else "w"
+                self._writer = Writer(path, mode, is_pressed=self._is_pressed)
+                self._target = BufferedWriter(self._writer, _BUFFER_SIZE)
                 file = packer(path, self._target)
             except OSError as error:
                 raise InterfaceError(f"cannot write {path}: {reason_of(error)}") from None
@@ -79,8 +79,10 @@ class OutputFile:
             raise
 
     def flush(self) -> None:
-        """Flush, and close after a failure. Raises Error, but not if a command has read all it needs, as `head`
-        does."""
+        """Flush, and close after a failure.
+
+        Raises Error, but not if a command has read all that it needs, as `head` does.
+        """
         try:
             if self._failure is not None:
                 raise self._failure
@@ -92,8 +94,8 @@ class OutputFile:
             try:
                 self.close()
             except Error:
-                pass
-            raise self._cannot(error) from None
+                pass  # the first failure is the one to report
+            raise self._write_error(error) from None
 
     def close(self) -> None:
         """Close the file, or wait for the command to end. Raises Error if anything failed."""
@@ -104,13 +106,15 @@ class OutputFile:
         except BrokenPipeError:
             pass
         except OSError as error:
-            raise self._cannot(error) from None
+            raise self._write_error(error) from None
         finally:
-            code = wait_for_end(self._process, has_terminal=True) if self._process is not None else 0
+            code = 0
+            if self._process is not None:
+                code = wait_for_end(self._process, has_terminal=True)
         if code:
             raise Error(f"{self.path[1:]} ended with {code}")
 
-    def _cannot(self, error: OSError) -> Error:
+    def _write_error(self, error: OSError) -> Error:
         return Error(f"cannot write {self.path}: {reason_of(error)}")
 
 
@@ -126,7 +130,9 @@ def kind_of(path: str) -> tuple[str, str]:
         name, _, ending = name.rpartition(".")
     if not name:
         return "", packed
-    return ending, packed or ("xlsx" if ending == "xlsx" else "")
+    if ending == "xlsx" and not packed:  # a workbook is a zip archive itself
+        packed = "xlsx"
+    return ending, packed
 
 
 def packer(path: str, file: IO[bytes]) -> IO[bytes]:
@@ -135,7 +141,7 @@ def packer(path: str, file: IO[bytes]) -> IO[bytes]:
     if packed == "gz":
         from gzip import GzipFile
 
-        return GzipFile("", "wb", 6, file, 0)  # type: ignore[return-value]
+        return GzipFile(filename="", mode="wb", compresslevel=6, fileobj=file, mtime=0)  # type: ignore[return-value]
     if packed == "bz2":
         from bz2 import BZ2File
 
@@ -145,11 +151,13 @@ def packer(path: str, file: IO[bytes]) -> IO[bytes]:
 
         return LZMAFile(file, "wb")
     if packed == "zip":
-        return _archived(file, os.path.basename(path)[:-4])
-    return _archived(file, _SHEET, _PARTS) if packed == "xlsx" else file
+        return _open_zip_member(file, os.path.basename(path)[:-4])
+    if packed == "xlsx":
+        return _open_zip_member(file, _SHEET, _PARTS)
+    return file
 
 
-def _archived(file: IO[bytes], name: str, others: dict[str, str] | None = None) -> IO[bytes]:
+def _open_zip_member(file: IO[bytes], name: str, others: dict[str, str] | None = None) -> IO[bytes]:
     """A member of a new zip archive with `others`, which is complete when the member is closed."""
     from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
 
@@ -158,15 +166,15 @@ def _archived(file: IO[bytes], name: str, others: dict[str, str] | None = None) 
         archive.writestr(other, text)
     member = ZipInfo(name)
     member.compress_type = ZIP_DEFLATED
-    member.external_attr = 0o644 << 16
-    opened = archive.open(member, "w", force_zip64=True)
+    member.external_attr = 0o644 << 16  # the upper half holds the permissions of Unix
+    opened = archive.open(member, "w", force_zip64=True)  # its size is not known yet
 
     class ZipMember(BufferedWriter):
         def close(self) -> None:
             super().close()
             archive.close()
 
-    return ZipMember(opened, 1 << 16)
+    return ZipMember(opened, _BUFFER_SIZE)
 
 
 # In the properties of a workbook. Programs that save it again put their own name there.

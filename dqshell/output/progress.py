@@ -8,31 +8,31 @@ from time import monotonic
 
 from .console import Console
 
-_FIRST = 1.0  # seconds; shorter work shows no progress
-_AGAIN = 0.2
+_FIRST_AFTER = 1.0  # seconds; shorter work shows no progress
+_INTERVAL = 0.2  # seconds between two updates
 
 
 class ProgressLine:
-    """`name`: the input or output. `unit`: what is counted. `total`: its size in bytes, 0 if unknown.
-
-    `passed`: bytes to add to those of `update`.
-    """
+    """A line that shows how much of an input or output is done, how fast it goes, and how long the rest will take."""
 
     def __init__(self, console: Console, name: str, unit: str, total: int = 0) -> None:
         self._console = console
-        self._name = name
-        self._unit = unit
-        self._total = total
-        self.passed = 0
+        self._name = name  # of the input or output
+        self._unit = unit  # what is counted, such as "statements"
+        self._total = total  # the size in bytes; 0 if it is unknown
+        self.passed = 0  # bytes to add to the size that `update` is given
         self._begun = monotonic()
-        self._due = self._begun + _FIRST if console.shows_progress else float("inf")
+        self._due = float("inf")  # the time of the next update
+        if console.shows_progress:
+            self._due = self._begun + _FIRST_AFTER
 
     def update(self, size: int, count: int) -> None:
+        """Show that `size` bytes and `count` units are done, unless the line was updated a moment ago."""
         size += self.passed
         now = monotonic()
         if now < self._due:
             return
-        self._due = now + _AGAIN
+        self._due = now + _INTERVAL
         seconds = now - self._begun
         done = f"{size / 1e6:,.1f} MB"
         left = ""
@@ -61,4 +61,6 @@ def clock(seconds: float) -> str:
     if whole < 60:
         return f"{whole} s"
     hours, rest = divmod(whole, 3600)
-    return f"{hours}:{rest // 60:02}:{rest % 60:02}" if hours else f"{rest // 60}:{rest % 60:02}"
+    if hours:
+        return f"{hours}:{rest // 60:02}:{rest % 60:02}"
+    return f"{rest // 60}:{rest % 60:02}"

@@ -18,23 +18,18 @@ _PRIVATE_KEY = (
 
 @dataclass(eq=False)
 class Place:
-    """A position in a script.
+    """The position of a statement or command in the input."""
 
-    file            its path; "" for standard input, None if there is no script and lines have no meaning
-    line            the line
-    number          the number of the statement or command in all input
-    is_one_of_many  the message must say which statement it means
-    resume          the number from which the input can be resumed; 0 if it cannot
-    """
-
-    file: str | None
+    file: str | None  # the script's path; "" for standard input, None if there is no script and lines have no meaning
     line: int
-    number: int
-    is_one_of_many: bool = False
-    resume: int = 0
+    number: int  # of the statement or command, counted over all input
+    is_one_of_many: bool = False  # if so, a message must say which statement it means
+    resume: int = 0  # the number from which the input can be resumed; 0 if it cannot
 
     def __str__(self) -> str:
-        return f"{self.file}: line {self.line}" if self.file else f"line {self.line}"
+        if self.file:
+            return f"{self.file}: line {self.line}"
+        return f"line {self.line}"
 
 
 def explain(error: Error, place: Place | None = None) -> list[str]:
@@ -51,6 +46,7 @@ def explain(error: Error, place: Place | None = None) -> list[str]:
 
 
 def _headline(error: Error, place: Place | None) -> str:
+    """The first line of a message: where and what happened, the code and the node, and the outcome."""
     line = "error: "
     if place is not None and place.file is not None:
         line += f"{place}: "
@@ -92,19 +88,24 @@ def _how_to_resume(error: Error, place: Place) -> str:
 def explain_as_json(error: Error, place: Place | None = None) -> str:
     """An object with fixed keys. Unknown values are null, as is the outcome if there was no statement."""
     has_no_statement = error.statement is None and error.outcome is Outcome.NOT_APPLIED
+    outcome = None
+    if not (has_no_statement or _is_partly_applied(error)):
+        outcome = error.outcome.value
+    sql = None if error.statement is None else shortened(error.statement, 1000)
     place = place or Place(file=None, line=0, number=0)
+    line = None if place.file is None else place.line
     return json.dumps(
         {
             "level": "error",
             "message": error.message,
-            "outcome": None if has_no_statement or _is_partly_applied(error) else error.outcome.value,
+            "outcome": outcome,
             "code": error.code,
             "exit_code": int(error.exit_code),
             "node": error.node,
             "file": place.file or None,
-            "line": None if place.file is None else place.line,
+            "line": line,
             "statement": place.number or None,
-            "sql": None if error.statement is None else shortened(error.statement, 1000),
+            "sql": sql,
             "resume_from": place.resume or None,
             "advice": error.advice or None,
             "report": list(getattr(error, "report", ())),
@@ -125,11 +126,13 @@ def _is_about_transaction(error: Error) -> bool:
 def shortened(sql: str, width: int = 100) -> str:
     """A statement on one line for a message, without long blobs."""
     text = " ".join(re.sub(_BLOB, "x'...'", sql).split())
-    return text if len(text) <= width else text[: width - 3] + "..."
+    if len(text) > width:
+        return text[: width - 3] + "..."
+    return text
 
 
 def without_keys(text: str) -> str:
     """Remove private keys from a text: in PEM, in base64, or encoded for a URL."""
-    if not any(mark in text for mark in _KEY_MARKS):
+    if not any(mark in text for mark in _KEY_MARKS):  # saves compiling the pattern
         return text
     return re.sub(_PRIVATE_KEY, "(a private key)", text)

@@ -13,7 +13,8 @@ def between_words(text: str, width: int) -> str:
     """Break the long lines of a message between words. Columns, and commands to copy, stay as they are."""
     lines: list[str] = []
     for line in text.split("\n"):
-        if len(line) < width or "  " in line.strip() or line.startswith(_COMMANDS):
+        has_columns = "  " in line.strip()
+        if len(line) < width or has_columns or line.startswith(_COMMANDS):
             lines.append(line)
             continue
         from textwrap import wrap
@@ -38,10 +39,12 @@ def fitted(names: Sequence[str], rows: Sequence[Row], width: int) -> tuple[list[
         ]
         if sum(widths) + 3 * len(widths) + 1 <= width:  # with the lines of the table
             break
-        place = next((place for place, column in enumerate(columns) if not any(column)), None)
-        if place is None:
-            place = widths.index(max(widths[1:]), 1)  # the first column always stays
-            known = columns[names.index("address") if "address" in names[:place] else 0]
-            below += [f"{one!s}: {cell!s}" for one, cell in zip(known, columns[place], strict=True) if cell]
-        del names[place], columns[place]
+        dropped = next((index for index, column in enumerate(columns) if not any(column)), None)
+        if dropped is None:
+            dropped = widths.index(max(widths[1:]), 1)  # the first column always stays
+            labels = columns[0]
+            if "address" in names[:dropped]:
+                labels = columns[names.index("address")]
+            below += [f"{label!s}: {cell!s}" for label, cell in zip(labels, columns[dropped], strict=True) if cell]
+        del names[dropped], columns[dropped]
     return names, list(zip(*columns, strict=True)), below

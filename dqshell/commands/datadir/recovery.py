@@ -15,11 +15,11 @@ from ...datadir.recovery import Home, Recovery, carry_out, next_steps, plan, rea
 from ...driver.transport.dial import check_address
 from ...errors import Error, InterfaceError, Outcome, Refused, reason_of
 from ...output.console import Console
+from ...output.steps import show_steps
 from ...wording import joined
 from ..framework.call import Call
 from ..framework.options import data_options, dry_run_option, force_option, readonly_options, yes_option
 from ..framework.parsing import Command, Kind
-from ..sql.offline import show_steps
 
 
 @click.command(cls=Command, changes=True)

@@ -40,21 +40,19 @@ if TYPE_CHECKING:
 
 
 _BEGINNING = 4000  # characters of the input by which a script for another database is recognized
-_DEEPEST = 25  # levels of nested scripts, the same as in sqlite3
-_NEXT = 400  # following items that a statement is told about
+_MAX_DEPTH = 25  # levels of nested scripts, the same as in sqlite3
+_LOOKAHEAD = 400  # following items that a statement is told about
 
 
 class Interpreter:
     """Runs dot-commands, gives statements to an Executor, reports errors, and decides whether to go on after them.
 
-    Statements and dot-commands are both called items.
+    Statements and dot-commands are both called items. The options are:
 
     keep_going       go on after an error
     one_transaction  run all statements in one transaction
     first            skip the items before this number, which were run earlier, except those that only set something
     in_script        nobody reads an answer before the next statement
-    is_guarded       warn of statements that would break a running Kubernetes
-    left_with        the exit code that the user has chosen
     """
 
     def __init__(
@@ -78,15 +76,15 @@ class Interpreter:
         self._in_script = in_script
         self.position = Position(first)
         self.failures = Failures(self._executor, console, self.position, in_script)
-        self.left_with: int | None = None
+        self.left_with: int | None = None  # the exit code that the user has chosen
         self._commands = commands
-        self.is_guarded = True
+        self.is_guarded = True  # whether to warn of statements that would break a running Kubernetes
         self._guard = Guard(console)
         self._depth = 0  # level of nested scripts
         self._progress: ProgressLine | None = None
         self._input: BinaryIO | Iterable[bytes] = ()  # the script that is being read
         self._beginning = ""  # of the input, to recognize scripts for other databases
-        self._held: tuple[Error, Place | None] | None = None  # an interrupt that is reported only if more input follows
+        self._held_interrupt: tuple[Error, Place | None] | None = None  # reported only if more input follows
 
     @property
     def session(self) -> Session:
@@ -141,30 +139,31 @@ class Interpreter:
 
         `names_lines`: errors name the line and the statement.
         """
-        return self._run([f"{text}\n"], "" if names_lines else None)
+        file = "" if names_lines else None  # see Place
+        return self._run([f"{text}\n"], file)
 
     def run_file(self, path: str) -> bool:
         """Run a script file, as `run_lines` does."""
         try:
             file = open_script(path)
         except Error as error:
-            return self._failed(error, None)
+            return self._report_failure(error, None)
         with file:
             return self.run_lines(file, path)
 
     def run_lines(self, lines: BinaryIO | Iterable[bytes], name: str = "") -> bool:
         """Run a script of any length. `name` is shown before line numbers. Otherwise as `run`."""
-        if self._depth == _DEEPEST:
-            raise InterfaceError(f"{name}: scripts are nested more than {_DEEPEST} deep")
+        if self._depth == _MAX_DEPTH:
+            raise InterfaceError(f"{name}: scripts are nested more than {_MAX_DEPTH} deep")
         self._depth += 1
         self._input = lines
         try:
-            return self._run(self._watched(lines, name), name)
+            return self._run(self._read_with_progress(lines, name), name)
         finally:
             self._input = ()
             self._depth -= 1
 
-    def _watched(self, lines: BinaryIO | Iterable[bytes], name: str) -> Iterator[bytes]:
+    def _read_with_progress(self, lines: BinaryIO | Iterable[bytes], name: str) -> Iterator[bytes]:
         """The pieces of a script (see `pieces`). Shows progress on a terminal."""
         if self._depth > 1 or not self.console.shows_progress:
             yield from readable(lines, name)
@@ -186,34 +185,41 @@ class Interpreter:
         try:
             for piece, items in Script().read(pieces):
                 if len(self._beginning) < _BEGINNING:
-                    first = piece[:_BEGINNING]
-                    self._beginning += first if isinstance(first, str) else first.decode("utf-8", "replace")
+                    self._add_to_beginning(piece[:_BEGINNING])
                 if not self._run_items(items, file, len(piece)):
                     return False
         except (IncompleteStatement, UnreadableScript) as error:
-            goes_on = self._failed(error, Place(file, error.line, self.position.number + 1))
+            goes_on = self._report_failure(error, Place(file, error.line, self.position.number + 1))
             return goes_on and isinstance(error, IncompleteStatement)  # otherwise the rest cannot be trusted
         except Cancelled:
-            self._failed(self._interrupted(), self.position.place)
+            self._report_failure(self._interrupt_error(), self.position.place)
             return False
         except OutputFailed as error:
             return self.failures.output_failed(error)
         except Error as error:
-            self._failed(error, None)
+            self._report_failure(error, None)
             return False
         return True
 
+    def _add_to_beginning(self, text: str | bytes) -> None:
+        if isinstance(text, bytes):
+            text = text.decode("utf-8", "replace")
+        self._beginning += text
+
     def _run_items(self, items: Sequence[Item], file: str | None, size: int) -> bool:
-        """Run the items in a piece of the input. `size`: that of the piece. Returns whether to go on."""
+        """Run the items in a piece of the input, whose length is `size`. Returns whether to go on."""
         index = 0
         while index < len(items):
             batch = None if self.was_run(1) else self._executor.batch(items, index)
-            behind = items[index + 1 : index + 1 + _NEXT]
+            behind = items[index + 1 : index + 1 + _LOOKAHEAD]
             if not self._run_item(items[index], batch, file, behind):
                 self._tell_what_is_left(len(items) - index - 1)
                 return False
-            done = batch.done if batch is not None else 1 + self._executor.show_arrived()
-            self.position.number += done - 1
+            if batch is not None:
+                done = batch.done
+            else:
+                done = 1 + self._executor.show_arrived()
+            self.position.number += done - 1  # `_begin_item` has counted the first one
             index += done
             if self._progress is not None:
                 self._progress.update(size * index // len(items), self.position.number)
@@ -227,14 +233,15 @@ class Interpreter:
 
     def _run_item(self, item: Item, batch: CombinedStatements | None, file: str | None, behind: Sequence[Item]) -> bool:
         """Run one item, or the `batch` that begins with it. `behind`: the items after it. Returns whether to go on."""
-        if self._held is not None:
-            return self._failed(*self._held)
+        if self._held_interrupt is not None:
+            return self._report_failure(*self._held_interrupt)
         place = self._begin_item(item, file, has_more=bool(behind))
         goes_on = True
         try:
             goes_on = self._dispatch(item, batch, place, behind)
         except Cancelled as cancelled:
-            goes_on = self._ended(cancelled.doubt or self._interrupted(), place, behind) and not cancelled.doubt
+            reason = cancelled.doubt or self._interrupt_error()
+            goes_on = self._fail_or_hold(reason, place, behind) and not cancelled.doubt
         except Error as error:
             goes_on = self._after_error(item, error, place, behind)
         except SeenEnough:
@@ -242,17 +249,20 @@ class Interpreter:
         except OutputFailed as error:
             goes_on = self.failures.output_failed(error, in_statement=not isinstance(item, DotCommand))
         except (OSError, Quit):
-            raise
+            raise  # these end the program, and are no failure of the item
         except Exception as error:
-            goes_on = self._ended(unforeseen(error), place, behind)
+            goes_on = self._fail_or_hold(unforeseen(error), place, behind)
         finally:
             goes_on = self._end_item(place) and goes_on
         # An interrupt that came too late for this item stops the next one.
-        if (forget() or self.console.environment.is_ending) and goes_on and self._held is None:
-            goes_on = self._ended(self._interrupted(), None if self.position.place is None else place, behind)
+        is_interrupted = forget() or self.console.environment.is_ending
+        if is_interrupted and goes_on and self._held_interrupt is None:
+            known_place = None if self.position.place is None else place
+            goes_on = self._fail_or_hold(self._interrupt_error(), known_place, behind)
         return goes_on
 
     def _begin_item(self, item: Item, file: str | None, has_more: bool) -> Place:
+        """Count an item, and return its place."""
         position, transaction = self.position, self.session.transaction
         position.number += 1
         position.if_interrupted = self._executor.ran = None
@@ -263,8 +273,9 @@ class Interpreter:
         return position.place
 
     def _dispatch(self, item: Item, batch: CombinedStatements | None, place: Place, behind: Sequence[Item]) -> bool:
+        """Run a dot-command, a batch or a statement. Returns whether to go on. Raises Error."""
         if isinstance(item, DotCommand):
-            return self._command(item.text)
+            return self._run_command(item.text)
         if batch is not None:
             self._executor.run_together(batch, place)
         elif not self.was_run() or is_setting(item.text):  # the rest of a resumed script needs its settings
@@ -277,38 +288,47 @@ class Interpreter:
             self.console.done()
         except Error as error:  # its result could not be written to a file
             ran = self._executor.ran
-            return self._failed(error if ran is None else self._executor.after_running(ran, error), place)
+            if ran is None:
+                return self._report_failure(error, place)
+            return self._report_failure(self._executor.after_running(ran, error), place)
         return True
 
     def _after_error(self, item: Item, error: Error, place: Place, behind: Sequence[Item]) -> bool:
-        if lines := self._translated(item, error):
+        """Run the item as a command of another shell, or else report its error. Returns whether to go on."""
+        if lines := self._translate_foreign(item, error):
             self.recent.forget(item.text)
             return self._run_instead(lines)
         if self._one_transaction is not None and self._one_transaction.failed_at is not None:
             place = self._one_transaction.failed_at  # an earlier statement, which was run again
-        return self._ended(error, place, behind)
+        return self._fail_or_hold(error, place, behind)
 
-    def _command(self, text: str) -> bool:
+    def _run_command(self, text: str) -> bool:
         if text[0] == "\\":
-            from ..prompt.other_shells import from_psql, lasts
-
-            settings = self.console.settings
-            if not lasts(text):
-                self.console.settings = copy(settings)
-            try:
-                return self._run_instead(from_psql(self, text))
-            finally:
-                self.console.settings = settings
+            return self._run_psql_command(text)
         from ..framework.dot_command import find
 
         command, words = find(self.commands, text)
-        if self.was_run() and not command.sets and command.name != "read":
+        # The rest of a resumed script needs its settings, and the item to resume from may be in a nested script.
+        sets_or_reads = command.sets or command.name == "read"
+        if self.was_run() and not sets_or_reads:
             return True
-        if self._one_transaction is not None and not (command.offline or command.sets or command.name == "read"):
+        if self._one_transaction is not None and not (command.offline or sets_or_reads):
             self._one_transaction.begin()
         if self.options.echo:
             self.console.line(text)
         return command.run(self, words)
+
+    def _run_psql_command(self, text: str) -> bool:
+        """Run the translation of a backslash command. Settings that it changes only for its result are restored."""
+        from ..prompt.other_shells import from_psql, lasts
+
+        settings = self.console.settings
+        if not lasts(text):
+            self.console.settings = copy(settings)
+        try:
+            return self._run_instead(from_psql(self, text))
+        finally:
+            self.console.settings = settings
 
     def execute(self, sql: str, params: Sequence[Value] | None = None, behind: Sequence[Item] = ()) -> None:
         """Run one statement, with these values or the stored ones for its parameters. Raises Error.
@@ -319,14 +339,17 @@ class Interpreter:
         self._executor.run_statement(sql, params, self.position.place, is_typed=not self.reads_script, behind=behind)
 
     def guard(self, statement: Statement, is_typed: bool) -> bool:
+        """Warn if the statement would break Kubernetes. Returns whether the user was asked. Raises Error."""
         return self.is_guarded and self._guard.check(
             statement, self.session, is_typed, self._one_transaction is not None
         )
 
     def labels(self, statement: Statement) -> Callable[[Page], Page] | None:
-        return None if self.reads_script else labels(statement, self.console)
+        if self.reads_script:
+            return None
+        return labels(statement, self.console)
 
-    def _translated(self, item: Item, error: Error) -> str:
+    def _translate_foreign(self, item: Item, error: Error) -> str:
         """Translate a statement that SQLite does not know, but other shells do; "" if there is no translation."""
         is_unknown = isinstance(error, ProgrammingError) and "syntax error" in error.reason
         if isinstance(item, DotCommand) or not is_unknown:
@@ -345,7 +368,7 @@ class Interpreter:
 
     # Failures.
 
-    def _interrupted(self) -> Interrupted:
+    def _interrupt_error(self) -> Interrupted:
         """The error for an interrupt outside of a statement, perhaps after the last one."""
         if self.position.if_interrupted is not None:
             return self.position.if_interrupted()
@@ -358,31 +381,38 @@ class Interpreter:
             return interrupted_behind(ran.sql)
         return Interrupted("interrupted")
 
-    def _ended(self, error: Error, place: Place | None, behind: Sequence[Item]) -> bool:
-        """Handle an error. Returns whether to go on, if only to find out that nothing is left and the interrupt came
-        too late."""
-        was_done = isinstance(error, Interrupted) and error.outcome is Outcome.APPLIED and not error.stays
-        if was_done and self._in_script and not behind and self._depth < 2 and has_ended(self._input):
-            self._held = error, place
-            return True
-        return self._failed(error, place)
+    def _fail_or_hold(self, error: Error, place: Place | None, behind: Sequence[Item]) -> bool:
+        """Report an error, and return whether to go on.
 
-    def _failed(self, error: Error, place: Place | None) -> bool:
+        An interrupt after what seems to be the last statement of a script is held back instead. If nothing follows, it
+        came too late to matter, and the script has succeeded.
+        """
+        was_done = isinstance(error, Interrupted) and error.outcome is Outcome.APPLIED and not error.stays
+        may_be_last = self._in_script and not behind and self._depth < 2
+        if was_done and may_be_last and has_ended(self._input):
+            self._held_interrupt = error, place
+            return True
+        return self._report_failure(error, place)
+
+    def _report_failure(self, error: Error, place: Place | None) -> bool:
         """Report an error. Returns whether to go on."""
-        return self.failures.add(error, place, self._beginning if self.reads_script else "")
+        script_beginning = self._beginning if self.reads_script else ""
+        return self.failures.add(error, place, script_beginning)
 
     # The end.
 
     def finish(self) -> int:
         """End the input, and return the exit code. Report an open transaction, which is not applied."""
-        before = self.failures.count
-        whole = self._one_transaction
+        earlier_failures = self.failures.count
+        transaction = self._one_transaction
         try:
             self._finish_output()
             self._end_one_transaction()
         except Cancelled:
-            if self.failures.exit_code is ExitCode.OK and not (whole is not None and whole.is_committed):
-                self._failed(self._interrupted(), None if whole else self.position.place)
+            came_too_late = transaction is not None and transaction.is_committed
+            if self.failures.exit_code is ExitCode.OK and not came_too_late:
+                place = None if transaction else self.position.place
+                self._report_failure(self._interrupt_error(), place)
             self._end_one_transaction()
         if self._in_script:
             self.check_reads()
@@ -391,7 +421,7 @@ class Interpreter:
             self.session.close()
         except Cancelled:
             pass  # everything is done
-        if self.left_with is not None and self.failures.count == before:
+        if self.left_with is not None and self.failures.count == earlier_failures:
             return self.left_with
         return self.failures.exit_code
 
@@ -400,7 +430,7 @@ class Interpreter:
         try:
             self.console.send_to(None)  # flushes stdout first
         except Error as error:  # a result could not be written to its file
-            self._failed(error, None)
+            self._report_failure(error, None)
         except OutputFailed as error:
             self.failures.output_failed(error, at_end=True)
 
@@ -409,22 +439,22 @@ class Interpreter:
         try:
             check_reads(self.session, self.console)
         except Error as error:
-            self._failed(error, None)
+            self._report_failure(error, None)
 
     def _end_one_transaction(self) -> None:
-        whole = self._one_transaction
-        if whole is None or whole.is_committed:
+        transaction = self._one_transaction
+        if transaction is None or transaction.is_committed:
             return
         try:
-            whole.finish(self.failures.exit_code is ExitCode.OK and not self.left_with)
+            transaction.finish(self.failures.exit_code is ExitCode.OK and not self.left_with)
         except Error as error:
             if error.outcome is not Outcome.APPLIED:  # otherwise the interrupt came too late
-                self._failed(error, whole.failed_at)
+                self._report_failure(error, transaction.failed_at)
 
     def _sum_up(self) -> None:
         if self.session.transaction.is_open and self.failures.has_stopped:
-            told = "the open transaction is rolled back: none of its statements was applied"
-            self.console.tell("notice", told, shown=True)  # even with --quiet
+            message = "the open transaction is rolled back: none of its statements was applied"
+            self.console.tell("notice", message, shown=True)  # even with --quiet
         elif self.session.transaction.is_open:
             self.failures.report(Error("the input ended inside a transaction, which is rolled back: not applied"))
         if self._in_script and self.options.keeps_going and self.failures.count > 1:

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 Page = Sequence[tuple[Value, ...]]
 
 _USUAL_DATABASE = "k8s"
-_FOR_PEOPLE = ("auto", "table", "box", "column", "line", "list")  # modes
+_MODES_FOR_PEOPLE = ("auto", "table", "box", "column", "line", "list")
 
 
 def is_kubernetes(session: Session) -> bool:
@@ -48,7 +48,7 @@ def _warn(console: Console, dangers: Sequence[Danger]) -> bool:
 
 
 def warn_of_import(console: Console, session: Session, table: str) -> None:
-    """An import writes in transactions. Raises Error."""
+    """Warn before an import into Kubernetes' database, whose transactions hold the write lock. Raises Error."""
     if (session.database == _USUAL_DATABASE or fold(table) == "kine") and is_kubernetes(session):
         from ...kube.guards import LOCKS
 
@@ -64,14 +64,14 @@ class Guard:
     def __init__(self, console: Console) -> None:
         self._console = console
         self._known: tuple[Session, bool] | None = None  # whether the session's database is Kubernetes'
-        self._told: set[str] = set()
-        self._was_warned = False  # of the lock, in this transaction
+        self._warnings_given: set[str] = set()
+        self._has_warned_of_lock = False  # in this transaction
 
     def check(self, statement: Statement, session: Session, is_typed: bool, is_in_one_transaction: bool) -> bool:
-        """Call it before a statement that may write. Returns whether the user was asked. Raises Error."""
+        """Warn of the dangers of a statement that may write. Returns whether the user was asked. Raises Error."""
         transaction = session.transaction
         if not transaction.is_open:
-            self._was_warned = False
+            self._has_warned_of_lock = False
         if session.readonly or transaction.is_lost:
             return False
         locks_in_advance = statement.control == BEGIN and statement.takes_write_lock
@@ -79,18 +79,18 @@ class Guard:
             return False
         holds_lock = statement.takes_write_lock and (locks_in_advance or transaction.is_open or is_in_one_transaction)
         dangers = self._dangers(statement, holds_lock)
-        new = [one for one in dangers if is_typed or one.what not in self._told]
+        new = [danger for danger in dangers if is_typed or danger.what not in self._warnings_given]
         asks = _warn(self._console, new)
-        self._told.update(one.what for one in new)
+        self._warnings_given.update(danger.what for danger in new)
         if holds_lock:
-            self._was_warned = True
+            self._has_warned_of_lock = True
         return asks
 
     def _is_kubernetes(self, statement: Statement, session: Session, locks_in_advance: bool) -> bool:
         """Whether the database is Kubernetes'. It is asked only if there is a reason to think so."""
         is_known = self._known is not None and self._known[0] is session
         if not is_known and (locks_in_advance or session.database == _USUAL_DATABASE or _uses_kine(statement)):
-            self._look(statement, session)
+            self._ask_database(statement, session)
         known = self._known
         if statement.verb in DEFINING_VERBS and statement.mentions("kine"):
             self._known = None  # the table may come or go, so ask again when it matters
@@ -102,11 +102,11 @@ class Guard:
         dangers = []
         if unnoticed := guards.unnoticed(statement):
             dangers.append(unnoticed)
-        if holds_lock and not self._was_warned:
+        if holds_lock and not self._has_warned_of_lock:
             dangers.append(guards.LOCKS)
         return dangers
 
-    def _look(self, statement: Statement, session: Session) -> None:
+    def _ask_database(self, statement: Statement, session: Session) -> None:
         try:
             self._known = session, is_kubernetes(session)
         except Error as error:
@@ -128,9 +128,9 @@ def _uses_kine(statement: Statement) -> bool:
 def labels(statement: Statement, console: Console) -> Callable[[Page], Page] | None:
     """A function that puts a few words in place of Kubernetes' values, if a person reads this result; else None."""
     settings = console.settings
-    if not console.is_for_a_person or settings.mode not in _FOR_PEOPLE or settings.blobs or settings.quote:
-        return None
-    if not _uses_kine(statement):
+    is_for_a_person = console.is_for_a_person and settings.mode in _MODES_FOR_PEOPLE
+    wants_exact_values = settings.blobs or settings.quote
+    if not is_for_a_person or wants_exact_values or not _uses_kine(statement):
         return None
     from ...kube.values import label
 

@@ -13,6 +13,7 @@ from ...datadir.data_places import find_data
 from ...datadir.packed import PackedFolder
 from ...errors import ConfigurationError, InterfaceError, Refused
 from ...output.console import Console
+from ...output.steps import show_steps
 from ...past.lines import lines_of
 from ...past.log import Log, open_newest
 from ...past.log_writer import Amendment
@@ -21,7 +22,7 @@ from ...past.selection import ESTIMATE, during, entry_of
 from ..framework.dot_command import DotCommandSpec, Shell
 from ..prompt.catalog import COMMANDS, ClusterCommand
 
-_SHOWN = 20  # changed rows
+_ROWS_SHOWN = 20  # changed rows that are listed before the question
 _SHRUNK = "dqlite before 1.18.2 (except 1.17.3) never makes a snapshot of a database that has become smaller"
 
 
@@ -40,17 +41,22 @@ class _NeedsCluster(DotCommandSpec):
         )
 
 
-OFFLINE_COMMANDS = {
-    name: _NeedsCluster(one)
-    if isinstance(one, ClusterCommand) or name in ("cluster", "connect", "restore", "use")
-    else one
-    for name, one in COMMANDS.items()
-}
+def _for_files(name: str, command: DotCommandSpec) -> DotCommandSpec:
+    """The command itself if it works on a database from files, or else one that refuses."""
+    if isinstance(command, ClusterCommand) or name in ("cluster", "connect", "restore", "use"):
+        return _NeedsCluster(command)
+    return command
+
+
+OFFLINE_COMMANDS = {name: _for_files(name, command) for name, command in COMMANDS.items()}
 
 
 @contextmanager
 def open_offline(console: Console, path: str, database: str, at: str | None) -> Iterator[Offline]:
-    """Open a database. `path`: a data directory, or an SQLite file. `at`: an entry or a time. Raises Error."""
+    """Open a database from a data directory or an SQLite file. Raises Error.
+
+    With `at`, which is an entry of the log or a time, the database is opened as it was then.
+    """
     if is_sqlite_file(path):
         if at is not None:
             raise ConfigurationError(f"--at needs a node's data directory, and {path} is an SQLite file")
@@ -65,29 +71,48 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
             places = during(places, at, at)
         console.progress(f"reading {path}")
         log = stack.enter_context(open_newest(places))
-        index = log.last if at is None else entry_of(log, at)
-        name = os.path.basename(log.place.shown.rstrip("/"))
-        address = name if at is None else f"entry-{index}"
+        if at is None:
+            index = log.last
+            address = os.path.basename(log.place.shown.rstrip("/"))
+        else:
+            index = entry_of(log, at)
+            address = f"entry-{index}"
         node = stack.enter_context(open_moment(log, database, index, address))
         console.progress("")
-        for notice in log.left_out():
-            console.notice(notice)
-        if log.loss:
-            console.notice(f"lost because of damage: {log.loss.described(database)}")
-        readonly = ""
-        if at is not None:
-            when = strftime("%Y-%m-%d %H:%M:%S", localtime(log.bounds(index)[1]))
-            console.notice(f"{database} as it was after entry {index}, written by {when}")
-            if not at.isdecimal():
-                console.notice(ESTIMATE)
+        _report_gaps(console, log, database)
+        if at is None:
+            readonly = _why_unchangeable(log)
+        else:
+            _report_moment(console, log, database, index, is_estimated=not at.isdecimal())
             readonly = "the past cannot be changed"
-        elif isinstance(log.files, PackedFolder):
-            readonly = f"{log.place.shown} is an archive; `dqshell recover` makes a node's data of a copy"
-        elif not log.place.path:
-            readonly = f"{log.place.shown} is in an archive"
-        elif why := why_running(log.place.path, ()):
-            readonly = f"the node runs: {why}"
         yield Offline(node, database, log, readonly)
+
+
+def _report_gaps(console: Console, log: Log, database: str) -> None:
+    """Tell the user what is missing from the data that was read."""
+    for notice in log.left_out():
+        console.notice(notice)
+    if log.loss:
+        console.notice(f"lost because of damage: {log.loss.described(database)}")
+
+
+def _report_moment(console: Console, log: Log, database: str, index: int, is_estimated: bool) -> None:
+    """Tell the user which entry of the log the database is shown after."""
+    when = strftime("%Y-%m-%d %H:%M:%S", localtime(log.bounds(index)[1]))
+    console.notice(f"{database} as it was after entry {index}, written by {when}")
+    if is_estimated:
+        console.notice(ESTIMATE)
+
+
+def _why_unchangeable(log: Log) -> str:
+    """Why nothing can be added to this log; "" if it can."""
+    if isinstance(log.files, PackedFolder):
+        return f"{log.place.shown} is an archive; `dqshell recover` makes a node's data of a copy"
+    if not log.place.path:
+        return f"{log.place.shown} is in an archive"
+    if reason := why_running(log.place.path, ()):
+        return f"the node runs: {reason}"
+    return ""
 
 
 @dataclass
@@ -100,44 +125,39 @@ class Offline:
     readonly: str  # why it cannot be changed, or ""
 
     def write_changes(self, console: Console, *, may_shrink: bool = False) -> None:
-        """If the database was changed, add that to the node's log as a transaction. Show it and ask first. Raises
-        Refused, and otherwise as Amendment.write does."""
+        """If the database was changed, add that to the node's log as a transaction. Show it and ask first.
+
+        Raises Refused, and otherwise as Amendment.write does.
+        """
         log = self.log
         if log is None or self.readonly or not self.node.has_changed():
             return
         amendment = Amendment(log, self.database, self.node.file)
         if not amendment.pages:
             return
-        shown = log.place.shown
+        directory = log.place.shown
         rows = lines_of(amendment.changes())
-        for line in rows[:_SHOWN]:
+        for line in rows[:_ROWS_SHOWN]:
             console.notice(line)
-        if rows[_SHOWN:]:
-            console.notice(f"and {len(rows) - _SHOWN} more rows")
+        if len(rows) > _ROWS_SHOWN:
+            console.notice(f"and {len(rows) - _ROWS_SHOWN} more rows")
         if not rows:
             console.notice(f"no row changes, but {len(amendment.pages)} pages do")
         if amendment.shrinks and not may_shrink:
             raise Refused(f"not done: {_SHRUNK}", advice="If no node is that old, use --unsafe.")
         console.notice("what only other nodes have will be lost; `dqshell inspect DIR...` finds the newest data")
-        console.confirm(f"Add this to the log in {shown}")
-        before, voters = amendment.write(log.place)
-        show_steps(console, f"written: {shown}", _steps(shown, voters))
-        console.notice(f"the directory as it was before: {before}")
+        console.confirm(f"Add this to the log in {directory}")
+        backup, voters = amendment.write(log.place)
+        show_steps(console, f"written: {directory}", _restart_steps(directory, voters))
+        console.notice(f"the directory as it was before: {backup}")
 
 
-def _steps(shown: str, voters: int) -> list[str]:
+def _restart_steps(directory: str, voters: int) -> list[str]:
     """How to start the nodes. A majority of the others, if it starts earlier, elects a leader without the change."""
     if voters < 2:
-        return [f"Start the node of {shown}."]
+        return [f"Start the node of {directory}."]
     others = "one other voter" if voters < 4 else f"{voters // 2} other voters"
-    steps = [f"Start the node of {shown} and {others} first. Wait until one of them leads."]
+    steps = [f"Start the node of {directory} and {others} first. Wait until one of them leads."]
     if voters > 2:
         steps.append("Start the other nodes.")
     return steps
-
-
-def show_steps(console: Console, done: str, steps: Sequence[str]) -> None:
-    """Say what was done, and what the user has to do next."""
-    console.line(f"{done}; now do this:")
-    for number, step in enumerate(steps, 1):
-        console.line(f"{number}. {step}")

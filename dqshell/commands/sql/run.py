@@ -39,7 +39,7 @@ DQSHELL_SERVERS and DQSHELL_DATABASE set the defaults."""
 
 
 def console(call: Call, statements: Sequence[str]) -> Console:
-    """The console for the options of `call`. `statements`: the SQL on the command line."""
+    """Open the console for the options of `call`, and for the `statements` on the command line."""
     if not _is_prompt(call, statements):
         return open_console(call.environment, call.values, is_sql=True)
     return open_console(call.environment, call.values, call.prompt.console_class(), is_sql=True)
@@ -82,7 +82,10 @@ def sql(call: Call, *words: str) -> int:
 
 
 def _run_on_cluster(call: Call, database: str | None, statements: Sequence[str], may_be_command: bool) -> int:
-    """Run the input. `may_be_command`: if the database does not exist, its name may be a mistyped command."""
+    """Run the input on the cluster, and return the exit code.
+
+    With `may_be_command`, the name of a database that does not exist may be a mistyped command.
+    """
     chosen = call.chosen
     call.console = output = console(call, statements)
     output.cluster = chosen.name or ""
@@ -91,9 +94,10 @@ def _run_on_cluster(call: Call, database: str | None, statements: Sequence[str],
         output.usual_database = call.database or ""
     session = call.session(database)
     interpreter = _interpreter(call, statements, session)
-    has_no_sql = (_is_prompt(call, statements) or statements) and not any(map(is_to_be_run, statements))
+    is_prompt = _is_prompt(call, statements)
+    has_no_sql = (is_prompt or statements) and not any(map(is_to_be_run, statements))
     if may_be_command and has_no_sql:
-        _check_that_it_is_meant(call, session, _is_prompt(call, statements))
+        _check_that_it_is_meant(call, session, reports_missing=is_prompt)
     try:
         code = feed(interpreter, call, statements)
     except OSError:  # nobody reads the output any more
@@ -101,7 +105,7 @@ def _run_on_cluster(call: Call, database: str | None, statements: Sequence[str],
         raise
     did_nothing = code == 0 and interpreter.reads_script and not interpreter.has_begun
     if did_nothing and may_be_command:  # otherwise, a mistyped `health` in a probe would always succeed
-        _check_that_it_is_meant(call, session, is_told=True)
+        _check_that_it_is_meant(call, session, reports_missing=True)
     return code
 
 
@@ -132,23 +136,28 @@ def _check_words(call: Call, database: str | None, words: Sequence[str]) -> None
             advice="Put the database's name before it, or use -e SQL.",
         )
     if words[1:] and is_address(words[1]):
-        meant = probable_command(words[0])
+        advice = "See dqshell --help."
+        if meant := probable_command(words[0]):
+            advice = f"Did you mean {meant}?"
         raise ConfigurationError(
-            f"{shortened(words[0])!r} is not a command, and {words[1]!r} is not SQL",
-            advice=f"Did you mean {meant}?" if meant else "See dqshell --help.",
+            f"{shortened(words[0])!r} is not a command, and {words[1]!r} is not SQL", advice=advice
         )
 
 
 def _is_offline(call: Call, words: Sequence[str]) -> bool:
-    """Whether to use files instead of a cluster: an option says so, or the database is an SQLite file, and no option
-    names a cluster. If the environment does, only a path with a slash is a file."""
+    """Whether to use files instead of a cluster.
+
+    That is so if an option asks for it, or if the database is an SQLite file and no option names a cluster. If the
+    environment names one, only a path with a slash is taken for a file.
+    """
     if call.values["directory"] is not None or call.values["at"] is not None:
         return True
     if not words or not os.path.isfile(words[0]):
         return False
     from ...past.opened import is_sqlite_file
 
-    if call.values["cluster"] or call.values["servers"] or (call.names_cluster and "/" not in words[0]):
+    has_cluster_option = call.values["cluster"] or call.values["servers"]
+    if has_cluster_option or (call.names_cluster and "/" not in words[0]):
         return False
     return is_sqlite_file(words[0])
 
@@ -160,9 +169,10 @@ def _run_offline(call: Call, words: Sequence[str]) -> int:
 
     values = call.values
     values["servers"] = values["servers"] or "none"
-    database = words[0] if words and not is_to_be_run(words[0]) else ""
-    statements = words[1:] if database else words
-    database = database or call.database or ""
+    if words and words[0] and not is_to_be_run(words[0]):
+        database, statements = words[0], words[1:]
+    else:
+        database, statements = call.database or "", words
     path = values["directory"] or database
     if values["at"] is not None and values["directory"] is None:
         path = call.data_directories()[0]
@@ -204,24 +214,29 @@ def _interpreter(
 
 def _check_for_a_command(call: Call, words: Sequence[str]) -> None:
     """Raise ConfigurationError if the words cannot be a database and SQL, and probably mean something else."""
-    error = mistaken_words(words, call.values["typed"]) if words[1:] else None
-    if error is None and not words[1:] and call.chosen["servers"] is None:
+    error = None
+    if len(words) > 1:
+        error = mistaken_words(words, call.values["typed"])
+    elif call.chosen["servers"] is None:  # otherwise the cluster is asked whether it has such a database
         error = mistaken_database(words[0])
     if error is not None:
         raise error
 
 
-def _check_that_it_is_meant(call: Call, session: Session, is_told: bool) -> None:
+def _check_that_it_is_meant(call: Call, session: Session, reports_missing: bool) -> None:
     """Raise ConfigurationError if the database does not exist and its name probably means something else.
 
-    `is_told`: otherwise say that it does not exist.
+    With `reports_missing`, any other database that does not exist gets a notice.
     """
-    name, databases = session.database, call.known_databases()
+    name = session.database
+    databases = call.known_databases()
     error = mistaken_database(name)
-    if error is None and (not is_told or databases.has_anywhere(name)):
+    if error is None and (not reports_missing or databases.has_anywhere(name)):
         return
+    # A refusal is worth the whole wait for a leader. A mere notice must not delay the prompt.
+    wait = session.limits.wait if error else _GLANCE
     try:
-        with Search(session.addresses, session.network).run(session.limits.wait if error else _GLANCE) as leader:
+        with Search(session.addresses, session.network).run(wait) as leader:
             members = leader.cluster()
             if databases.has(name, members) or exists(name, leader.address, members, session.network):
                 return
@@ -239,15 +254,17 @@ def feed(interpreter: Interpreter, call: Call, statements: Sequence[str]) -> int
     values = call.values
     for name, value in values["param"]:
         interpreter.parameters.give(name, value)
+    # Mistakes in parameters and in the names of scripts are found before anything is applied.
     texts = [*statements, *values["execute"]]
     if not values["read"] and any(map(parameter_names, texts)):
         interpreter.parameters.check(texts)
     for name in values["read"]:
         check_script(name)
     if _is_prompt(call, statements):
-        for option, is_given in ("--transaction", values["transaction"]), ("--resume-from", values["resume_from"] != 1):
-            if is_given:
-                raise ConfigurationError(f"{option} is only for scripts")
+        if values["transaction"]:
+            raise ConfigurationError("--transaction is only for scripts")
+        if values["resume_from"] != 1:
+            raise ConfigurationError("--resume-from is only for scripts")
         try:
             call.prompt.run(interpreter)
         except Cancelled:
@@ -261,6 +278,7 @@ def feed(interpreter: Interpreter, call: Call, statements: Sequence[str]) -> int
 def _run_inputs(interpreter: Interpreter, call: Call, statements: Sequence[str]) -> None:
     """Run the SQL of the arguments, then that of -e and --read in their order; or stdin if there is none."""
     inputs = [("execute", text) for text in statements]
+    # Click keeps the values of each option apart; ORDER says how they alternate.
     given = {option: iter(call.values[option]) for option in ("execute", "read")}
     inputs += [(option, next(given[option])) for option in call.values.get(ORDER, ()) if option in given]
     if not inputs:

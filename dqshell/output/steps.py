@@ -1,0 +1,14 @@
+"""Show the steps that are left to the user after a command has done its part."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from .console import Console
+
+
+def show_steps(console: Console, done: str, steps: Sequence[str]) -> None:
+    """Say what was done, and what the user has to do next."""
+    console.line(f"{done}; now do this:")
+    for number, step in enumerate(steps, 1):
+        console.line(f"{number}. {step}")
