@@ -14,8 +14,8 @@ from .dot_command import DotCommandSpec
 from .options import connection_options
 from .parsing import is_among, long, options_of
 
-_WIDEST = 100  # columns; longer lines are hard to read
-_NARROWEST = 40
+_MAX_WIDTH = 100  # columns; longer lines are hard to read
+_MIN_WIDTH = 40
 _SELDOM = "Also"  # the group of commands that are only named
 _UNBREAKABLE = "\N{NON-BREAKING HYPHEN}"
 
@@ -42,7 +42,7 @@ class _Page(click.HelpFormatter):
     """A page of help, on which no option is broken at one of its hyphens."""
 
     def __init__(self, width: int) -> None:
-        super().__init__(width=min(max(width, _NARROWEST), _WIDEST))
+        super().__init__(width=min(max(width, _MIN_WIDTH), _MAX_WIDTH))
 
     def write_text(self, text: str) -> None:
         super().write_text(_unbreakable(text))
@@ -58,19 +58,24 @@ def _unbreakable(text: str) -> str:
     return re.sub(r"--[\w-]+", lambda option: option[0].replace("-", _UNBREAKABLE), text)
 
 
-def _text(page: click.HelpFormatter, text: str) -> None:
+def _write_paragraphs(page: click.HelpFormatter, text: str) -> None:
     """Write indented paragraphs. One with indented lines stays as it is."""
+    paragraphs = []
+    for paragraph in text.split("\n\n"):
+        if "\n  " in paragraph:
+            paragraph = f"\b\n{paragraph}"  # click does not rewrap a paragraph after this mark
+        paragraphs.append(paragraph)
     with page.indentation():
-        page.write_text("\n\n".join(f"\b\n{one}" if "\n  " in one else one for one in text.split("\n\n")))
+        page.write_text("\n\n".join(paragraphs))
 
 
-def _section(page: click.HelpFormatter, title: str, rows: Iterable[tuple[str, str] | None]) -> None:
-    if found := [row for row in rows if row]:
+def _write_section(page: click.HelpFormatter, title: str, rows: Iterable[tuple[str, str] | None]) -> None:
+    if visible := [row for row in rows if row]:
         with page.section(title):
-            page.write_dl(found)
+            page.write_dl(visible)
 
 
-def _row(option: click.Option, ctx: click.Context) -> tuple[str, str] | None:
+def _option_row(option: click.Option, ctx: click.Context) -> tuple[str, str] | None:
     """An option and its help. An empty default is none, though recent releases of click show it."""
     row = option.get_help_record(ctx)
     return row and (row[0], row[1].removesuffix('  [default: ""]'))
@@ -81,34 +86,33 @@ def overview(width: int) -> str:
     page = _Page(width)
     page.write(_BEGIN)
     for group in dict.fromkeys(entry.group for entry in COMMANDS.values() if entry.group != _SELDOM):
-        _section(
-            page,
-            group,
-            [(one.name, one.help) for one in COMMANDS.values() if one.group == group and " " not in one.name],
-        )
+        # A name with a blank is that of a subcommand, which the help of its command lists.
+        entries = [entry for entry in COMMANDS.values() if entry.group == group and " " not in entry.name]
+        _write_section(page, group, [(entry.name, entry.help) for entry in entries])
     page.write_paragraph()
-    page.write_text(f"{_SELDOM}: {', '.join(one.name for one in COMMANDS.values() if one.group == _SELDOM)}. {_END}")
-    _section(page, "Exit codes", [(f"{int(code):>3}", what) for code, what in EXIT_CODE_MEANINGS.items()])
+    seldom_used = ", ".join(entry.name for entry in COMMANDS.values() if entry.group == _SELDOM)
+    page.write_text(f"{_SELDOM}: {seldom_used}. {_END}")
+    _write_section(page, "Exit codes", [(f"{int(code):>3}", meaning) for code, meaning in EXIT_CODE_MEANINGS.items()])
     return page.getvalue()
 
 
 def explanation(entry: CommandEntry, width: int) -> str:
     """The help for one command."""
-    command, page = entry.load(), _Page(width)
+    command = entry.load()
+    page = _Page(width)
     ctx = click.Context(command, show_default=True)
     page.write_usage(f"dqshell {entry.name}", f"[OPTIONS] {command.arguments}".rstrip())
     page.write_paragraph()
-    _text(page, command.text)
-    own = [_row(option, ctx) for option in command.options if not is_among(option, connection_options)]
-    _section(page, "Options", [*own, ("-h, --help", "show this help")])
+    _write_paragraphs(page, command.text)
+    own = [_option_row(option, ctx) for option in command.options if not is_among(option, connection_options)]
+    _write_section(page, "Options", [*own, ("-h, --help", "show this help")])
     if entry.name == "sql":
         title = "For the connection and messages, also of other commands"
-        _section(page, title, [_row(option, ctx) for option in options_of(connection_options)])
+        _write_section(page, title, [_option_row(option, ctx) for option in options_of(connection_options)])
     elif len(own) < len(command.options):
         page.write("\nFor the connection and messages (-C, -s, -q, ...): see dqshell sql --help\n")
-    _section(
-        page, "Commands", [(one.name.split()[1], one.help) for one in COMMANDS.values() if f"{entry.name} " in one.name]
-    )
+    subcommands = [other for other in COMMANDS.values() if f"{entry.name} " in other.name]
+    _write_section(page, "Commands", [(subcommand.name.split()[1], subcommand.help) for subcommand in subcommands])
     return page.getvalue()
 
 
@@ -116,8 +120,10 @@ def dot_overview(commands: Mapping[str, DotCommandSpec], width: int) -> list[str
     """All dot-commands, in groups."""
     page = _Page(width)
     for group in dict.fromkeys(command.group for command in commands.values()):
-        inside = [one for one in commands.values() if one.group == group]
-        _section(page, group, [(f".{one.name} {one.arguments}".rstrip(), one.help) for one in inside])
+        members = [command for command in commands.values() if command.group == group]
+        _write_section(
+            page, group, [(f".{member.name} {member.arguments}".rstrip(), member.help) for member in members]
+        )
     return page.getvalue().splitlines()
 
 
@@ -125,6 +131,6 @@ def dot_explanation(command: DotCommandSpec, width: int) -> list[str]:
     """The help for one dot-command."""
     page = _Page(width)
     page.write(f"{command.usage}\n")
-    _text(page, command.text)
-    _section(page, "Options", [(long(option), option.help) for option in command.options if option.help])
+    _write_paragraphs(page, command.text)
+    _write_section(page, "Options", [(long(option), option.help) for option in command.options if option.help])
     return page.getvalue().splitlines()

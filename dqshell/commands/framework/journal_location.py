@@ -16,7 +16,7 @@ _SHORT = {"cluster": "-C", "servers": "-s"}
 
 
 def journal(way: Mapping[str, str] | None = None) -> Journal:
-    """The user's transactions in doubt. `way`: how the present cluster is reached."""
+    """The journal of the user's transactions in doubt. `way` says how the present cluster is reached."""
     return Journal(f"{directories.state()}/doubts", way)
 
 
@@ -25,7 +25,9 @@ def way(chosen: ChosenSettings) -> dict[str, str]:
 
     `left_out` names settings that are not stored: PEM text, which may be a private key, and --insecure.
     """
-    kept = {} if chosen.name is None else {"cluster": chosen.name}
+    kept = {}
+    if chosen.name is not None:
+        kept["cluster"] = chosen.name
     left_out = []
     for key in (*_KEPT, "insecure"):
         text = chosen.text(key)
@@ -35,6 +37,7 @@ def way(chosen: ChosenSettings) -> dict[str, str]:
         if chosen.name is not None and not is_override:  # the cluster's name brings it back
             continue
         if key in _KEPT and not is_text(text):
+            # The command may be run in another directory then.
             kept[key] = os.path.abspath(text) if os.path.exists(text) else text
         else:
             left_out.append(key)
@@ -44,9 +47,9 @@ def way(chosen: ChosenSettings) -> dict[str, str]:
 
 
 def words_of(given: Mapping[str, str], left_out: Sequence[str]) -> Iterator[str]:
-    """The options that reach a cluster."""
+    """The options that reach a cluster as `way` has stored it. Files that were left out appear as FILE."""
     for key, text in given.items():
-        if key == "servers" and "http_host" in given:  # not an option
+        if key == "servers" and "http_host" in given:  # only a DSN can set it
             text = f"dqlite://{text}?http_host={given['http_host']}"
         if key != "http_host":
             yield from (_SHORT.get(key) or f"--{key.replace('_', '-')}", text)

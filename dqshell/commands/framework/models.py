@@ -19,6 +19,8 @@ _UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 @dataclass(frozen=True)
 class Model:
+    """A model of Juju, and the name of its database."""
+
     owner: str
     name: str
     database: str
@@ -30,18 +32,24 @@ class Model:
 
 def keeper(product: Product | None, databases: Sequence[str] = ()) -> Product | None:
     """The product that has models: this one, or else one whose own database is among these."""
-    candidates = [product] if product else [one for one in products.ALL if one.database in databases]
-    return next((one for one in candidates if one.model_tables), None)
+    if product:
+        candidates = [product]
+    else:
+        candidates = [known for known in products.ALL if known.database in databases]
+    return next((candidate for candidate in candidates if candidate.model_tables), None)
 
 
 def read(product: Product, session: Session) -> list[Model]:
     """The models, from a session on the product's own database. Empty if its tables are unknown. Raises Error."""
     sql = product.models_sql(tables_of(session.run(tables_sql(product.model_tables)).fetchall()))
-    rows = session.run(sql).fetchall() if sql else []
+    if not sql:
+        return []
+    rows = session.run(sql).fetchall()
     return [Model(str(owner or ""), str(name), str(database)) for owner, name, database in rows]
 
 
 def of_cluster(product: Product, target: Target, console: Console) -> list[Model]:
+    """The models of a running cluster. Raises Error."""
     with target.session(product.database, console, readonly=True, create=True) as session:
         return read(product, session)
 
@@ -62,7 +70,7 @@ def in_cluster(name: str, product: Product, target: Target, console: Console) ->
 
 
 def for_session(name: str, session: Session, console: Console) -> str:
-    """The same for `.use`."""
+    """The database that `.use NAME` means: that of the model with this name, or the name itself. Raises Error."""
     product = keeper(session.network.product, [session.database, *session.known_databases])
     if product is None or not _may_be_model(name, product):
         return name
@@ -70,7 +78,7 @@ def for_session(name: str, session: Session, console: Console) -> str:
 
 
 def in_directory(name: str, product: Product, directory: str, console: Console) -> str:
-    """The same by the newest data in a directory."""
+    """The database of the model with this name, by the newest data in a directory; or the name itself."""
     from ...datadir.data_places import find_data  # only the clusters of one product need these
     from ...past.log import open_newest
     from ...past.opened import open_moment, session_on
@@ -91,16 +99,19 @@ def _may_be_model(name: str, product: Product) -> bool:
 
 
 def _choose(name: str, models: Sequence[Model], console: Console) -> str:
-    """Accept NAME, OWNER/NAME, and model-NAME as Juju's own shell does. Raises InterfaceError."""
-    found = [one for one in models if name in (one.name, one.full_name)]
-    found = found or [one for one in models if name == f"model-{one.name}"]
-    if len(found) > 1:
-        raise InterfaceError(
-            f"{name!r} is the name of several models", advice=f"Name one: {', '.join(one.full_name for one in found)}."
-        )
-    if found:
-        console.detail(f"the model {found[0].full_name} has the database {found[0].database}")
-        return found[0].database
+    """The database of the model with this name, or else the name itself. Raises InterfaceError.
+
+    NAME, OWNER/NAME and model-NAME are accepted, as in Juju's own shell.
+    """
+    matches = [model for model in models if name in (model.name, model.full_name)]
+    if not matches:
+        matches = [model for model in models if name == f"model-{model.name}"]
+    if len(matches) > 1:
+        full_names = ", ".join(model.full_name for model in matches)
+        raise InterfaceError(f"{name!r} is the name of several models", advice=f"Name one: {full_names}.")
+    if matches:
+        console.detail(f"the model {matches[0].full_name} has the database {matches[0].database}")
+        return matches[0].database
     if models:
         console.notice(f"there is no model {name!r}; `models` lists them")
     return name

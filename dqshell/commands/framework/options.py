@@ -30,7 +30,7 @@ _NUMBER = setting_types.SettingType("a number", int, limits=(0, 999_999_999))
 
 
 def one_of(words: str) -> Kind:
-    """The type for "json|text"."""
+    """The type of a value that is one of these words, which are given as in "json|text"."""
     return Kind(words, setting_types.choice(*words.split("|")).parse)
 
 
@@ -46,9 +46,10 @@ def dot_option(usage: str) -> click.Option:
     return click.Option([flag], type=Kind(value))
 
 
-def _setting(usage: str, read: Callable[[str], object] | None = None) -> Decorator:
+def _setting_option(usage: str, read: Callable[[str], object] | None = None) -> Decorator:
     """The option of a setting in config/schema.py. It has no default, because its value may come from elsewhere."""
-    *flags, value = usage.split() if " " in usage else (usage, "")
+    flags = usage.split()
+    value = flags.pop() if len(flags) > 1 else ""  # the name of the value, as in "-c --cert FILE"
     key = _KEYS[flags[-1][2:].replace("-", "_")]
     help = key.help
     if key.variable:
@@ -60,11 +61,11 @@ def _setting(usage: str, read: Callable[[str], object] | None = None) -> Decorat
     return click.option(*flags, type=Kind(value, read or key.kind.parse), help=help)
 
 
-def _sqlite3(flag: str, name: str = "ignored", **more: Any) -> Decorator:
+def _sqlite3_option(flag: str, name: str = "ignored", **more: Any) -> Decorator:
     """An option of sqlite3, which is a whole word after one dash. It sets our option `name`, if the command has it."""
 
     def check(ctx: click.Context, _: click.Parameter, is_given: object) -> None:
-        is_known = name == "ignored" or any(one.name == name and one.expose_value for one in ctx.command.params)
+        is_known = name == "ignored" or any(param.name == name and param.expose_value for param in ctx.command.params)
         if is_given and not is_known and not ctx.resilient_parsing:
             raise InterfaceError(
                 f"{ctx.command_path} has no option --{name}", advice=f"{ctx.command_path} --help lists all."
@@ -75,14 +76,14 @@ def _sqlite3(flag: str, name: str = "ignored", **more: Any) -> Decorator:
     )
 
 
-def _elsewhere(flag: str, ours: str) -> Decorator:
+def _refused_option(flag: str, ours: str) -> Decorator:
     """An option of another shell that is refused, with the advice to use `ours`."""
 
     def refuse(ctx: click.Context, _: click.Parameter, is_given: bool) -> None:
         if is_given and not ctx.resilient_parsing:
             raise InterfaceError(f"{ctx.command_path.rstrip()} has no option {flag}", advice=f"Here it is {ours}.")
 
-    return _sqlite3(flag, f"sqlite3_{flag[1:]}", callback=refuse, is_eager=True)
+    return _sqlite3_option(flag, f"sqlite3_{flag[1:]}", callback=refuse, is_eager=True)
 
 
 def parameter(text: str) -> tuple[str, str]:
@@ -106,7 +107,8 @@ def _check_parameter_name(name: str) -> None:
     """Raise ValueError unless a statement can have a parameter of this name or number. Its prefix is optional."""
     if name.startswith("?") or name.isdecimal():
         number = name.removeprefix("?")
-        if not (number.isdecimal() and number.isascii() and number[0] != "0" and int(number) <= MOST_PARAMETERS):
+        is_plain_number = number.isdecimal() and number.isascii() and not number.startswith("0")
+        if not is_plain_number or int(number) > MOST_PARAMETERS:
             raise ValueError(f"a name, or a number from 1 to {MOST_PARAMETERS}")
         return
     bare = name[1:] if name[0] in ":@$" else name
@@ -120,22 +122,27 @@ def is_to_be_run(word: str) -> bool:
     if word.startswith("."):
         return word[1:2].isalpha()
     verb, *more = word.upper().replace(";", " ").replace("(", " ").split() or [""]
-    return verb in (VERBS if more else _ALONE)
+    if more:
+        return verb in VERBS
+    return verb in _ALONE
 
 
 def is_address(word: str) -> bool:
     """Whether this is a node's address, which many commands take, rather than SQL such as "SELECT:1"."""
     host, _, port = word.rpartition(":")
-    return port.isdecimal() and host != "" and not any(map(str.isspace, word)) and not is_to_be_run(f"{host} {port}")
+    has_host_and_port = host != "" and port.isdecimal()
+    return has_host_and_port and not any(map(str.isspace, word)) and not is_to_be_run(f"{host} {port}")
 
 
-def _certificate(text: str) -> str:
+def _read_certificate(text: str) -> str:
+    """Check the value of -c, which other shells use for a command to run. Raises ValueError."""
     if is_to_be_run(text) and not os.path.exists(text):
         raise ValueError("a certificate", 'Put SQL after the database, or use -e "SQL".')
     return text
 
 
-def _mode(text: str) -> str:
+def _read_mode(text: str) -> str:
+    """Check the value of -f, which psql uses for a script. Raises ValueError."""
     if text.endswith(".sql"):
         raise ValueError("a format", f"Use {shell_command('--read', text)}.")
     return text
@@ -150,7 +157,7 @@ cluster_option = click.option(
 format_option = click.option(
     "-f",
     "--format",
-    type=Kind("MODE", _mode),
+    type=Kind("MODE", _read_mode),
     help=f"how results look, as for .mode: {', '.join(sorted(MODE_NAMES))}, or one of tabulate's",
 )
 directory_option = click.option(
@@ -163,14 +170,15 @@ dry_run_option = click.option("--dry-run", is_flag=True, help="only show what wo
 force_option = click.option(
     "--force", is_flag=True, help="ignore safety checks; this does not answer questions, as --yes does"
 )
-busy_timeout_option = _setting("--busy-timeout SECONDS")
+busy_timeout_option = _setting_option("--busy-timeout SECONDS")
 statement_timeout_option = click.option(
     "--statement-timeout",
     type=Kind("SECONDS", SECONDS.parse),
     help="how long to wait for a statement at most; the node may go on with it  [default: none; in a script, 600 "
     "without any answer]",
 )
-fresh_option, exactly_once_option = _setting("--fresh"), _setting("--exactly-once")
+fresh_option = _setting_option("--fresh")
+exactly_once_option = _setting_option("--exactly-once")
 
 # Groups that many commands share.
 _MODES = "ascii box column csv html json line list markdown quote table tabs".split()
@@ -180,15 +188,15 @@ output_options = together(
 )
 # Every command with -c or -s needs all of these, or click reads -csv as "-c sv".
 sqlite3_options = together(
-    *(_sqlite3(f"-{mode}", "format", flag_value=mode) for mode in _MODES),
-    _sqlite3("-header", "headers"),
-    _sqlite3("-readonly", "readonly"),
-    *map(_sqlite3, ("-noheader", "-batch", "-bail", "-nofollow")),  # the default here
-    _elsewhere("-separator", "-e '.separator X'"),
-    _elsewhere("-nullvalue", "-e '.nullvalue X'"),
-    _elsewhere("-cmd", "-e"),
-    _elsewhere("-init", "--read FILE"),
-    _elsewhere("-1", "--transaction"),  # of psql
+    *(_sqlite3_option(f"-{mode}", "format", flag_value=mode) for mode in _MODES),
+    _sqlite3_option("-header", "headers"),
+    _sqlite3_option("-readonly", "readonly"),
+    *map(_sqlite3_option, ("-noheader", "-batch", "-bail", "-nofollow")),  # the default here
+    _refused_option("-separator", "-e '.separator X'"),
+    _refused_option("-nullvalue", "-e '.nullvalue X'"),
+    _refused_option("-cmd", "-e"),
+    _refused_option("-init", "--read FILE"),
+    _refused_option("-1", "--transaction"),  # of psql
 )
 message_options = together(
     sqlite3_options,
@@ -200,7 +208,7 @@ message_options = together(
     click.option("--log", type=Kind("FILE"), help="append all messages to this file, with the time"),
 )
 readonly_options = together(
-    _setting("--readonly"),
+    _setting_option("--readonly"),
     click.option(
         "--no-readonly",
         is_flag=True,
@@ -209,17 +217,17 @@ readonly_options = together(
 )
 connection_options = together(
     cluster_option,
-    _setting("-s --servers SERVERS"),
+    _setting_option("-s --servers SERVERS"),
     click.option("--via", type=Kind("MEMBER=ADDRESS", _KEYS["via"].kind.parse), multiple=True, help=_KEYS["via"].help),
-    _setting("--transport TRANSPORT"),
-    _setting("-c --cert FILE", _certificate),
-    _setting("-k --key FILE"),
-    _setting("--ca FILE"),
-    _setting("--pin FILE"),
-    _setting("--server-name NAME"),
+    _setting_option("--transport TRANSPORT"),
+    _setting_option("-c --cert FILE", _read_certificate),
+    _setting_option("-k --key FILE"),
+    _setting_option("--ca FILE"),
+    _setting_option("--pin FILE"),
+    _setting_option("--server-name NAME"),
     click.option("--insecure", is_flag=True, help="TLS: trust any server; only on a terminal"),
-    _setting("--timeout SECONDS"),
-    _setting("--wait SECONDS"),
+    _setting_option("--timeout SECONDS"),
+    _setting_option("--wait SECONDS"),
     readonly_options,
     message_options,
 )
@@ -255,7 +263,7 @@ sql_options = together(
     ),
     click.option("--keep-going", is_flag=True, help="go on after an error; the exit code is that of the first one"),
     busy_timeout_option,
-    _setting("--idle-timeout SECONDS"),
+    _setting_option("--idle-timeout SECONDS"),
     statement_timeout_option,
     click.option("--no-create", is_flag=True, help="fail if the database does not exist, instead of creating it"),
     fresh_option,
@@ -283,6 +291,6 @@ def choose(settings: Settings, text: str) -> None:
     options, arguments = given_options(split_words(text, "mode"), list(map(dot_option, OF_MODES)), ".mode")
     if len(arguments) > 2:
         raise InterfaceError(f"{arguments[2]!r}: a mode is one word, and a table's name follows only in insert mode")
-    name = arguments[0] if arguments else settings.mode
+    name = arguments[0] if arguments else settings.mode  # options alone change the present mode
     table = arguments[1] if len(arguments) == 2 else "table"
     settings.set_mode(name, table, options)

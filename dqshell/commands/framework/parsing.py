@@ -38,59 +38,59 @@ class Kind(click.ParamType):  # type: ignore[type-arg]
         return self.name
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> object:
+        if not isinstance(value, str):  # click also passes defaults, and values that are converted already
+            return value
         try:
-            return self.read(value) if isinstance(value, str) else value
+            return self.read(value)
         except ValueError as error:
             expected, *advice = error.args
             flag = param.opts[-1] if param else self.name
             raise InterfaceError(f"{flag}: expected {expected}, not {value!r}", advice=" ".join(advice)) from None
 
     def shell_complete(self, ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
-        found: list[CompletionItem] = ctx.obj.candidates(self.name, ctx, incomplete)
-        return found
+        candidates: list[CompletionItem] = ctx.obj.candidates(self.name, ctx, incomplete)
+        return candidates
 
 
 class Command(click.Command):
-    """A command of the command line. Its function gets a `Call`, the arguments, and the options that it names.
-
-    changes  it may change a cluster or its data, so a read-only session refuses it
-    """
+    """A command of the command line. Its function gets a `Call`, the arguments, and the options that it names."""
 
     def __init__(self, name: str, changes: bool = False, **more: Any) -> None:
         super().__init__(name, **{**more, "add_help_option": False})
-        self.changes = changes
+        self.changes = changes  # it may change a cluster or its data, so a read-only session refuses it
         self.text = inspect.cleandoc(self.help or "")
-        self.options = [one for one in self.params if isinstance(one, click.Option) and not one.hidden]
-        self.positional = [one for one in self.params if isinstance(one, click.Argument)]
-        self.arguments = " ".join(one.metavar or _metavar(one) for one in self.positional)
+        self.options = [param for param in self.params if isinstance(param, click.Option) and not param.hidden]
+        self.positional = [param for param in self.params if isinstance(param, click.Argument)]
+        self.arguments = " ".join(argument.metavar or _metavar(argument) for argument in self.positional)
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Raises InterfaceError."""
+        """Parse the words, and note the order of the options. Raises InterfaceError in place of click's errors."""
         words = list(args)  # click empties its list
         name = ctx.command_path.rstrip()
         try:
             rest = super().parse_args(ctx, args)
         except click.NoSuchOption as error:
-            raise self._unknown(error.option_name, name) from None
+            raise self._unknown_option(error.option_name, name) from None
         except click.BadOptionUsage as error:
-            option = next(one for one in self.params if error.option_name in one.opts)
-            what = f"needs a value: {option.type.name}" if takes_value(option) else "takes no value"
-            raise InterfaceError(f"{error.option_name} {what}") from None
+            option = next(param for param in self.params if error.option_name in param.opts)
+            if takes_value(option):
+                raise InterfaceError(f"{error.option_name} needs a value: {option.type.name}") from None
+            raise InterfaceError(f"{error.option_name} takes no value") from None
         except click.UsageError:
             usage = f"{name} [OPTIONS] {self.arguments}".rstrip()
             raise InterfaceError(f"usage: {usage}", advice=f"{name} --help explains it.") from None
-        typed = list(_in_order(self.params, words, ctx.allow_interspersed_args))
+        typed = list(_options_in_order(self.params, words, ctx.allow_interspersed_args))
         ctx.meta[ORDER] = [option.name for option, _ in typed]
-        ctx.meta[OVERRIDDEN] = list(_overridden(self.options, typed))
+        ctx.meta[OVERRIDDEN] = list(_override_notices(self.options, typed))
         return rest
 
-    def _unknown(self, flag: str, command: str) -> InterfaceError:
+    def _unknown_option(self, flag: str, command: str) -> InterfaceError:
         from difflib import get_close_matches  # only a mistake needs it
 
         known = [flag for option in self.options for flag in option.opts]
-        near = get_close_matches(flag, known, 3, 0.75)
+        near = get_close_matches(flag, known, n=3, cutoff=0.75)
         if not near and len(flag) > 2:  # it may be an abbreviation
-            near = [one for one in known if one.startswith(flag)]
+            near = [name for name in known if name.startswith(flag)]
         if near:
             advice = f"Did you mean {' or '.join(near)}?"
         elif command.startswith("."):
@@ -118,9 +118,9 @@ class Command(click.Command):
         assert self.callback is not None
         keywords = inspect.getfullargspec(self.callback).kwonlyargs
         words = list(words)
-        for place, argument in enumerate(self.positional[: len(words)]):
+        for index, argument in enumerate(self.positional[: len(words)]):
             if argument.type.name == "DATABASE":
-                words[place] = call.database_named(words[place])
+                words[index] = call.database_named(words[index])
         try:
             return self.callback(call, *words, **{name: call.values[name] for name in keywords})
         except (Error, Cancelled):
@@ -128,7 +128,7 @@ class Command(click.Command):
             raise
 
 
-def _in_order(
+def _options_in_order(
     params: Sequence[click.Parameter], words: Sequence[str], allow_interspersed: bool
 ) -> Iterator[tuple[click.Option, str | None]]:
     """Each use of an option among the words, with its value as it was typed; None if it has none.
@@ -136,7 +136,7 @@ def _in_order(
     Click tells only the final value of each option. That is not enough to run `-e A --read B -e C` in this order, or to
     notice that `-f csv -f json` drops a value. Mistakes are skipped here, because click reports them.
     """
-    by_flag = {flag: one for one in params if isinstance(one, click.Option) for flag in one.opts}
+    by_flag = {flag: param for param in params if isinstance(param, click.Option) for flag in param.opts}
     rest = deque(words)
     while rest:
         word = rest.popleft()
@@ -144,8 +144,7 @@ def _in_order(
             return
         for option, value in _options_in(word, by_flag):
             if not takes_value(option):
-                # Some flags stand for a value, as -csv does for --format csv.
-                yield option, option.flag_value if isinstance(option.flag_value, str) else None
+                yield option, _implied_value(option)
             elif value is not None:
                 yield option, value
             elif _may_lack_value(option) and (not rest or _looks_like_option(rest[0])):
@@ -171,6 +170,11 @@ def _options_in(word: str, by_flag: Mapping[str, click.Option]) -> Iterator[tupl
                 yield option, None
 
 
+def _implied_value(flag: click.Option) -> str | None:
+    """The value that a flag stands for, as -csv does for --format csv."""
+    return flag.flag_value if isinstance(flag.flag_value, str) else None
+
+
 def _looks_like_option(word: str) -> bool:
     return word.startswith("-") and word != "-"
 
@@ -180,10 +184,12 @@ def _may_lack_value(option: click.Option) -> bool:
     return option.type.name.startswith("[")
 
 
-def _overridden(options: Iterable[click.Option], typed: Sequence[tuple[click.Option, str | None]]) -> Iterator[str]:
+def _override_notices(
+    options: Iterable[click.Option], typed: Sequence[tuple[click.Option, str | None]]
+) -> Iterator[str]:
     """A notice for each option that takes one value, but was given several."""
     for option in options:
-        values = {value for one, value in typed if one.name == option.name}
+        values = {value for used, value in typed if used.name == option.name}
         if len(values) > 1 and not option.multiple:
             yield f"{option.opts[-1]} was given more than once; only its last value is used"
 
@@ -210,12 +216,12 @@ def together(*decorators: Decorator) -> Decorator:
 def options_of(decorator: Decorator) -> list[click.Option]:
     """The options that a decorator declares, the hidden ones too."""
     command = click.command()(decorator(lambda: None))
-    return [one for one in command.params if isinstance(one, click.Option)]
+    return [param for param in command.params if isinstance(param, click.Option)]
 
 
 def is_among(option: click.Option, decorator: Decorator) -> bool:
     """Whether a command has this option from that decorator."""
-    return any((one.opts, one.help) == (option.opts, option.help) for one in options_of(decorator))
+    return any((declared.opts, declared.help) == (option.opts, option.help) for declared in options_of(decorator))
 
 
 def takes_value(option: click.Parameter) -> bool:
@@ -224,7 +230,10 @@ def takes_value(option: click.Parameter) -> bool:
 
 def long(option: click.Option) -> str:
     """The last flag and the value, as a dot-command has them: "--format MODE"."""
-    return f"{option.opts[-1]} {option.type.name}" if takes_value(option) else option.opts[-1]
+    flag = option.opts[-1]
+    if takes_value(option):
+        return f"{flag} {option.type.name}"
+    return flag
 
 
 def read(
@@ -246,16 +255,20 @@ def given_options(
     before: bool = False,
     notice: Callable[[str], object] = str,
 ) -> tuple[Values, list[str]]:
-    """The options of a dot-command that were given, the last one last, and the other words. Raises InterfaceError.
+    """Read the words of a dot-command. Raises InterfaceError.
 
-    As in sqlite3, a whole name may follow one dash, and a negative number is no option. The value of an option without
-    one is how often it was given. `before`: no options follow the first word. `notice` hears of overridden values.
+    Returns the options that were given, in the order of their last use, and the other words. The value of a flag is how
+    often it was given. As in sqlite3, a whole name may follow one dash, and a negative number is no option.
+
+    With `before`, options must stand before the first other word. `notice` is called for each overridden value.
     """
     flags = {flag for option in options for flag in option.opts}
     spelled_out = []
     for word in words:
         lacks_a_dash = word.startswith("-") and f"-{word.partition('=')[0]}" in flags
-        spelled_out.append(f"-{word}" if lacks_a_dash else word)
+        if lacks_a_dash:
+            word = f"-{word}"
+        spelled_out.append(word)
     # Click takes a negative number for an unknown option. It leaves those among the arguments if it may ignore them.
     has_number = any(word[:1] == "-" and word[1:2].isdigit() for word in words)
     ctx = read(options, spelled_out, command, allow_interspersed_args=not before, ignore_unknown_options=has_number)
@@ -264,5 +277,8 @@ def given_options(
     given: Values = {}
     for name in ctx.meta[ORDER]:
         earlier = given.pop(name, 0)  # so that its last use decides its place
-        given[name] = earlier + 1 if ctx.params[name] is True else ctx.params[name]
+        if ctx.params[name] is True:
+            given[name] = earlier + 1
+        else:
+            given[name] = ctx.params[name]
     return given, ctx.args

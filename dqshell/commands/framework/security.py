@@ -15,17 +15,17 @@ from ...system.environment import Reader
 
 def warnings(tls: Tls, chosen: ChosenSettings) -> list[str]:
     """Notices about the certificates and keys."""
-    found = []
+    notices = []
     if tls.key and certificate.is_text(tls.key) and chosen.origin("key").startswith("--"):
-        found.append("other users can read the private key on the command line: use DQSHELL_KEY")
+        notices.append("other users can read the private key on the command line: use DQSHELL_KEY")
     if tls.pin and os.path.exists(tls.pin):  # otherwise it is a fingerprint, or the certificate as text
         pinned = certificate.read(tls.pin)[0]
         if not pinned.is_current:
-            found.append(f"the pinned certificate has expired or is not valid yet, which --pin ignores: {pinned}")
-    key = tls.key or tls.cert
+            notices.append(f"the pinned certificate has expired or is not valid yet, which --pin ignores: {pinned}")
+    key = tls.key or tls.cert  # one file may have both
     if key and os.path.exists(key) and os.stat(key).st_mode & stat.S_IROTH:
-        found.append(f"all users of this machine can read the private key in {key} (use chmod o-r)")
-    return found
+        notices.append(f"all users of this machine can read the private key in {key} (use chmod o-r)")
+    return notices
 
 
 def ask_passphrase(key: str) -> str:

@@ -36,6 +36,7 @@ def repaired(command: Command, words: Sequence[str], mistakes: int = _MOST_MISTA
     """The words with their mistakes mended; None if there is no good guess."""
     if not mistakes:
         return None
+    # Each guess mends one mistake. If the command still refuses it, there may be another one.
     for guess in _guesses(command, list(words)):
         try:
             command.make_context(command.name, list(guess))
@@ -51,25 +52,28 @@ def _guesses(command: Command, words: list[str]) -> Iterator[list[str]]:
     """The words with the first unknown option, or else a surplus argument, written in another way."""
     if "--" in words:
         return
-    left = peek([one for one in command.params if isinstance(one, click.Option)], words).args
-    unknown = [word for word in left if word.startswith("-")]
-    has_room = _has_room(command, left)
+    unparsed = peek([param for param in command.params if isinstance(param, click.Option)], words).args
+    unknown = [word for word in unparsed if word.startswith("-")]
+    has_room = _has_room(command, unparsed)
     if not unknown:
         if not has_room:
-            yield from _argument_as_option(command, words, left[-2:])
+            yield from _argument_as_option(command, words, unparsed[-2:])
     elif unknown[0] in words:  # of letters that stand together, as in -Hz, click leaves only the unknown ones
         yield from _option_replaced(command, words, unknown[0], has_room)
 
 
 def _option_replaced(command: Command, words: list[str], wrong: str, has_room: bool) -> Iterator[list[str]]:
-    """The words with something else for the unknown option `wrong`. `has_room`: one more argument would fit."""
-    place = _last_place(words, wrong)
-    before, behind = words[:place], words[place + 1 :]
+    """The words with something else for the unknown option `wrong`.
+
+    `has_room` says whether the command would take one more argument.
+    """
+    index = _last_index(words, wrong)
+    before, behind = words[:index], words[index + 1 :]
     name, equals, value = wrong.lstrip("-").partition("=")
     if name in MODE_NAMES:  # --json
-        yield from ([*before, flag, name, *behind] for flag in _flags(command, ["format"]))
+        yield from ([*before, flag, name, *behind] for flag in _flags_named(command, ["format"]))
         return
-    if len(name) > 1 and any(f"-{name}" in one.opts for one in command.params):
+    if len(name) > 1 and any(f"-{name}" in param.opts for param in command.params):
         yield [*before, wrong[1:], *behind]  # sqlite3 spells it with one dash
     if not equals:
         if not behind:
@@ -82,7 +86,7 @@ def _option_replaced(command: Command, words: list[str], wrong: str, has_room: b
     if has_room and _is_an_argument(command, name, value):
         yield [*before, value, *behind]
     names, value = _our_options(command, name, value)
-    yield from ([*before, flag, value, *behind] for flag in _flags(command, names))
+    yield from ([*before, flag, value, *behind] for flag in _flags_named(command, names))
 
 
 def _is_an_argument(command: Command, name: str, value: str) -> bool:
@@ -114,23 +118,24 @@ def _argument_as_option(command: Command, words: list[str], last: Sequence[str])
             names = ["output"]
         else:
             names = ["table"]
-        place = _last_place(words, value)
-        yield from ([*words[:place], flag, *words[place:]] for flag in _flags(command, names))
+        index = _last_index(words, value)
+        yield from ([*words[:index], flag, *words[index:]] for flag in _flags_named(command, names))
 
 
-def _last_place(words: list[str], word: str) -> int:
+def _last_index(words: list[str], word: str) -> int:
     return len(words) - 1 - words[::-1].index(word)
 
 
-def _has_room(command: Command, left: Sequence[str]) -> bool:
+def _has_room(command: Command, words: Sequence[str]) -> bool:
     """Whether the command can take all these words as arguments, without the options among them."""
-    is_endless = any(one.nargs == -1 for one in command.positional)
-    arguments = [word for word in left if not word.startswith("-")]
+    is_endless = any(argument.nargs == -1 for argument in command.positional)
+    arguments = [word for word in words if not word.startswith("-")]
     return is_endless or len(arguments) <= len(command.positional)
 
 
-def _flags(command: Command, names: Sequence[str]) -> list[str]:
-    return [one.opts[0] for one in command.options if one.name in names and takes_value(one)]
+def _flags_named(command: Command, names: Sequence[str]) -> list[str]:
+    """The flag of each option of the command that has one of these names, and takes a value."""
+    return [option.opts[0] for option in command.options if option.name in names and takes_value(option)]
 
 
 def _begins_with_database(command: Command) -> bool:
@@ -138,7 +143,7 @@ def _begins_with_database(command: Command) -> bool:
 
 
 def _takes_a_node(command: Command) -> bool:
-    return any(one.type.name in ("NODE", "VOTER", "ADDRESS") for one in command.positional)
+    return any(argument.type.name in ("NODE", "VOTER", "ADDRESS") for argument in command.positional)
 
 
 def _are_servers(word: str) -> bool:

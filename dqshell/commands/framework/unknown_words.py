@@ -14,8 +14,8 @@ from .options import VERBS, is_address, is_to_be_run
 
 _DIGITS = "0123456789"
 
-# Commands of patronictl, etcdctl and similar tools.
-_COMMANDS = {
+# Commands of patronictl, etcdctl and similar tools, and ours for each.
+_FOREIGN_COMMANDS = {
     **dict.fromkeys(("status", "list", "ls", "members", "member", "topology", "show", "cluster", "info"), "nodes"),
     **dict.fromkeys(("switchover", "failover", "move-leader", "stepdown", "promote"), "transfer"),
     **dict.fromkeys(("endpoint", "check", "ping", "alarm"), "health"),
@@ -37,7 +37,7 @@ _HINTS = {
 
 def probable_command(word: str) -> str:
     """The command of the command line that an unknown word probably means, or ""."""
-    return _COMMANDS.get(word.lower()) or _closest(word.lower(), COMMANDS)
+    return _FOREIGN_COMMANDS.get(word.lower()) or _closest(word.lower(), COMMANDS)
 
 
 def _closest(word: str, known: Iterable[str], similarity: float = 0.75) -> str:
@@ -50,7 +50,7 @@ def _closest(word: str, known: Iterable[str], similarity: float = 0.75) -> str:
 def mistaken_words(words: Sequence[str], typed: Sequence[str]) -> ConfigurationError | None:
     """The error for words that are not a database and SQL, if they probably mean something else.
 
-    `typed`: the whole command line, whose options stay in the line that is suggested.
+    `typed` is the whole command line, whose options stay in the line that is suggested.
     """
     first, second = words[:2]
     is_word = re.fullmatch(r"(?!--)[\w./~:\[\]-]+", second) and not is_to_be_run(f"{second} x")
@@ -75,10 +75,12 @@ def _meant_words(first: str, second: str, *rest: str) -> list[str]:
     meant = probable_command(first)
     if first == "help":  # help recovery
         topic = probable_command(second).partition(" ")[0]
-        return [topic, "--help"] if topic in COMMANDS else ["--help"]
+        if topic in COMMANDS:
+            return [topic, "--help"]
+        return ["--help"]
     if second in COMMANDS:  # shop backup copy.db; get nodes
         arguments = list(rest)
-        kinds = [one.type.name for one in COMMANDS[second].load().positional]
+        kinds = [argument.type.name for argument in COMMANDS[second].load().positional]
         if not meant and first != "get" and "DATABASE" in kinds:
             arguments.insert(kinds.index("DATABASE"), first)
         return [second, *arguments]
@@ -95,7 +97,10 @@ def _how_to_complete(shell: str) -> str:
     if shell not in ("bash", "zsh", "fish"):
         return "Tab works in bash, zsh and fish. For the line that sets it up, type: dqshell completion bash"
     command = f"_DQSHELL_COMPLETE={shell}_source dqshell"
-    line = f"{command} | source" if shell == "fish" else f'eval "$({command})"'
+    if shell == "fish":
+        line = f"{command} | source"
+    else:
+        line = f'eval "$({command})"'
     return f"Put this into your shell's start file: {line}"
 
 
@@ -144,7 +149,7 @@ def _advice_at_prompt(word: str, commands: Collection[str]) -> str:
     name = word.lower()
     if name in _HINTS:
         return _HINTS[name]
-    command = name if name in commands else _COMMANDS.get(name, "")
+    command = name if name in commands else _FOREIGN_COMMANDS.get(name, "")
     if command not in commands:
         if verb := _closest(word.upper(), sorted(VERBS)):
             return f"Did you mean {verb}?"

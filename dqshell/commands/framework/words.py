@@ -13,8 +13,10 @@ _ESCAPED = {"a": "\a", "b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "v
 
 
 def split_words(line: str, command: str) -> list[str]:
-    """Split a line like sqlite3: quotes matter only at the start of a word, backslashes everywhere except in single
-    quotes."""
+    """Split a line as sqlite3 does.
+
+    Quotes matter only at the start of a word, and backslashes everywhere except in single quotes.
+    """
     words = []
     position = 0
     while line[position:].strip():
@@ -32,7 +34,9 @@ def split_words(line: str, command: str) -> list[str]:
 
 def _unescaped(escape: re.Match[str]) -> str:
     code = escape[1]
-    return chr(int(code, 8) & 0xFF) if code[0] in "01234567" else _ESCAPED.get(code, code)
+    if code[0] in "01234567":
+        return chr(int(code, 8) & 0xFF)
+    return _ESCAPED.get(code, code)
 
 
 def quoted(word: str) -> str:

@@ -17,7 +17,7 @@ _PRIMARY = (
     "OK ERROR INTERNAL PERM ABORT BUSY LOCKED NOMEM READONLY INTERRUPT IOERR CORRUPT NOTFOUND FULL CANTOPEN PROTOCOL "
     "EMPTY SCHEMA TOOBIG CONSTRAINT MISMATCH MISUSE NOLFS AUTH FORMAT RANGE NOTADB NOTICE WARNING"
 ).split()
-_OTHERS = {
+_OTHER_CODES = {
     0: "an empty statement",
     100: "SQLITE_ROW",
     101: "SQLITE_DONE",
@@ -65,13 +65,14 @@ def errors(call: Call, code: str | None = None) -> None:
         return
     if not code.isdecimal():
         raise InterfaceError(f"{code!r} is not a code", advice="Codes are numbers; `dqshell errors` lists them.")
-    paragraphs = list(_explained(int(code)))
+    paragraphs = list(_explanations(int(code)))
     if not paragraphs:
         raise InterfaceError(f"{code} is neither an exit code nor a code that servers send")
     console.line("\n\n".join(paragraphs))
 
 
-def _explained(code: int) -> Iterator[str]:
+def _explanations(code: int) -> Iterator[str]:
+    """A paragraph for each meaning of a number: as an exit code, and as the code of a server's failure."""
     if code in EXIT_CODE_MEANINGS:
         yield f"exit code {code}: {EXIT_CODE_MEANINGS[ExitCode(code)]}"
     if not name_of(code):
@@ -90,10 +91,12 @@ def _explained(code: int) -> Iterator[str]:
 
 def name_of(code: int) -> str:
     """SQLite's or dqlite's name of a code. For an unknown extended code, that of its primary code."""
-    if code in _OTHERS:
-        return _OTHERS[code]
+    if code in _OTHER_CODES:
+        return _OTHER_CODES[code]
     primary = code & 0xFF  # the low byte of an extended code
     if code >= 1 << 16 or primary >= len(_PRIMARY):
         return ""
     name = f"SQLITE_{_PRIMARY[primary]}"
-    return name if code == primary else f"{name}, extended"
+    if code != primary:
+        name += ", extended"
+    return name

@@ -38,18 +38,22 @@ def config(call: Call) -> None:
         where += f", with the clusters {', '.join(sorted(file.clusters))}"
     console.notice(f"configuration file: {where}")
     section = f"clusters.{chosen.name}" if chosen.name else "cluster"
-    rows = [(section, key, _shown(chosen[key], one), chosen.origin(key) or None) for key, one in CLUSTER.items()]
-    rows += [("shell", key, _shown(prompt[key], one), prompt.origin(key) or None) for key, one in SHELL.items()]
+    rows = [
+        (section, name, _printable(chosen[name], key), chosen.origin(name) or None) for name, key in CLUSTER.items()
+    ]
+    rows += [("shell", name, _printable(prompt[name], key), prompt.origin(name) or None) for name, key in SHELL.items()]
     if file is not None:
         rows += [("queries", name, text, file.where("queries", name)) for name, text in file.queries.items()]
     console.show(("section", "key", "value", "origin"), rows)
 
 
-def _shown(value: Setting | None, key: Key) -> Setting | None:
-    """A certificate or key that was given as text is only described, because it may be secret."""
+def _printable(value: Setting | None, key: Key) -> Setting | None:
+    """A value for the table. A certificate or key that was given as text is only described: it may be secret."""
     if value and key.kind.is_path:
         return described(str(value))
-    return int(value) if isinstance(value, float) and value.is_integer() else value
+    if isinstance(value, float) and value.is_integer():
+        return int(value)
+    return value
 
 
 @click.command(cls=Command)
@@ -63,10 +67,10 @@ def check(call: Call) -> ExitCode:
     path = settings.locate(call.environment.variables)
     if path is None:
         raise ConfigurationError("no configuration file is used", advice=f"{settings.CONFIG} is empty.")
-    found = mistakes(call, path)
-    for text in found:
+    messages = mistakes(call, path)
+    for text in messages:
         call.console.line(text)
-    if found:
+    if messages:
         return ExitCode.FAILED
     call.console.notice(f"{path}: no mistakes")
     return ExitCode.OK
@@ -82,7 +86,8 @@ def profiles(call: Call) -> None:
     """
     rows = []
     for profile in products.PROFILES:
-        state, reason, values = "found", None, dict(profile.static)
+        state, reason = "found", None
+        values = dict(profile.static)
         try:
             values = profile.find(call.environment.variables)
         except Absent as error:

@@ -18,11 +18,11 @@ from ..framework.options import choose
 def mistakes(call: Call, path: str) -> list[str]:
     """The mistakes in the configuration file, with their lines. Raises ConfigurationError if there is no file."""
     file = read(path)
-    file.problems += _of_values(call, file)
+    file.problems += _problems_of_values(call, file)
     return file.messages()
 
 
-def _of_values(call: Call, file: ConfigFile) -> Iterator[Problem]:
+def _problems_of_values(call: Call, file: ConfigFile) -> Iterator[Problem]:
     """Mistakes that appear only when a setting is used."""
     if "mode" in file.shell:
         try:
@@ -35,10 +35,11 @@ def _of_values(call: Call, file: ConfigFile) -> Iterator[Problem]:
         except ValueError as error:
             yield f"theme: {error}", ("shell", "theme")
     for name in file.clusters:
-        yield from _of_cluster(call, file, name)
+        yield from _problems_of_cluster(call, file, name)
 
 
-def _of_cluster(call: Call, file: ConfigFile, name: str) -> Iterator[Problem]:
+def _problems_of_cluster(call: Call, file: ConfigFile, name: str) -> Iterator[Problem]:
+    """The mistakes of one cluster: files that cannot be read, and settings that a command would refuse."""
     values = file.clusters[name]
     unreadable = [key for key, value in values.items() if CLUSTER[key].kind.is_path and not _is_usable(str(value))]
     for key in unreadable:

@@ -29,8 +29,8 @@ OK, WARNING, BAD = "ok", "warning", "bad"
 class Finding(NamedTuple):
     """The result of one check."""
 
-    state: str
-    found: str
+    state: str  # OK, WARNING or BAD
+    found: str  # what the check has seen
     advice: str = ""
 
 
@@ -51,19 +51,20 @@ def doctor(call: Call, *, cluster: str | None, servers: str | None) -> ExitCode:
       dqshell doctor -f json
     """
     checks = {
-        "python": _python,
-        "terminal": _terminal,
-        "encoding": _encoding,
-        "libdqlite": _library,
-        "long results": _compiled,
-        "state directory": _state_directory,
-        "configuration": _configuration,
-        "profiles": _profiles,
+        "python": _check_python,
+        "terminal": _check_terminal,
+        "encoding": _check_encoding,
+        "libdqlite": _check_library,
+        "long results": _check_compiled,
+        "state directory": _check_state_directory,
+        "configuration": _check_configuration,
+        "profiles": _check_profiles,
     }
     findings = {name: check(call) for name, check in checks.items()}
     if cluster is not None or servers is not None:
-        findings["cluster"] = _cluster(call)
-    call.console.show(("check", "state", "found"), [(name, one.state, one.found) for name, one in findings.items()])
+        findings["cluster"] = _check_cluster(call)
+    rows = [(name, finding.state, finding.found) for name, finding in findings.items()]
+    call.console.show(("check", "state", "found"), rows)
     for name, finding in findings.items():
         if finding.advice:
             call.console.notice(f"{name}: {finding.advice}")
@@ -72,25 +73,25 @@ def doctor(call: Call, *, cluster: str | None, servers: str | None) -> ExitCode:
     return ExitCode.OK
 
 
-def _python(call: Call) -> Finding:
-    found = f"{'.'.join(map(str, sys.version_info[:3]))}, {sys.executable}"
+def _check_python(call: Call) -> Finding:
+    description = f"{'.'.join(map(str, sys.version_info[:3]))}, {sys.executable}"
     if _OLDEST <= sys.version_info[:2] <= _NEWEST:
-        return Finding(OK, found)
-    return Finding(WARNING, found, "dqshell is tested with Python 3.10 to 3.14.")
+        return Finding(OK, description)
+    return Finding(WARNING, description, "dqshell is tested with Python 3.10 to 3.14.")
 
 
-def _terminal(call: Call) -> Finding:
+def _check_terminal(call: Call) -> Finding:
     if not call.environment.stdout_is_terminal:
         return Finding(OK, "standard output is not a terminal")
-    found = f"{call.environment.variables.get('TERM') or 'TERM is not set'}, {call.environment.width} columns"
+    description = f"{call.environment.variables.get('TERM') or 'TERM is not set'}, {call.environment.width} columns"
     if call.environment.variables.get("NO_COLOR"):
-        found += ", no colours (NO_COLOR)"
+        description += ", no colours (NO_COLOR)"
     if call.environment.is_dumb:
-        return Finding(WARNING, found, "The prompt is plain on such a terminal.")
-    return Finding(OK, found)
+        return Finding(WARNING, description, "The prompt is plain on such a terminal.")
+    return Finding(OK, description)
 
 
-def _encoding(call: Call) -> Finding:
+def _check_encoding(call: Call) -> Finding:
     variables = call.environment.variables
     locale = variables.get("LC_ALL") or variables.get("LC_CTYPE") or variables.get("LANG") or "C"
     if call.environment.stdout_is_terminal and "utf" not in locale.lower():
@@ -99,7 +100,7 @@ def _encoding(call: Call) -> Finding:
     return Finding(OK, locale)
 
 
-def _library(call: Call) -> Finding:
+def _check_library(call: Call) -> Finding:
     try:
         return Finding(OK, f"calls itself {library_version()}")
     except NodeError as error:
@@ -107,16 +108,17 @@ def _library(call: Call) -> Finding:
         return Finding(WARNING, str(error), advice)
 
 
-def _compiled(call: Call) -> Finding:
+def _check_compiled(call: Call) -> Finding:
     """Whether the module that writes long results was built (see packages/hatch_build.py)."""
     if are_compiled():
         return Finding(OK, "compiled")
     return Finding(OK, "plain Python, slower: the compiled module is not installed")
 
 
-def _state_directory(call: Call) -> Finding:
+def _check_state_directory(call: Call) -> Finding:
     """Check the directory of the history and the sandbox."""
     path = Path(directories.state())
+    # The directory is made on first use, so its nearest existing parent decides until then.
     nearest = next(parent for parent in (path, *path.parents) if parent.exists())
     if not os.access(nearest, os.W_OK):
         return Finding(BAD, str(path), f"{nearest} cannot be written to: there is no history.")
@@ -125,22 +127,22 @@ def _state_directory(call: Call) -> Finding:
     return Finding(OK, str(path))
 
 
-def _configuration(call: Call) -> Finding:
+def _check_configuration(call: Call) -> Finding:
     path = settings.locate(call.environment.variables)
     if path is None:
         return Finding(OK, f"none: {settings.CONFIG} is empty")
     if settings.CONFIG not in call.environment.variables and not os.path.exists(path):
         return Finding(OK, f"{path} (not there)")
     try:
-        found = mistakes(call, path)
+        messages = mistakes(call, path)
     except ConfigurationError as error:
-        found = [error.message]
-    if found:
-        return Finding(BAD, found[0], "'dqshell config check' shows all mistakes in it.")
+        messages = [error.message]
+    if messages:
+        return Finding(BAD, messages[0], "'dqshell config check' shows all mistakes in it.")
     return Finding(OK, path)
 
 
-def _profiles(call: Call) -> Finding:
+def _check_profiles(call: Call) -> Finding:
     """The products whose clusters are on this machine."""
     here, denied = products.survey(call.environment.variables)
     names = [profile.name for profile in here] + [f"{profile.name} (permission denied)" for profile, _ in denied]
@@ -149,7 +151,7 @@ def _profiles(call: Call) -> Finding:
     return Finding(OK, ", ".join(names) or "none")
 
 
-def _cluster(call: Call) -> Finding:
+def _check_cluster(call: Call) -> Finding:
     """Whether the cluster can be reached, and its health."""
     try:
         target = call.target

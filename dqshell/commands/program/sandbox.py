@@ -77,7 +77,7 @@ def _words_that_connect(cluster: Sandbox) -> str:
 def playground(directory: str) -> dict[str, DotCommand]:
     """The commands for the nodes of the sandbox in this directory, as dot-commands."""
     declared = {name: DECLARED[f"sandbox {name}"] for name in (*_DONE, "status")}
-    return {name: ClusterCommand(one, dir=directory, address=None) for name, one in declared.items()}
+    return {name: ClusterCommand(entry, dir=directory, address=None) for name, entry in declared.items()}
 
 
 @click.command(cls=Command)
@@ -103,7 +103,7 @@ def up(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool, late
         call.console.notice(f"to connect: {_words_that_connect(cluster)}")
 
 
-def _open(directory: str | None) -> Sandbox:
+def _open_sandbox(directory: str | None) -> Sandbox:
     return Sandbox.open(directory or default_directory())
 
 
@@ -117,18 +117,11 @@ def status(call: Call, *, dir: str | None) -> None:
       dqshell sandbox status
     """
     console = call.console
-    rows = [
-        (
-            status.number,
-            f"{status.id:x}" if console.is_for_a_person else str(status.id),  # the same as in `nodes`
-            status.address,
-            status.pid,
-            status.state,
-            None if status.role is None else ROLE_NAMES[status.role],
-            status.is_leader,
-        )
-        for status in _open(dir).status()
-    ]
+    rows = []
+    for node in _open_sandbox(dir).status():
+        node_id = f"{node.id:x}" if console.is_for_a_person else str(node.id)  # the same as in `nodes`
+        role = None if node.role is None else ROLE_NAMES[node.role]
+        rows.append((node.number, node_id, node.address, node.pid, node.state, role, node.is_leader))
     console.show(("node", "id", "address", "pid", "state", "role", "leader"), rows)
 
 
@@ -140,7 +133,7 @@ def down(call: Call, *, dir: str | None) -> None:
     Examples:
       dqshell sandbox down
     """
-    _open(dir).down()
+    _open_sandbox(dir).down()
 
 
 @click.command(cls=Command)
@@ -153,14 +146,15 @@ def start(call: Call, number: str, *, address: str | None, dir: str | None) -> N
     Examples:
       dqshell sandbox start 1
     """
-    _do(call, "start", number, dir, address or None)
+    _act_on_node(call, "start", number, dir, address or None)
 
 
-def _do(call: Call, name: str, number: str, directory: str | None, *more: str | None) -> None:
+def _act_on_node(call: Call, name: str, number: str, directory: str | None, *more: str | None) -> None:
     """Call the sandbox's method `name` for a node."""
     if not number.isdecimal():
         raise InterfaceError(f"{number!r} is not the number of a node: .status shows them")
-    sandbox, node = _open(directory), int(number)
+    sandbox = _open_sandbox(directory)
+    node = int(number)
     getattr(sandbox, name)(node, *more)
     if call.at_prompt:  # on the command line, what works is silent
         call.console.notice(f"node {node} ({sandbox.addresses[node - 1]}) {_DONE[name]}")
@@ -172,7 +166,7 @@ def _node_command(name: str) -> Command:
     @click.argument("n", type=Kind("N"))
     @_dir_option
     def act(call: Call, number: str, *, dir: str | None) -> None:
-        _do(call, name, number, dir)
+        _act_on_node(call, name, number, dir)
 
     help = DECLARED[f"sandbox {name}"].help
     example = shell_command("dqshell", "sandbox", name, "1")

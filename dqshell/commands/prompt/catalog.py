@@ -25,7 +25,7 @@ _LEFT_OUT = {option.name for option in options_of(together(connection_options, o
 class ClusterCommand(DotCommandSpec):
     """A command of the command line as a dot-command. Its module is imported when it is used.
 
-    `fixed`: the values of options that cannot be given.
+    Options that are `fixed` have these values, and cannot be given.
     """
 
     offline = True  # it makes its own connections
@@ -63,4 +63,5 @@ class ClusterCommand(DotCommandSpec):
 
 
 _ALL = [*DECLARED.values(), *(ClusterCommand(entry) for entry in EVERYWHERE.values() if entry.at_prompt)]
-COMMANDS: dict[str, DotCommandSpec] = {one.name: one for one in sorted(_ALL, key=lambda one: _GROUPS.index(one.group))}
+_ALL.sort(key=lambda command: _GROUPS.index(command.group))
+COMMANDS: dict[str, DotCommandSpec] = {command.name: command for command in _ALL}

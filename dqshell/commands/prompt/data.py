@@ -15,6 +15,7 @@ from ..framework.call import run_at_prompt
 from ..framework.dot_command import Shell, check_free, dot_command, on_off
 
 _ONE_RESULT = 2  # items of the input for which a file stays open: the command that opens it, and the next one
+_BYTE_ORDER_MARK = "\ufeff"  # by which spreadsheets know UTF-8
 
 _data = partial(dot_command, "Data")
 
@@ -95,25 +96,30 @@ def _dump(shell: Shell, *words: str, **options: object) -> None:
       .dump 10.0.0.1:9001 library
     """
     from ..data.arguments import is_node_address
-    from ..data.fetching import dump_files
 
     if len(words) in (1, 2) and is_node_address(words[0]):
-        address, *name = words
-        session, console = shell.session, shell.console
-        database = _chosen(shell, *name)
-        files = dump_files(
-            console, Target.of(session), database, address, replace="force" in options, readonly=session.readonly
-        )
-        lines = files if console.is_for_a_person else ["OK"]  # go-dqlite's shell answers so
-        for line in lines:
-            console.line(line)
+        _dump_from_node(shell, *words, replace="force" in options)
         return
     from ...files.dumping import SqlDump
 
     SqlDump(shell.session, shell.console, words, options).run()
 
 
-def _chosen(shell: Shell, name: str | None = None) -> str:
+def _dump_from_node(shell: Shell, address: str, name: str | None = None, *, replace: bool) -> None:
+    """Copy the files of a database from one node, as go-dqlite's shell does."""
+    from ..data.fetching import dump_files
+
+    session, console = shell.session, shell.console
+    database = _chosen_database(shell, name)
+    files = dump_files(console, Target.of(session), database, address, replace=replace, readonly=session.readonly)
+    if console.is_for_a_person:
+        for file in files:
+            console.line(file)
+    else:
+        console.line("OK")  # go-dqlite's shell answers so
+
+
+def _chosen_database(shell: Shell, name: str | None = None) -> str:
     """The database that was named, or that of the session. Raises InterfaceError if there is none."""
     if name is None:
         name = shell.session.database
@@ -127,7 +133,7 @@ def _backup(shell: Shell, file: str) -> None:
     """Make a backup of the database."""
     from ..data.copies import backup
 
-    run_at_prompt(backup, shell, _chosen(shell), file)
+    run_at_prompt(backup, shell, _chosen_database(shell), file)
 
 
 @_data("restore FILE [DATABASE]", options=("--dry-run", "--force"), offline=True, changes=True)
@@ -145,7 +151,7 @@ def _restore(
     from ..data.copies import restore
 
     check_free(shell)
-    run_at_prompt(restore, shell, file, _chosen(shell, database), force=force, dry_run=dry_run)
+    run_at_prompt(restore, shell, file, _chosen_database(shell, database), force=force, dry_run=dry_run)
 
 
 @_data("output [FILE...]", options=["--bom"], offline=True, sets=True)
@@ -177,6 +183,7 @@ def _once(shell: Shell, *words: str, bom: bool = False) -> None:
 
 
 def _send_results(shell: Shell, words: Sequence[str], bom: bool, lasts: int | None) -> None:
+    """Send results to the file or command in `words`, for `lasts` items of the input or from now on."""
     path = " ".join(words)
     if len(words) > 1 and not path.startswith("|"):
         raise InterfaceError(f"unexpected {words[1]!r} after {words[0]}")
@@ -186,10 +193,11 @@ def _send_results(shell: Shell, words: Sequence[str], bom: bool, lasts: int | No
     if path in ("", "stdout", "off"):
         return
     # When a script is resumed, the file already has the results of skipped items. `.once` is about the next item.
-    adds = shell.was_run(further=0 if lasts is None else 1)
+    further = 0 if lasts is None else 1
+    adds = shell.was_run(further)
     shell.console.send_to(OutputFile(path, lasts, adds))
     if bom and not adds:
-        shell.console.write("\ufeff")
+        shell.console.write(_BYTE_ORDER_MARK)
 
 
 @_data("excel [FILE]", offline=True, sets=True)
@@ -215,7 +223,7 @@ def _excel(shell: Shell, path: str = "") -> None:
         settings.mode = "xlsx"
     shell.console.send_to(OutputFile(path, _ONE_RESULT, settings=settings))
     if settings.mode == "csv":
-        shell.console.write("\ufeff")
+        shell.console.write(_BYTE_ORDER_MARK)
 
 
 @_data("echo on|off", offline=True, sets=True)
@@ -252,4 +260,6 @@ def _changes(shell: Shell, flag: str) -> None:
 @_data("log FILE|off", offline=True, sets=True)
 def _log(shell: Shell, file: str) -> None:
     """Add all that is said beside results to a file."""
-    shell.console.log_to("" if file == "off" else file)
+    if file == "off":
+        file = ""
+    shell.console.log_to(file)

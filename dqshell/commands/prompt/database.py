@@ -57,7 +57,9 @@ def _schema(shell: Shell, *patterns: str, indent: bool = False, nosys: bool = Fa
     """
     for pattern in patterns or [None]:
         for statement in create_statements(shell.session, pattern and pattern.removeprefix("main."), own=not nosys):
-            shell.console.line(indented(statement) if indent else statement)
+            if indent:
+                statement = indented(statement)
+            shell.console.line(statement)
 
 
 @_database("size")
@@ -82,11 +84,12 @@ def _references(shell: Shell, table: str, *key: str) -> None:
       .references people 7
       .references people name=Ada
     """
-    found = references(shell.session, table, key)
-    if not found:
+    referrers = references(shell.session, table, key)
+    if not referrers:
         shell.console.notice("no row refers to it by a foreign key")
-    rows: list[list[Cell]] = [
-        [one.key.table, ", ".join(one.key.columns), one.key.parent, one.is_direct, one.rows, one.key.on_delete]
-        for one in found
-    ]
+    rows: list[list[Cell]] = []
+    for referrer in referrers:
+        foreign = referrer.key
+        columns = ", ".join(foreign.columns)
+        rows.append([foreign.table, columns, foreign.parent, referrer.is_direct, referrer.rows, foreign.on_delete])
     shell.console.show(("table", "columns", "refers_to", "direct", "rows", "on_delete"), rows)

@@ -20,7 +20,7 @@ _COLUMNS = """SELECT name AS "column", type, CASE WHEN "notnull" THEN 'not null'
     dflt_value AS "default", CASE WHEN pk THEN 'primary key' END AS key FROM pragma_table_info({table})"""
 
 # psql's commands that take the same arguments under another name here.
-_NAMES = dict(
+_PSQL_NAMES = dict(
     pair.split("=")
     for pair in (
         "?=help h=help help=help q=quit quit=quit !=shell e=edit i=read include=read ir=read o=output out=output c=use "
@@ -37,7 +37,7 @@ _COPY = rf"""(?isx)
     )* [\s)]*"""
 
 # MySQL's phrases, and our commands for them. NAME stands for any last word.
-_PHRASES = {
+_MYSQL_PHRASES = {
     **dict.fromkeys(("show tables", "show full tables"), ".tables"),
     **dict.fromkeys(("show tables like NAME", "show full tables like NAME"), ".tables"),
     **dict.fromkeys(("show databases", "show schemas"), ".databases"),
@@ -52,7 +52,9 @@ def command_for(text: str) -> str:
     """The dot-command that takes the same argument as this word of another shell; "" if there is none."""
     if not text.startswith("\\"):
         return {"use": "use", "desc": "schema", "describe": "schema"}.get(text.lower(), "")
-    return "schema" if text in ("\\d", "\\d+", "\\dv") else _NAMES.get(text[1:], "")
+    if text in ("\\d", "\\d+", "\\dv"):
+        return "schema"
+    return _PSQL_NAMES.get(text[1:], "")
 
 
 def lasts(line: str) -> bool:
@@ -73,13 +75,13 @@ def from_psql(shell: Shell, line: str) -> str:
     if name in ("dt", "di", "l") and rest:
         rest = quoted(_like_pattern(rest))
     if name in ("set", "pset") and rest:
-        return _setting(name, rest)
-    if name in _NAMES:
-        return f".{_NAMES[name]} {rest}".rstrip()
+        return _translate_setting(name, rest)
+    if name in _PSQL_NAMES:
+        return f".{_PSQL_NAMES[name]} {rest}".rstrip()
     raise InterfaceError(f"\\{name} is unknown here", advice="Commands begin with a dot; .help lists them.")
 
 
-def _setting(name: str, rest: str) -> str:
+def _translate_setting(name: str, rest: str) -> str:
     r"""Translate \set or \pset with arguments. Only two settings of psql have a counterpart here."""
     match [name, *rest.split()]:
         case ["pset", "null", text]:
@@ -90,17 +92,17 @@ def _setting(name: str, rest: str) -> str:
     raise InterfaceError(f"\\{name} {rest} is unknown here", advice=".set and .show list the settings.")
 
 
-def _relation(text: str) -> str:
+def _relation_name(text: str) -> str:
     """The name or pattern in `orders`, `public.ord*` or `main."my orders"`."""
-    found = re.fullmatch(r'(?:\w+\.)?(?:(?P<quoted>"(?:[^"]|"")+")|(?P<plain>.+))', text)
-    if found is None:
+    match = re.fullmatch(r'(?:\w+\.)?(?:(?P<quoted>"(?:[^"]|"")+")|(?P<plain>.+))', text)
+    if match is None:
         return text
-    return found["plain"] or unquoted(found["quoted"])
+    return match["plain"] or unquoted(match["quoted"])
 
 
 def _like_pattern(text: str) -> str:
     """A pattern of psql as one for LIKE."""
-    return _relation(text).replace("*", "%")
+    return _relation_name(text).replace("*", "%")
 
 
 def _views(_: Shell, rest: str) -> str:
@@ -112,11 +114,11 @@ def _describe(shell: Shell, rest: str) -> str:
     """Show people what psql shows them. Programs get the columns and the names of the indexes, as lines to run."""
     if not rest:
         return ".tables"
-    found = relations(shell.session, _relation(rest))
+    matches = relations(shell.session, _relation_name(rest))
     console = shell.console
     if not console.is_for_a_person:
-        return "\n".join(f"{_columns_of(one.name)}\n.indexes {quoted(one.name)}" for one in found)
-    for relation in found:
+        return "\n".join(f"{_columns_query(relation.name)}\n.indexes {quoted(relation.name)}" for relation in matches)
+    for relation in matches:
         description = Description(shell.session, relation)
         console.line(f"{relation.kind} {relation.name}")
         if description.columns:
@@ -135,19 +137,21 @@ def _tell(shell: Shell, message: str) -> None:
 
 
 def _timing(shell: Shell, rest: str) -> str:
-    """Without an argument, it toggles."""
+    """Translate psql's command for the timer. Without an argument, it toggles."""
     timer = rest or on_or_off(not shell.options.timer)
     _tell(shell, f"timing is {timer}")
     return f".timer {timer}"
 
 
 def _expanded_display(shell: Shell, rest: str) -> str:
-    """Without an argument, it toggles."""
+    """Translate psql's command for one column per line. Without an argument, it toggles."""
     is_on = {"on": True, "off": False, "auto": False}.get(rest, shell.console.settings.mode != "vertical")
     _tell(shell, f"expanded display is {on_or_off(is_on)}")
     if is_on:
         return ".mode vertical"
-    return ".mode auto" if shell.console.on_terminal else ".mode list"
+    if shell.console.on_terminal:
+        return ".mode auto"
+    return ".mode list"
 
 
 def _last_sql(shell: Shell) -> str:
@@ -183,7 +187,10 @@ def _copy(shell: Shell, rest: str) -> str:
         lines.append(_copy_from(shell, copy, file))
     else:
         source = copy["source"]
-        sql = source[1:-1] if source.startswith("(") else f"SELECT * FROM {source}"
+        if source.startswith("("):
+            sql = source[1:-1]
+        else:
+            sql = f"SELECT * FROM {source}"
         lines += [f".headers {on_or_off(bool(copy['header']))}", f".once {quoted(file)}", f"{sql};"]
     return "\n".join(lines)
 
@@ -197,7 +204,7 @@ def _copy_from(shell: Shell, copy: re.Match[str], file: str) -> str:
             "only csv can be copied from here",
             advice=shell_command("dqshell", "import", "--table", copy["source"], "--", shell.session.database, file),
         )
-    table = _relation(copy["source"])
+    table = _relation_name(copy["source"])
     words = [".import"]
     if not copy["delimiter"]:  # --csv would override the separator
         words.append("--csv")
@@ -225,15 +232,19 @@ def from_mysql(shell: Shell, sql: str) -> str:
     """Translate a MySQL phrase that is not valid in SQLite; "" if it is unknown."""
     words = _words(sql)
     keywords = ["from" if word.lower() == "in" else word.lower() for word in words]  # MySQL allows either
-    if command := _PHRASES.get(" ".join(keywords)):
+    if command := _MYSQL_PHRASES.get(" ".join(keywords)):
         return command
-    command = _PHRASES.get(" ".join([*keywords[:-1], "NAME"]))
+    command = _MYSQL_PHRASES.get(" ".join([*keywords[:-1], "NAME"]))
     if command is None:
         return ""
     name = unquoted(words[-1])
     if command == "\\d":
-        return f"\\d {identifier(name)}" if shell.console.is_for_a_person else _columns_of(name)
-    return f"{command} {quoted(name)}" if name else command
+        if shell.console.is_for_a_person:
+            return f"\\d {identifier(name)}"
+        return _columns_query(name)
+    if not name:
+        return command
+    return f"{command} {quoted(name)}"
 
 
 def _words(sql: str) -> list[str]:
@@ -250,5 +261,5 @@ def _words(sql: str) -> list[str]:
     return words
 
 
-def _columns_of(table: str) -> str:
+def _columns_query(table: str) -> str:
     return _COLUMNS.format(table=text_literal(table)) + ";"

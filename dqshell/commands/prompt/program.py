@@ -92,14 +92,14 @@ def _edit(shell: Shell, statement: str = "") -> bool | None:
         # The variable may have options, so a shell reads it. An editor may replace the file, so it is opened again.
         code = wait_for_end(subprocess.Popen(["/bin/sh", "-c", f'{editor} "$1"', editor, file.name]))
         with open(file.name, encoding="utf-8", errors="surrogateescape") as changed:
-            new = changed.read()
+            edited = changed.read()
     if code:
         raise Error(f"{editor} ended with {code}, and nothing was run")
-    if not new.strip() or new == text:
+    if not edited.strip() or edited == text:
         shell.console.notice("nothing was changed, and nothing was run")
         return None
-    shell.console.line(new.rstrip())
-    return shell.run(new)
+    shell.console.line(edited.rstrip())
+    return shell.run(edited)
 
 
 @_command("print [TEXT...]", offline=True)
@@ -140,7 +140,7 @@ def _bail(shell: Shell, flag: str) -> None:
 
 
 @_command("parameter init|list|set|unset|clear [NAME] [VALUE]", sets=True)
-def _parameter(shell: Shell, what: str, *rest: str) -> None:
+def _parameter(shell: Shell, action: str, *rest: str) -> None:
     """The values of parameters in statements.
 
     set gives the parameter NAME, which begins with : @ $ or ?, the value of an SQL expression, or plain text if it is
@@ -151,16 +151,16 @@ def _parameter(shell: Shell, what: str, *rest: str) -> None:
       .parameter set @name "'Ada'"
       .parameter list
     """
-    if what == "list":
+    if action == "list":
         for line in shell.parameters.lines():
             shell.console.line(line)
-    elif what == "clear":
+    elif action == "clear":
         shell.parameters.clear()
-    elif what == "set" and len(rest) == 2:
+    elif action == "set" and len(rest) == 2:
         shell.parameters.set(rest[0], rest[1], shell.session)
-    elif what == "unset" and len(rest) == 1:
+    elif action == "unset" and len(rest) == 1:
         shell.parameters.unset(*rest)
-    elif what in ("set", "unset"):
+    elif action in ("set", "unset"):
         raise InterfaceError("usage: .parameter set NAME VALUE, or .parameter unset NAME")
-    elif what != "init":
-        raise InterfaceError(f"{what!r}: expected init, list, set, unset or clear")
+    elif action != "init":
+        raise InterfaceError(f"{action!r}: expected init, list, set, unset or clear")

@@ -24,11 +24,12 @@ def last_statement(shell: Shell) -> str:
 
 
 def directory() -> Path:
+    """The directory of the saved queries."""
     return Path(directories.data(), "queries")
 
 
 def names(preferences: Preferences) -> list[str]:
-    """All names."""
+    """The names of all queries, configured or saved."""
     return sorted({*preferences.queries, *(path.stem for path in directory().glob("*.sql"))})
 
 

@@ -71,17 +71,13 @@ def _last(shell: Shell, number: str = "10") -> None:
     width = 100  # of the statement
     if console.is_for_a_person:
         width = max(console.environment.width - 70, 20)  # leave room for the other columns
-    rows = [
-        (
-            strftime("%H:%M:%S", localtime(done.began)),
-            done.outcome.value if done.outcome is not None else "pending",
-            done.node,
-            round(done.seconds * 1000, 1),
-            done.changed if done.changed is not None else done.rows,
-            shortened(done.statement.sql, width),
-        )
-        for done in shell.recent.last(int(number), shell.session.transaction)
-    ]
+    rows = []
+    for done in shell.recent.last(int(number), shell.session.transaction):
+        began = strftime("%H:%M:%S", localtime(done.began))
+        outcome = "pending" if done.outcome is None else done.outcome.value
+        milliseconds = round(done.seconds * 1000, 1)
+        row_count = done.rows if done.changed is None else done.changed
+        rows.append((began, outcome, done.node, milliseconds, row_count, shortened(done.statement.sql, width)))
     console.show(("time", "outcome", "node", "ms", "rows", "statement"), rows)
 
 
@@ -111,7 +107,7 @@ def _query_models(shell: Shell, sql: str) -> None:
 
 
 @_command("connect [SERVERS] [DATABASE]", sets=True)
-def _connect(shell: Shell, where: str | None = None, database: str | None = None) -> None:
+def _connect(shell: Shell, addresses: str | None = None, database: str | None = None) -> None:
     """Connect now, or to another cluster.
 
     SERVERS is anything that -s accepts. The new cluster is reached in the same way as this one, for example with the
@@ -121,9 +117,9 @@ def _connect(shell: Shell, where: str | None = None, database: str | None = None
       .connect
       .connect 10.0.0.1:9001,10.0.0.2:9001 library
     """
-    if where is not None:
+    if addresses is not None:
         check_free(shell)
-        session = _session_at(shell, where, database)
+        session = _session_at(shell, addresses, database)
         if not shell.reads_script:  # if a failure went unnoticed, the following statements would go to the old cluster
             session.connect()
         shell.use(session)
@@ -133,11 +129,11 @@ def _connect(shell: Shell, where: str | None = None, database: str | None = None
     shell.session.connect()
 
 
-def _session_at(shell: Shell, where: str, database: str | None) -> Session:
+def _session_at(shell: Shell, addresses: str, database: str | None) -> Session:
     """A session like the present one on other servers, which may be a DSN. It is not connected yet."""
-    given: dict[str, Setting] = {"servers": where}
-    if where.startswith(servers.SCHEME):
-        given = servers.read_dsn(where, ".connect")
+    given: dict[str, Setting] = {"servers": addresses}
+    if addresses.startswith(servers.SCHEME):
+        given = servers.read_dsn(addresses, ".connect")
     if others := given.keys() - {"servers", "database"}:
         raise InterfaceError(
             f".connect uses this cluster's settings, which {', '.join(sorted(others))} might change",
@@ -194,14 +190,19 @@ def _set(shell: Shell, name: str | None = None, value: str | None = None) -> Non
     if name is None or value is None:
         for known, present in sorted(settings.items()):
             if name in (None, known):
-                shown = on_or_off(present) if isinstance(present, bool) else present or ""
-                shell.console.line(f"{known:>12}: {shown}")
+                shell.console.line(f"{known:>12}: {_setting_in_words(present)}")
     elif name not in SHELL:
         _set_for_session(shell, name, value)
     else:
         if name == "mode":
             choose(shell.console.settings, value)
         preferences.set(name, value)
+
+
+def _setting_in_words(value: Setting | None) -> str:
+    if isinstance(value, bool):
+        return on_or_off(value)
+    return str(value or "")
 
 
 def _set_for_session(shell: Shell, name: str, value: str) -> None:
@@ -245,7 +246,8 @@ def _run(shell: Shell, query: str | None = None, *arguments: str) -> bool | None
     """
     if query is None:
         for name in queries.names(shell.console.preferences):
-            shell.console.line(f"{name:<16}  {' '.join(queries.find(name, shell.console.preferences).split())}")
+            one_line = " ".join(queries.find(name, shell.console.preferences).split())
+            shell.console.line(f"{name:<16}  {one_line}")
         return None
     sql = queries.find(query, shell.console.preferences)
     expected = len(parameter_names(sql))
@@ -271,7 +273,7 @@ def _watch(shell: Shell, seconds: str, sql: str) -> None:
     try:
         pause = float(seconds)
     except ValueError:
-        pause = 0.0
+        pause = 0.0  # refused below
     if not 0.1 <= pause <= 1e6:
         raise InterfaceError(f"{seconds!r}: expected a number of seconds, 0.1 or more")
     try:
