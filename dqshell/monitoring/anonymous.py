@@ -18,11 +18,12 @@ _PATHS = re.compile(r"(?<![\w/<])/[^\s|):]+")
 def anonymized(text: str, hosts: Sequence[str], directory: str | None) -> str:
     """Replace each of these hosts by the same name everywhere, and all other addresses and paths by a word.
 
-    `directory`: a path that the pattern for paths may miss, because it is relative, or contains spaces.
+    `directory` is a path that the pattern for paths may miss, because it is relative, or contains spaces.
     """
     if directory is not None:
         text = re.sub(rf"(?<!\S){re.escape(directory)}(?=[/:])", "/PATH", text)
     names = {host.lower(): f"host{number}" for number, host in enumerate(hosts, 1)}
+    # The longest comes first, because one name may be a part of another.
     for host in sorted(names, key=len, reverse=True):
         text = re.sub(rf"(?<![\w.-])\[?{re.escape(host)}\]?(?![\w-]|\.\w)", names[host], text, flags=re.IGNORECASE)
     return _PATHS.sub("PATH", _ADDRESSES.sub("ADDRESS", text))

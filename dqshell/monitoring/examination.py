@@ -1,5 +1,8 @@
-"""Look beyond the answers of the nodes, for `health` and `report`: into the product's tables, at the certificates of
-this machine, and into the directory of its node."""
+"""Look beyond the answers of the nodes, for `health` and `report`.
+
+A cluster whose nodes all answer may still be broken for its product. So this reads the product's own tables, checks the
+certificates on this machine, and looks into the directory of a local node that does not answer.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ from .context import Context
 def examine(
     context: Context, view: View, network: Network, database: str | None = None, timeout: float | None = None
 ) -> ProductFindings:
-    """Read and judge the product's tables. `database`: the one that the user named.
+    """Read and judge the product's tables, in `database` if the user has named one.
 
     If `network` still has its connection to the leader, this takes two round trips. Raises Interrupted.
     """
@@ -32,22 +35,22 @@ def examine(
     membership = Membership(product)
     problems: list[str] = []
     if database is not None:
-        membership, problems = _read(context, view, network, database, timeout)
+        membership, problems = _read_tables(context, view, network, database, timeout)
     product_members.add_states(view, membership.members)
-    found = judge(view, membership)
-    found.problems += problems
-    found.names = product_members.names_in(view, membership)
-    found.named += found.names.values()
-    view.names = lambda: found.names  # otherwise, the view would ask the leader again
+    findings = judge(view, membership)
+    findings.problems += problems
+    findings.names = product_members.names_in(view, membership)
+    findings.named += findings.names.values()
+    view.names = lambda: findings.names  # otherwise, the view would ask the leader again
     if not context.at_prompt:
-        _check_our_certificates(context, view, found)
-    return found
+        _check_our_certificates(context, view, findings)
+    return findings
 
 
-def _read(
+def _read_tables(
     context: Context, view: View, network: Network, database: str, timeout: float | None
 ) -> tuple[Membership, list[str]]:
-    """The members, and the problems of Kubernetes."""
+    """Read the product's list of members on the leader. Returns it, and the problems of Kubernetes."""
     leader = view.leader
     if leader is None or not view.leader_is_confirmed:
         if network.product is not None and not network.product.member_tables:
@@ -61,7 +64,7 @@ def _read(
         with network.connect(leader.address, timeout) as connection:
             try:
                 membership = product_members.read(connection, database, network.product)
-                return membership, _of_kubernetes(connection, membership)
+                return membership, _kubernetes_problems(connection, membership)
             finally:
                 connection.close()  # it can open no other database
     except Interrupted:
@@ -70,7 +73,7 @@ def _read(
         return Membership(network.product, unchecked=f"{database} cannot be read: {error.message}"), []
 
 
-def _of_kubernetes(connection: Connection, membership: Membership) -> list[str]:
+def _kubernetes_problems(connection: Connection, membership: Membership) -> list[str]:
     if "kine" not in membership.tables:
         return []
     from ..kube.compaction import health_problems
@@ -78,42 +81,48 @@ def _of_kubernetes(connection: Connection, membership: Membership) -> list[str]:
     return health_problems(lambda sql: connection.query(sql).fetchall())
 
 
-def _check_our_certificates(context: Context, view: View, found: ProductFindings) -> None:
-    """Check the files of a product on this machine, unless the nodes or the table have shown them to be valid. With an
-    expired one, its daemon does not start, or is refused."""
+def _check_our_certificates(context: Context, view: View, findings: ProductFindings) -> None:
+    """Check the local certificates of a product, unless the nodes or the table have shown them to be valid.
+
+    With an expired one, its daemon does not start, or is refused.
+    """
     product = view.product
     chosen = context.chosen
     if product is None or not product.home:
         return
-    shown = [node.certificate_days for node in view.nodes if node.certificate_days is not None]
+    days_left = [node.certificate_days for node in view.nodes if node.certificate_days is not None]
     # With a pin, that is the certificate which all nodes show, and `cert` is this member's own. Without one, all
     # share `cert`.
     cures = {}
-    if not shown or min(shown) < 0:
+    if not days_left or min(days_left) < 0:
         shared = "cert" if chosen["pin"] is None else "pin"
         cures[shared] = "Put a new one and its key there on every member, and restart them."
-    if chosen["pin"] is not None and not found.days:
+    if chosen["pin"] is not None and not findings.days:
         cures["cert"] = "The others refuse this member. Run `dqshell health` on one of them for the cure."
     for key, cure in cures.items():
         path = chosen.text(key)
         if path and chosen.origin(key).startswith("profile "):
-            found.note_expiry(f"the certificate {path}", certificate.read(path)[0].days_left, cure)
+            findings.note_expiry(f"the certificate {path}", certificate.read(path)[0].days_left, cure)
 
 
-def add_local_causes(found: ProductFindings, context: Context, view: View, directory: str | None) -> None:
-    """Say why the node of this machine does not answer, if it does not. `directory`: its data; without it, that of the
-    product which -C names. Raises Interrupted."""
-    product = view.product if view.product and view.product.home else None
+def add_local_causes(findings: ProductFindings, context: Context, view: View, directory: str | None) -> None:
+    """Say why the node of this machine does not answer, if it does not. Raises Interrupted.
+
+    Its data is in `directory`, or else in that of the product which -C names.
+    """
+    product = view.product
+    if product is not None and not product.home:  # its files on this machine were not used
+        product = None
     if directory is None and product is not None:
         directory = product.data_directory(product.home)
     if directory is None or all(node.is_online for node in view.nodes):
         return
     try:
-        found.problems += _causes(context, view, product, directory)
+        findings.problems += _causes_in_directory(context, view, product, directory)
     except Interrupted:
         raise
     except Error as error:
-        found.unchecked.append(f"the node of this machine: {error.message}")
+        findings.unchecked.append(f"the node of this machine: {error.message}")
 
 
 def with_local_causes(error: ConfigurationError, context: Context) -> ConfigurationError:
@@ -124,21 +133,23 @@ def with_local_causes(error: ConfigurationError, context: Context) -> Configurat
     advice = [error.advice] if error.advice else []
     with suppress(Error):
         for directory in context.data_directories():
-            advice = _causes(context, None, product, directory) + advice
+            advice = _causes_in_directory(context, None, product, directory) + advice
     return error.amended(advice="\n  ".join(advice))
 
 
-def _causes(context: Context, view: View | None, product: products.Product | None, directory: str) -> list[str]:
+def _causes_in_directory(
+    context: Context, view: View | None, product: products.Product | None, directory: str
+) -> list[str]:
     from ..datadir.causes import causes  # a healthy cluster needs none of these
     from ..datadir.data_places import find_data
     from ..sandbox.installed import installed_version
     from ..system.atomic_file import explained
 
     progress = context.console.progress
-    found: list[str] = []
+    sentences: list[str] = []
     with find_data([directory]) as places, explained("read", directory, sudo=True):
         for place in places:
             if place.path:
-                found += causes(place, view, product, installed_version, progress)
+                sentences += causes(place, view, product, installed_version, progress)
     progress("")
-    return found
+    return sentences

@@ -34,41 +34,46 @@ class Gauge(NamedTuple):
 
 
 def show_metrics(context: Context, checked: Checked, cluster: str | None) -> None:
-    """`cluster`: a label for all samples, unless it is "". If it is None, the name of the selected cluster is used."""
+    """Write all metrics.
+
+    `cluster` is a label for all samples, unless it is "". If it is None, the name of the selected cluster is used.
+    """
     if cluster is None:
         cluster = context.chosen.name
     common_labels = {"cluster": cluster} if cluster else {}
-    sizes = _sizes(context, checked.view)
+    sizes = _database_sizes(context, checked.view)
     election = _last_election(context, checked.request.directory)
     gauges = (
-        *_of_cluster(checked.health),
-        *_of_nodes(checked.view),
+        *_cluster_gauges(checked.health),
+        *_node_gauges(checked.view),
         Gauge("database_size_bytes", "Size of the database.", sizes),
         Gauge("last_election_timestamp_seconds", "When the node on this machine voted last.", election),
-        *_of_product(checked.findings),
+        *_product_gauges(checked.findings),
     )
     for gauge in gauges:
-        for line in _lines(gauge, common_labels):
+        for line in _format_gauge(gauge, common_labels):
             context.console.line(line)
 
 
-def _lines(gauge: Gauge, common_labels: Labels) -> Iterator[str]:
+def _format_gauge(gauge: Gauge, common_labels: Labels) -> Iterator[str]:
     name = f"dqlite_{gauge.name}"
     if gauge.samples:
         yield f"# HELP {name} {gauge.help}"
         yield f"# TYPE {name} gauge"
     for labels, value in gauge.samples:
-        yield f"{name}{_in_braces({**common_labels, **labels})} {float(value):.15g}"
+        # float() turns True into 1, and 15 digits keep a timestamp or a size whole.
+        yield f"{name}{_format_labels({**common_labels, **labels})} {float(value):.15g}"
 
 
-def _in_braces(labels: Labels) -> str:
+def _format_labels(labels: Labels) -> str:
     if not labels:
         return ""
     pairs = [f'{label}="{content.translate(_ESCAPED)}"' for label, content in labels.items()]
     return "{" + ",".join(pairs) + "}"
 
 
-def _single(name: str, help: str, value: float) -> Gauge:
+def _plain_gauge(name: str, help: str, value: float) -> Gauge:
+    """A gauge with one sample, which has no labels of its own."""
     return Gauge(name, help, [({}, value)])
 
 
@@ -76,16 +81,20 @@ def _timestamp(days_from_now: float) -> int:
     return round(time() + days_from_now * 86400)
 
 
-def _of_cluster(health: Health) -> Iterator[Gauge]:
+def _cluster_gauges(health: Health) -> Iterator[Gauge]:
     standing = health.standing
-    yield _single("healthy", "Whether dqshell health is green.", health.state == GREEN)
-    yield _single("has_leader", "Whether a majority of the voters names the leader.", health.named_leader is not None)
-    yield _single("voters", "Members that vote.", standing.voters)
-    yield _single("voters_online", "Voters that answer and name the leader.", standing.online)
-    yield _single("failures_tolerated", "Voters that may still fail; negative without a majority.", standing.tolerates)
+    yield _plain_gauge("healthy", "Whether dqshell health is green.", health.state == GREEN)
+    yield _plain_gauge(
+        "has_leader", "Whether a majority of the voters names the leader.", health.named_leader is not None
+    )
+    yield _plain_gauge("voters", "Members that vote.", standing.voters)
+    yield _plain_gauge("voters_online", "Voters that answer and name the leader.", standing.online)
+    yield _plain_gauge(
+        "failures_tolerated", "Voters that may still fail; negative without a majority.", standing.tolerates
+    )
 
 
-def _of_nodes(view: View) -> Iterator[Gauge]:
+def _node_gauges(view: View) -> Iterator[Gauge]:
     # If no node tells who the members are, the given addresses stand for them.
     members = [node for node in view.nodes if node.role is not None] or view.nodes
     up, leads, latencies, expiries = [], [], [], []
@@ -103,28 +112,30 @@ def _of_nodes(view: View) -> Iterator[Gauge]:
     yield Gauge("node_certificate_expiry_timestamp_seconds", "When the node's certificate expires.", expiries)
 
 
-def _of_product(findings: ProductFindings) -> Iterator[Gauge]:
+def _product_gauges(findings: ProductFindings) -> Iterator[Gauge]:
     if findings.product is None:
         return
     members = findings.members
     pending = [member for member in members if member.is_pending]
-    yield _single("product_members", "Members in the product's own table.", len(members))
-    yield _single("product_members_mismatched", "Members that one of the lists lacks.", len(findings.mismatched))
-    yield _single("product_members_pending", "Members that have not finished joining.", len(pending))
+    yield _plain_gauge("product_members", "Members in the product's own table.", len(members))
+    yield _plain_gauge("product_members_mismatched", "Members that one of the lists lacks.", len(findings.mismatched))
+    yield _plain_gauge("product_members_pending", "Members that have not finished joining.", len(pending))
     if all(member.version for member in members):
-        yield _single("product_members_behind", "Members that hold up an upgrade.", len(findings.behind))
+        yield _plain_gauge("product_members_behind", "Members that hold up an upgrade.", len(findings.behind))
     expiries = [({"member": name}, _timestamp(days)) for name, days in findings.days.items()]
     yield Gauge("member_certificate_expiry_timestamp_seconds", "When the member's own certificate expires.", expiries)
     if any(member.state.heartbeat for member in members):
-        yield _single("product_members_offline", "Members that the product counts as offline.", len(findings.offline))
+        yield _plain_gauge(
+            "product_members_offline", "Members that the product counts as offline.", len(findings.offline)
+        )
     if findings.product.has_member_states:
-        yield _single("product_members_evacuated", "Members that are evacuated.", len(findings.evacuated))
+        yield _plain_gauge("product_members_evacuated", "Members that are evacuated.", len(findings.evacuated))
 
 
-def _sizes(context: Context, view: View) -> Samples:
+def _database_sizes(context: Context, view: View) -> Samples:
     if view.leader is None:
         return []
-    found = []
+    samples = []
     for name in context.known_databases().names(view.leader.members):
         try:
             with open_database(context, view.leader.address, name) as session:
@@ -136,12 +147,12 @@ def _sizes(context: Context, view: View) -> Samples:
             if name == context.database or not isinstance(error, Refused):
                 context.console.notice(f"no size of {name!r}: {error.message}")
         else:
-            found.append(({"database": name}, pages * page_size))
-    return found
+            samples.append(({"database": name}, pages * page_size))
+    return samples
 
 
 def _last_election(context: Context, directory: str | None) -> Samples:
-    """`directory`: the data of a node; without it, that of the selected product."""
+    """When the node with this data directory, or else that of the selected product, voted last."""
     if directory is None and context.product is None:
         return []
     try:

@@ -47,19 +47,26 @@ def show_nodes(console: Console, target: Target) -> None:
 
 
 def _row(node: Node) -> Row:
-    members = ",".join(f"{member.address}={ROLE_NAMES[member.role]}" for member in node.members)
+    """All that is known of a node. The keys and their order are the same for every node, also for a dead one."""
+    node_id = None if node.id is None else str(node.id)  # a text, because many programs would round the number
+    latency = None if node.latency is None else round(node.latency, 2)
+    members = error = None
+    if node.is_online:
+        members = ",".join(f"{member.address}={ROLE_NAMES[member.role]}" for member in node.members)
+    else:
+        error = str(node.error)
     return {
-        "id": None if node.id is None else str(node.id),  # a text, because many programs would round the number
+        "id": node_id,
         "address": node.address,
         "role": node.role_name,
         "leader": node.is_leader,
         "online": node.is_online,
-        "latency_ms": None if node.latency is None else round(node.latency, 2),
+        "latency_ms": latency,
         "failure_domain": node.failure_domain,
         "weight": node.weight,
         "says_leader": node.named_leader,
-        "says_members": members if node.is_online else None,
-        "error": None if node.is_online else str(node.error),
+        "says_members": members,
+        "error": error,
     }
 
 
@@ -82,11 +89,12 @@ def _table_for_a_person(view: View, width: int) -> tuple[Sequence[str], list[Row
     if names:
         wide = ("name", *_WIDE)
         narrow = ("name", *_NARROW[1:])  # in place of the id
-    columns = wide if _width(wide, rows) <= width else narrow
-    return columns, rows
+    if _table_width(wide, rows) <= width:
+        return wide, rows
+    return narrow, rows
 
 
-def _width(columns: Sequence[str], rows: Sequence[Row]) -> int:
+def _table_width(columns: Sequence[str], rows: Sequence[Row]) -> int:
     """The width of a table, including its lines."""
     shown = [[column, *(str(row[column]) for row in rows if row[column] is not None)] for column in columns]
     return 1 + sum(3 + max(map(len, cells)) for cells in shown)
@@ -107,6 +115,7 @@ def _no_leader(view: View) -> NoLeader:
 
 
 def why_no_leader(view: View) -> str:
+    """Say whether a majority of the voters is missing, or only has not elected a leader yet."""
     if view.authority is None:
         return view.no_members
     voters = len(view.voters)
@@ -121,8 +130,10 @@ def unconfirmed(leader: Node) -> str:
 
 
 def show_like_go_dqlite(console: Console, target: Target) -> None:
-    """Show the members as go-dqlite's shell does, because programs parse that. On a terminal, and in other formats,
-    show everything."""
+    """Show the members as go-dqlite's shell does, because programs parse that.
+
+    On a terminal, and in other formats, show everything.
+    """
     if console.is_for_a_person or console.settings.mode not in ("list", "json"):
         show_nodes(console, target)
         return

@@ -38,9 +38,10 @@ class OnEvent:
         self._notice = notice
         self._output = subprocess.DEVNULL if output is None else output
         self._watch = Watch()
-        self._waiting: list[dict[str, str]] = []  # the facts about events whose command has not started
-        self._running: list[tuple[subprocess.Popen[bytes], str]] = []
-        self._file = -1
+        self._waiting: list[dict[str, str]] = []  # the variables of events whose command has not started
+        self._running: list[tuple[subprocess.Popen[bytes], str]] = []  # each with the text of its event
+        self._state_file = -1  # a descriptor, unless the file cannot be opened
+        # Each pair of cluster and command has its own file, so that two watches do not take events from each other.
         name = sha256(f"{cluster}\n{command}".encode("utf-8", "surrogateescape")).hexdigest()[:16]
         self._open(os.path.join(directories.state(), "events", name))
 
@@ -50,8 +51,8 @@ class OnEvent:
     def __exit__(self, *_: object) -> None:
         # These events are recorded as seen, so no later watch would run their commands.
         self._start(most=len(self._waiting) + len(self._running))
-        if self._file >= 0:
-            os.close(self._file)
+        if self._state_file >= 0:
+            os.close(self._state_file)
 
     def see(self, view: View, now: float) -> None:
         """Start the command for each event since the last view. Never waits for one.
@@ -59,10 +60,10 @@ class OnEvent:
         In the first view ever, only nodes that do not answer are events.
         """
         is_first = not self._watch.roles
-        events = [one for one in self._watch.see(view, now) if not is_first or one.kind == LOST]
+        events = [event for event in self._watch.see(view, now) if not is_first or event.kind == LOST]
         if events or is_first:
             self._save()
-        self._waiting += map(_facts, events)
+        self._waiting += map(_variables_of, events)
         self._start()
 
     def _start(self, most: int = _MOST_RUNNING) -> None:
@@ -72,7 +73,7 @@ class OnEvent:
                 self._notice(f"--exec: the command failed with exit code {process.returncode}, for {message!r}")
         self._running = [(process, message) for process, message in self._running if process.returncode is None]
         while self._waiting and len(self._running) < most:
-            facts = self._waiting.pop(0)
+            variables = self._waiting.pop(0)
             try:
                 process = subprocess.Popen(
                     self._command,
@@ -80,47 +81,47 @@ class OnEvent:
                     stdin=subprocess.DEVNULL,
                     stdout=self._output,
                     stderr=self._output,
-                    env={**os.environ, **facts},
+                    env={**os.environ, **variables},
                     start_new_session=True,  # Ctrl-C ends only the watch
                 )
             except OSError as error:
-                self._notice(f"--exec: cannot run the command for {facts['EVENT_TEXT']!r}: {reason_of(error)}")
+                self._notice(f"--exec: cannot run the command for {variables['EVENT_TEXT']!r}: {reason_of(error)}")
             else:
-                self._running.append((process, facts["EVENT_TEXT"]))
+                self._running.append((process, variables["EVENT_TEXT"]))
 
     def _open(self, path: str) -> None:
         """Continue where the last watch has ended."""
         try:
             os.makedirs(os.path.dirname(path), 0o700, exist_ok=True)
-            self._file = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+            self._state_file = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         except OSError as error:
             self._notice(f"after a restart, events may be repeated: cannot write {path}: {reason_of(error)}")
             return
         try:
-            flock(self._file, LOCK_EX | LOCK_NB)
+            flock(self._state_file, LOCK_EX | LOCK_NB)
         except OSError:
-            os.close(self._file)
+            os.close(self._state_file)
             raise Refused("another dqshell runs this command for the events of this cluster") from None
         try:
-            self._watch.restore(json.loads(os.pread(self._file, 1 << 20, 0) or b"{}"))
+            self._watch.restore(json.loads(os.pread(self._state_file, 1 << 20, 0) or b"{}"))
         except (ValueError, TypeError, AttributeError, KeyError):
             self._notice(f"{path} is damaged, so events since the last watch are not known")
 
     def _save(self) -> None:
-        if self._file < 0:
+        if self._state_file < 0:
             return
         data = json.dumps(self._watch.state()).encode()
         try:
-            length = os.fstat(self._file).st_size
-            os.pwrite(self._file, data.ljust(length), 0)  # one call, so that it is never half written
-            os.ftruncate(self._file, len(data))
+            length = os.fstat(self._state_file).st_size
+            os.pwrite(self._state_file, data.ljust(length), 0)  # one call, so that it is never half written
+            os.ftruncate(self._state_file, len(data))
         except OSError as error:
             self._notice(f"after a restart, events may be repeated: {reason_of(error)}")
 
 
-def _facts(event: ClusterEvent) -> dict[str, str]:
+def _variables_of(event: ClusterEvent) -> dict[str, str]:
     """The environment variables for an event."""
-    facts = {
+    variables = {
         "EVENT": event.kind,
         "EVENT_TIME": strftime("%Y-%m-%dT%H:%M:%SZ", gmtime()),
         "EVENT_NODE": event.node,
@@ -128,4 +129,4 @@ def _facts(event: ClusterEvent) -> dict[str, str]:
         "EVENT_AFTER": event.after,
         "EVENT_TEXT": str(event),
     }
-    return {name: sanitize(text or "") for name, text in facts.items()}
+    return {name: sanitize(text or "") for name, text in variables.items()}

@@ -10,7 +10,7 @@ from time import gmtime, monotonic, strftime
 
 from .. import __version__
 from ..cluster.health import Health
-from ..cluster.node import View
+from ..cluster.node import Node, View
 from ..cluster.probe import look, once_led
 from ..cluster.product_health import ProductFindings
 from ..config.schema import CLUSTER as KEYS
@@ -37,14 +37,15 @@ Lines = Iterator[str]
 _TIME_LIMIT = 5.0  # seconds after which no further database is asked, and no further directory read
 _LARGEST_DIRECTORY = 1 << 28  # bytes in a data directory that is read
 _LARGEST_DATABASE = 1 << 29  # bytes of a database whose tables are measured, which its leader does in memory
-_MOST_TABLES, _MOST_EVENTS = 10, 20
+_MOST_TABLES = 10
+_MOST_EVENTS = 20
 
 # The pages of each table and index. SQLite reads them all to count them.
 _TABLES = f"SELECT name, pageno FROM dbstat WHERE aggregate = TRUE ORDER BY pageno DESC, name LIMIT {_MOST_TABLES}"
 
 
 class Report:
-    """Makes the page. No part contains a user's row, or a setting that could be secret."""
+    """A report on one cluster, in Markdown. No part contains a user's row, or a setting that could be secret."""
 
     def __init__(self, context: Context, directory: str | None) -> None:
         self._context = context
@@ -52,16 +53,16 @@ class Report:
         self._begun = monotonic()
 
     def page(self, anonymous: bool) -> list[str]:
-        """The lines of the page. `anonymous`: without addresses, names of members, and paths."""
+        """The lines of the page. If it is `anonymous`, it has no addresses, names of members, or paths."""
         lines = [without_keys(line) for line in self._lines()]
         if not anonymous:
             return lines
         hosts = self._hosts()
-        directory = _text(self._directory.rstrip("/")) if self._directory else None
+        directory = _escaped(self._directory.rstrip("/")) if self._directory else None
         return [anonymized(line, hosts, directory) for line in lines]
 
     def _lines(self) -> Lines:
-        """A part that cannot be had says why."""
+        """The title and all sections. A section that fails says why, and the others are still made."""
         yield f"# dqshell report, {strftime('%Y-%m-%d %H:%M:%S', gmtime())} UTC"
         parts: Sequence[tuple[str, Callable[[], Lines]]] = (
             ("Versions", self._versions),
@@ -70,7 +71,7 @@ class Report:
             ("Members, as each node lists them", self._members),
             ("Databases", self._databases),
             ("Last elections and changes of members", self._events),
-            ("Data directory", self._data),
+            ("Data directory", self._data_directory),
             ("Settings", self._settings),
         )
         for title, part in parts:
@@ -80,9 +81,9 @@ class Report:
             except Interrupted:
                 raise
             except Error as error:
-                yield f"Not available: {_text(error.message)}"
+                yield f"Not available: {_escaped(error.message)}"
             except OSError as error:
-                yield f"Not available: {_text(reason_of(error))}"
+                yield f"Not available: {_escaped(reason_of(error))}"
 
     def _hosts(self) -> list[str]:
         """The hosts of all known nodes, and the product's names for them, which are often those of machines."""
@@ -92,11 +93,11 @@ class Report:
             findings = self._findings
         except Error:
             return []
-        found = [*target.addresses, *target.listed.values(), *(member.address for member in findings.members)]
+        addresses = [*target.addresses, *target.listed.values(), *(member.address for member in findings.members)]
         for node in nodes:
-            found += [node.address, node.listed_as or "", node.named_leader or ""]
-            found += [one.address for one in node.members]
-        hosts = (address.rpartition(":")[0].strip("[]") or address for address in found if address)
+            addresses += [node.address, node.listed_as or "", node.named_leader or ""]
+            addresses += [member.address for member in node.members]
+        hosts = (address.rpartition(":")[0].strip("[]") or address for address in addresses if address)
         return list(dict.fromkeys([*hosts, *findings.named]))
 
     @property
@@ -125,26 +126,34 @@ class Report:
         findings = self._findings  # first, because it notes the product's failure domains in the view
         health = Health(self._view, self._context.target.listed, None)
         health.add(findings.problems, findings.warnings, findings.names)
-        yield f"**{_text(health.summary)}**"
+        yield f"**{_escaped(health.summary)}**"
         if health.problems or health.warnings or findings.unchecked:
             yield ""
-        yield from [f"- problem: {_text(one)}" for one in health.problems]
-        yield from [f"- warning: {_text(one)}" for one in health.warnings]
-        yield from [f"- not checked: {_text(one)}" for one in findings.unchecked]
+        yield from [f"- problem: {_escaped(problem)}" for problem in health.problems]
+        yield from [f"- warning: {_escaped(warning)}" for warning in health.warnings]
+        yield from [f"- not checked: {_escaped(reason)}" for reason in findings.unchecked]
 
     def _nodes(self) -> Lines:
         nodes = self._view.nodes  # first, because it may fail
         yield "| address | role | says | latency | dqlite | certificate expires in |"
         yield "|---|---|---|---|---|---|"
         for node in nodes:
-            latency = None if node.latency is None else f"{node.latency:.1f} ms"
-            certificate = None if node.certificate_days is None else f"{node.certificate_days:.0f} days"
-            server = self._release(node.address) if node.is_online else None
-            state = "leads" if node.is_leader else node.said
-            cells = node.address, node.role_name, state, latency, server, certificate
-            yield f"| {' | '.join([_text(cell or '') for cell in cells])} |"
+            yield self._node_row(node)
 
-    def _release(self, address: str) -> str:
+    def _node_row(self, node: Node) -> str:
+        latency = release = expires_in = ""
+        if node.latency is not None:
+            latency = f"{node.latency:.1f} ms"
+        if node.certificate_days is not None:
+            expires_in = f"{node.certificate_days:.0f} days"
+        if node.is_online:
+            release = self._release_of(node.address)
+        state = "leads" if node.is_leader else node.said
+        cells = node.address, node.role_name or "", state, latency, release, expires_in
+        return f"| {' | '.join(map(_escaped, cells))} |"
+
+    def _release_of(self, address: str) -> str:
+        """Which releases of dqlite this node may be, or why that is unknown."""
         try:
             with self._context.target.network.connect(address, STEP) as connection:
                 return str(identify(connection))
@@ -154,14 +163,15 @@ class Report:
             return error.message
 
     def _members(self) -> Lines:
+        """The lists of members. Nodes that agree share a line, so that a disagreement stands out."""
         lists: dict[str, list[str]] = {}
         for node in self._view.nodes:
             if node.is_online:
-                members = sorted((one.id, one.address, one.role) for one in node.members)
+                members = sorted((member.id, member.address, member.role) for member in node.members)
                 text = ", ".join(f"{address} {ROLE_NAMES[role]} ({id:x})" for id, address, role in members)
                 lists.setdefault(text or "none", []).append(node.address)
         for text, nodes in lists.items():
-            yield f"- {_text(', '.join(nodes))}: {_text(text)}"
+            yield f"- {_escaped(', '.join(nodes))}: {_escaped(text)}"
         if not lists:
             yield "No node answers."
         yield from self._members_of_product()
@@ -179,7 +189,7 @@ class Report:
                 facts.append("evacuated")
             if member.name in self._findings.days:
                 facts.append(f"certificate expires in {self._findings.days[member.name]:.0f} days")
-            yield f"  - {_text(member.name)}: {_text(', '.join(facts))}"
+            yield f"  - {_escaped(member.name)}: {_escaped(', '.join(facts))}"
 
     def _databases(self) -> Lines:
         view = self._view
@@ -191,24 +201,24 @@ class Report:
             yield "No database is known. Servers do not list them; name one with DQSHELL_DATABASE."
         for name in names:
             if self._is_late:
-                yield f"- {_text(name)}: not asked, for lack of time"
+                yield f"- {_escaped(name)}: not asked, for lack of time"
                 continue
             try:
-                yield from self._sizes(view.leader.address, name)
+                yield from self._database_sizes(view.leader.address, name)
             except Interrupted:
                 raise
             except Error as error:
-                yield f"- {_text(name)}: {_text(error.message)}"
+                yield f"- {_escaped(name)}: {_escaped(error.message)}"
 
-    def _sizes(self, leader: str, name: str) -> Lines:
+    def _database_sizes(self, leader: str, name: str) -> Lines:
         with open_database(self._context, leader, name) as session:
             pages, size = pages_of(session)
-            yield f"- {_text(name)}: {readable_size(pages * size)}"
+            yield f"- {_escaped(name)}: {readable_size(pages * size)}"
             if pages * size > _LARGEST_DATABASE:
                 yield "  - its tables were not measured, because that would keep the leader busy"
                 return
             for table, count in session.run(_TABLES).fetchall():
-                yield f"  - {_text(str(table))}: {readable_size(int(count or 0) * size)}"
+                yield f"  - {_escaped(str(table))}: {readable_size(int(count or 0) * size)}"
 
     def _directories(self) -> list[str]:
         if self._directory is not None:
@@ -217,21 +227,21 @@ class Report:
             raise ConfigurationError("no directory was given; use --directory, or -C with a product on this machine")
         return self._context.data_directories()
 
-    def _data(self) -> Lines:
+    def _data_directory(self) -> Lines:
         with find_data(self._directories()) as places:
             for place in places:
                 if _too_large(place) or self._is_late:
-                    yield f"- {_text(place.shown)}: not read, for lack of time; `dqshell inspect` does it"
+                    yield f"- {_escaped(place.shown)}: not read, for lack of time; `dqshell inspect` does it"
                     continue
-                found = inspect(place)
-                state = {False: "stopped", None: "runs, or is a copy", True: "runs"}[found.running]
-                last = found.found.last
-                yield f"- {_text(place.shown)}: {state}, last entry {last.index}, term {last.term}"
-                for name, size in found.databases.items():
-                    yield f"  - database {_text(name)}: {readable_size(size)}"
-                for one in found.damage:
-                    explanation = f"{one.finding.what}. {one.means}"
-                    yield f"  - DAMAGE in {_text(one.finding.file)}: {_text(explanation)}"
+                inspection = inspect(place)
+                state = {False: "stopped", None: "runs, or is a copy", True: "runs"}[inspection.running]
+                last = inspection.found.last
+                yield f"- {_escaped(place.shown)}: {state}, last entry {last.index}, term {last.term}"
+                for name, size in inspection.databases.items():
+                    yield f"  - database {_escaped(name)}: {readable_size(size)}"
+                for damage in inspection.damage:
+                    explanation = f"{damage.finding.what}. {damage.means}"
+                    yield f"  - DAMAGE in {_escaped(damage.finding.file)}: {_escaped(explanation)}"
 
     def _events(self) -> Lines:
         with find_data(self._directories()) as places:
@@ -242,7 +252,7 @@ class Report:
         for step in steps:
             time = strftime("%Y-%m-%d %H:%M:%S", gmtime(step.time))
             for line in lines_of(step.changes):
-                yield f"- about {time} UTC, entry {step.event.index}: {_text(line)}"
+                yield f"- about {time} UTC, entry {step.event.index}: {_escaped(line)}"
         if not steps:
             yield "None since the log begins."
 
@@ -253,7 +263,7 @@ class Report:
                 # Texts, paths and addresses may be secret or name machines; numbers and choices cannot.
                 is_plain = setting.kind is not TEXT and not setting.kind.is_path and key != "servers"
                 value = str(chosen[key]) if is_plain else "given"
-                yield f"- {key}: {_text(value)} ({_text(chosen.origin(key))})"
+                yield f"- {key}: {_escaped(value)} ({_escaped(chosen.origin(key))})"
         yield "- all others have their defaults"
 
 
@@ -261,10 +271,10 @@ def _too_large(place: DataPlace) -> bool:
     """Whether reading a directory would take too long."""
     if not place.path:
         return False
-    size = sum(one.stat().st_size for one in os.scandir(place.path) if one.is_file(follow_symlinks=False))
+    size = sum(entry.stat().st_size for entry in os.scandir(place.path) if entry.is_file(follow_symlinks=False))
     return size > _LARGEST_DIRECTORY
 
 
-def _text(text: str) -> str:
-    """A text from elsewhere, on one line."""
+def _escaped(text: str) -> str:
+    """Make a text from elsewhere safe for Markdown, on one line."""
     return markdown_cell(sanitize(text))

@@ -23,7 +23,13 @@ def sparkline(latencies: Sequence[float | None]) -> str:
     """A bar for each latency in milliseconds, relative to the highest, and a cross for a missing answer."""
     highest = max([latency for latency in latencies if latency is not None], default=0.0)
     scale = max(highest, _STEADY) / (len(_BARS) - 1)
-    return "".join(_GAP if latency is None else _BARS[round(latency / scale)] for latency in latencies)
+    return "".join(_bar(latency, scale) for latency in latencies)
+
+
+def _bar(latency: float | None, scale: float) -> str:
+    if latency is None:
+        return _GAP
+    return _BARS[round(latency / scale)]
 
 
 class Screen:
@@ -41,17 +47,17 @@ class Screen:
         self._lines = lines
         self._output = environment.stdout.fileno()
         self._input = environment.stdin.fileno() if environment.stdin_is_terminal else None
-        self._modes: list[object] | None = None
+        self._saved_modes: list[object] | None = None
         self._shown: list[str] = []
 
     def __enter__(self) -> Screen:
-        self._handler = signal.signal(signal.SIGTSTP, self._stop)
-        self._take()
+        self._earlier_handler = signal.signal(signal.SIGTSTP, self._suspend)
+        self._take_over()
         return self
 
     def __exit__(self, *_: object) -> None:
         self._give_back()
-        signal.signal(signal.SIGTSTP, self._handler)
+        signal.signal(signal.SIGTSTP, self._earlier_handler)
 
     def show_until(self, end: float) -> bool:
         """Show the picture until this time. Returns whether the user wants to leave before. Raises Cancelled."""
@@ -72,25 +78,25 @@ class Screen:
             if monotonic() >= end:
                 return False
 
-    def _take(self) -> None:
+    def _take_over(self) -> None:
         if self._input is not None:
-            self._modes = termios.tcgetattr(self._input)
-            tty.setcbreak(self._input)
+            self._saved_modes = termios.tcgetattr(self._input)
+            tty.setcbreak(self._input)  # so that q works without Enter
         self._write(self._ENTER)
-        self._shown = []
+        self._shown = []  # the screen is blank now, so everything is drawn again
 
     def _give_back(self) -> None:
         self._write(self._LEAVE)
-        if self._input is not None and self._modes is not None:
-            termios.tcsetattr(self._input, termios.TCSADRAIN, self._modes)  # type: ignore[arg-type]
+        if self._input is not None and self._saved_modes is not None:
+            termios.tcsetattr(self._input, termios.TCSADRAIN, self._saved_modes)  # type: ignore[arg-type]
 
-    def _stop(self, number: int, frame: object) -> None:
+    def _suspend(self, number: int, frame: object) -> None:
         """Handle Ctrl-Z: restore the terminal until we are resumed."""
         self._give_back()
         signal.signal(number, signal.SIG_DFL)
         os.kill(os.getpid(), number)  # returns when we are resumed
-        signal.signal(number, self._stop)
-        self._take()
+        signal.signal(number, self._suspend)
+        self._take_over()
 
     def _write(self, data: bytes) -> None:
         while data:

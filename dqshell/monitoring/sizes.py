@@ -10,8 +10,10 @@ STEP = 2.0
 
 
 def open_database(context: Context, leader: str, name: str) -> Session:
-    """A session that only reads, within a short time. It never creates the database, but raises Refused at the first
-    statement."""
+    """Open a session that only reads, and gives up after a short time.
+
+    It never creates the database, but raises Refused at the first statement.
+    """
     return Session(
         [leader],
         name,

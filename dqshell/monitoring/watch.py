@@ -22,20 +22,20 @@ from .screen import Screen, sparkline
 _Item = TypeVar("_Item")
 
 _HISTORY = 300  # number of stored views
-_LOG = 200  # events
-_NOBODY = "·"
+_EVENTS_KEPT = 200
+_NOBODY = "·"  # stands for a look that found no leader
 _PLAIN, _BOLD, _DIM, _RED, _GREEN = "", "1", "2", "31", "32"
 
 # Widths on the screen, in characters.
-_ERROR = 40  # the reason why a node does not answer
+_ERROR_WIDTH = 40  # the reason why a node does not answer
 _SHORTEST_GRAPH = 10
 
 
 def watch(console: Console, target: Target, interval: float, command: str | None, cluster: str) -> None:
     """Show the cluster as it changes, with a look every `interval` seconds, until the user stops.
 
-    A terminal without cursor control gets a line of text for each change. `command`: run it for each event of the
-    `cluster`; see OnEvent.
+    A terminal without cursor control gets a line of text for each change. If there is a `command`, it is run for each
+    event of the `cluster`; see OnEvent.
     """
     environment = console.environment
     is_screen = console.is_for_a_person and not environment.is_dumb
@@ -54,7 +54,9 @@ def watch(console: Console, target: Target, interval: float, command: str | None
             on_event = stack.enter_context(OnEvent(command, cluster, notice, output))
         watcher = stack.enter_context(Watcher(target, interval))
         picture = ClusterScreen(f"dqshell nodes, every {interval:g} s", not environment.variables.get("NO_COLOR"))
-        screen = stack.enter_context(Screen(console, picture.lines)) if is_screen else None
+        screen = None
+        if is_screen:
+            screen = stack.enter_context(Screen(console, picture.lines))
         while True:
             begun = monotonic()
             view = watcher.look()
@@ -101,19 +103,20 @@ class ClusterScreen:
         self._trouble: dict[str, str] = {}  # why nodes do not count, by address
         self._latencies: dict[str, deque[float | None]] = {}  # by address, in the order of their first appearance
         self._leaders: deque[str | None] = deque(maxlen=_HISTORY)
-        self._log: deque[str] = deque(maxlen=_LOG)
+        self._log: deque[str] = deque(maxlen=_EVENTS_KEPT)
 
     def add(self, view: View, state: str, events: Iterable[str], now: float) -> None:
-        """Add a view. `state`: the cluster's health in one line. `now`: seconds since the epoch."""
+        """Add a view, with the cluster's `state` of health in one line. `now` is in seconds since the epoch."""
         self._nodes = view.nodes
         self._state = state
         self._trouble = {node.address: node.said for node in view.nodes if node.error or node in view.cut_off}
         self._leaders.append(view.leader.address if view.leader else None)
-        latencies = {node.address: node.latency if node.is_online else None for node in view.nodes}
-        for address in latencies:
-            self._latencies.setdefault(address, deque(maxlen=_HISTORY))
-        for address, known in self._latencies.items():
-            known.append(latencies.get(address))
+        latencies = {node.address: node.latency for node in view.nodes if node.is_online}
+        for node in view.nodes:
+            self._latencies.setdefault(node.address, deque(maxlen=_HISTORY))
+        # A node that is silent or gone gets a gap, so that all graphs end at the same look.
+        for address, history in self._latencies.items():
+            history.append(latencies.get(address))
         clock = strftime("%H:%M:%S", localtime(now))
         self._log.extendleft(f"{clock}  {event}" for event in events)
 
@@ -122,13 +125,15 @@ class ClusterScreen:
         clock = strftime("%H:%M:%S", localtime(now))
         rows = [(f"{self._title}   {clock}   q leaves", _BOLD), (self._state, _PLAIN), ("", _PLAIN)]
         rows += [*self._table(width), ("", _PLAIN), *((event, _PLAIN) for event in self._log)]
-        return [self._fitted(text, colour, width) for text, colour in rows[:height]]
+        return [self._fit_line(text, colour, width) for text, colour in rows[:height]]
 
-    def _fitted(self, text: str, colour: str, width: int) -> str:
+    def _fit_line(self, text: str, colour: str, width: int) -> str:
         text = safe(text)
         if len(text) > width:
             text = text[: max(width - 1, 0)] + "…"
-        return f"\x1b[{colour}m{text}\x1b[0m" if colour and self._colour else text
+        if colour and self._colour:
+            return f"\x1b[{colour}m{text}\x1b[0m"
+        return text
 
     def _table(self, width: int) -> list[tuple[str, str]]:
         """The lines about nodes, and their colours."""
@@ -149,8 +154,10 @@ class ClusterScreen:
             text += sparkline(_last(self._latencies[node.address], room)).ljust(room)
             if trouble := self._trouble.get(node.address):
                 rows.append((f"{text}  {safe(trouble)}", _RED))
+            elif node.is_leader:
+                rows.append((text, _GREEN))
             else:
-                rows.append((text, _GREEN if node.is_leader else _PLAIN))
+                rows.append((text, _PLAIN))
         # Below the graphs, each look has one character: the last digit of the number of the node that led.
         leaders = [numbers[address][-1] if address else _NOBODY for address in _last(self._leaders, room)]
         rows.append(("leader  ".rjust(len(header)) + "".join(leaders), _PLAIN))
@@ -160,7 +167,7 @@ class ClusterScreen:
         """How many looks the graphs show. They give way to errors, but only down to a minimum."""
         wanted = available
         if self._trouble:
-            wanted -= _ERROR + 2
+            wanted -= _ERROR_WIDTH + 2
         return max(min(wanted, _HISTORY), min(_SHORTEST_GRAPH, available), 0)
 
 
