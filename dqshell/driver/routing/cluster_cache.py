@@ -12,8 +12,8 @@ from ...system import small_files
 from ...wire.messages import VOTER, ServerInfo
 
 
-class _Lines:
-    """The lines of the file `path`. It begins anew when it has more than `most` bytes."""
+class _LineFile:
+    """A file to which lines are appended. It begins anew when it has more than `most` bytes."""
 
     def __init__(self, path: str, most: int) -> None:
         self._path = path
@@ -35,8 +35,8 @@ class _Lines:
             pass
 
 
-def _keys(members: Iterable[ServerInfo]) -> list[str]:
-    """Each member as a word."""
+def _member_keys(members: Iterable[ServerInfo]) -> list[str]:
+    """Each member as one word, ID@ADDRESS, as the files have it."""
     return [f"{member.id:x}@{member.address}" for member in members]
 
 
@@ -50,20 +50,23 @@ class Remembered:
     """
 
     def __init__(self, path: str) -> None:
-        self._file = _Lines(path, 1 << 16)
+        self._file = _LineFile(path, 1 << 16)
 
     def others(self, servers: Sequence[str]) -> list[ServerInfo]:
         """The members of the cluster to which one of these servers belonged last; empty if there are no others."""
-        members = self._last(servers)
-        return members if {member.address for member in members}.difference(servers) else []
+        members = self._last_members(servers)
+        if all(member.address in servers for member in members):
+            return []
+        return members
 
     def note(self, servers: Sequence[str], members: Sequence[ServerInfo]) -> None:
         """Remember the members of the cluster that these servers belong to."""
-        line = f"{','.join(servers)} {','.join(_keys(members))}"
-        if members and line.count(" ") == 1 and _keys(members) != _keys(self._last(servers)):
+        line = f"{','.join(servers)} {','.join(_member_keys(members))}"
+        can_be_read_back = line.count(" ") == 1  # the path of a socket may contain blanks
+        if members and can_be_read_back and _member_keys(members) != _member_keys(self._last_members(servers)):
             self._file.add(line)
 
-    def _last(self, servers: Sequence[str]) -> list[ServerInfo]:
+    def _last_members(self, servers: Sequence[str]) -> list[ServerInfo]:
         for line in reversed(self._file.read()):
             named, _, words = line.partition(" ")
             pairs = [word.partition("@") for word in words.split(",")]
@@ -77,16 +80,21 @@ class Remembered:
 
 
 class Databases:
-    """The names of databases found so far, in the file `path`. `usual`: names from the user's configuration."""
+    """The names of the databases that were found so far, in the file `path`.
+
+    Each line has the members of a cluster, and a name in hexadecimal, because it may contain any character.
+    """
 
     def __init__(self, path: str, usual: Iterable[str] = ()) -> None:
-        self._file = _Lines(path, 1 << 18)
-        self._usual = list(usual)
+        self._file = _LineFile(path, 1 << 18)
+        self._usual = list(usual)  # names from the user's configuration
 
     def has(self, name: str, members: Sequence[ServerInfo]) -> bool:
-        """Whether the cluster with these members is known to have the database. Those of products always exist, and
-        may be too large to copy."""
-        if name in self._found(members):
+        """Whether the cluster with these members is known to have the database.
+
+        Those of products always exist, and may be too large to copy.
+        """
+        if name in self._names_seen(members):
             return True
         from ...products import DATABASES
 
@@ -98,15 +106,15 @@ class Databases:
 
     def names(self, members: Sequence[ServerInfo]) -> list[str]:
         """All known and configured names for the cluster with these members."""
-        return list(dict.fromkeys([*self._usual, *self._found(members)]))
+        return list(dict.fromkeys([*self._usual, *self._names_seen(members)]))
 
     def add(self, name: str, members: Sequence[ServerInfo]) -> None:
         """Remember a name."""
-        self._file.add(f"{','.join(_keys(members))} {name.encode('utf-8', 'surrogateescape').hex()}")
+        self._file.add(f"{','.join(_member_keys(members))} {name.encode('utf-8', 'surrogateescape').hex()}")
 
-    def _found(self, members: Sequence[ServerInfo]) -> Iterator[str]:
+    def _names_seen(self, members: Sequence[ServerInfo]) -> Iterator[str]:
         """Names whose cluster shares at least half of its members with this one."""
-        now = set(_keys(members))
+        now = set(_member_keys(members))
         for line in self._file.read():
             then, _, name = line.partition(" ")
             before = then.split(",")

@@ -21,5 +21,9 @@ def is_same(servers: Sequence[str], before: Sequence[ServerInfo], now: Sequence[
 
 def another_cluster(before: Sequence[ServerInfo], now: Sequence[ServerInfo]) -> str:
     """A message that the leader's members show another cluster."""
-    then, since = (", ".join(f"{member.id:x} at {member.address}" for member in members) for members in (before, now))
+    then, since = _list_members(before), _list_members(now)
     return f"the leader that answers now belongs to ANOTHER cluster: the members were {then}, and are {since}"
+
+
+def _list_members(members: Sequence[ServerInfo]) -> str:
+    return ", ".join(f"{member.id:x} at {member.address}" for member in members)

@@ -25,8 +25,8 @@ from .network import Network
 
 _LARGE = 1 << 24  # bytes; larger databases are compared only by their size
 _SLOW = 3.0  # seconds; a copy that takes longer to arrive counts as large
-_IN_NAMES = list(map(chr, range(0x21, 0x7F)))
-_ROUNDS = 9
+_NAME_CHARACTERS = list(map(chr, range(0x21, 0x7F)))  # printable ASCII without the blank
+_ROUNDS = 9  # searches for the full name of a database that keeps changing
 _PATIENCE = 1.0  # seconds; a node that answers LEADER but then stays silent for this long is copying a database
 _NO_SUCH_DATABASE = 1002  # the error code for a DUMP, from 1.18.3 on
 _NOT_OPEN = 12  # the leader's error code for a query before any database is open
@@ -42,7 +42,7 @@ def find(
 ) -> str:
     """The name of the database that the cluster would open for this name; "" if it would create one.
 
-    `kind`: that of the leader, if it is known. Raises an error if the leader cannot be asked, or if a node dies. A
+    `kind` is the leader's, if that is known. Raises an error if the leader cannot be asked, or if a node dies. A
     follower may not know a new database yet, so the leader confirms that there is none.
     """
     followers = [member for member in members if member.address != leader and member.role != SPARE]
@@ -51,8 +51,8 @@ def find(
     # One follower that answers is enough. A stand-by is best, because no commit waits for it.
     for member in sorted(followers, key=lambda member: member.role != STANDBY):
         try:
-            if found := found_by(database, member.address, network):
-                return found
+            if name := found_by(database, member.address, network):
+                return name
             break
         except DatabaseError as error:
             if not may_ask_another(error):
@@ -61,7 +61,10 @@ def find(
 
 
 def found_by(database: str, address: str, network: Network, leads: bool = False) -> str:
-    """The same, as far as one node knows. A follower on which DUMP may crash is not asked. Raises DatabaseError."""
+    """The name of the database that one node would open for this name, as for `find`. Raises DatabaseError.
+
+    A follower on which DUMP may crash is not asked.
+    """
     with closing(_Copies(address, network)) as copies:
         connection = copies.connect()
         kind = identify(connection)
@@ -72,7 +75,9 @@ def found_by(database: str, address: str, network: Network, leads: bool = False)
                 return ""
             connection.timeout = network.timeout
             connection.open(database)
-            return "" if Shape.of(connection).is_blank else database
+            if Shape.of(connection).is_blank:  # nothing was ever written to it, so it counts as missing
+                return ""
+            return database
         except ConnectionLost as error:
             if may_ask_another(error):
                 raise
@@ -102,7 +107,7 @@ class _Copies:
         """The name of the database that the node opens for this name; "" if there is none."""
         try:
             content = self.content(database)
-            if content < 0 and kind is KINDS[0] and not self._longer(database, content):
+            if content < 0 and kind is KINDS[0] and not self._longer_name(database, content):
                 return database  # no more copies of a large database than needed
             if content and kind.may(COMPARES_BEGINNINGS):
                 return self.true_name(database, content)
@@ -135,7 +140,9 @@ class _Copies:
         except ProgrammingError as error:
             if error.code != _NO_SUCH_DATABASE:
                 raise
-        return size << 32 | checksum if size else 0
+        if not size:
+            return 0
+        return size << 32 | checksum
 
     def true_name(self, database: str, content: int) -> str:
         """The full name of the database with this content.
@@ -146,25 +153,24 @@ class _Copies:
         if not self.content(database[:-1]):
             return database  # this server compares whole names
         for _ in range(_ROUNDS):
-            while longer := self._longer(database, content):
+            while longer := self._longer_name(database, content):
                 database = longer
             before, content = content, self.content(database)
             if content == before:
-                break  # the database has changed in the meantime
+                break  # otherwise the database has changed in the meantime, and a longer name may have been missed
         return database
 
-    def _longer(self, database: str, content: int) -> str:
+    def _longer_name(self, database: str, content: int) -> str:
         """A name that is one character longer and has the same content on this node; "" if there is none."""
-        names = (database + char for char in _IN_NAMES)
+        names = (database + char for char in _NAME_CHARACTERS)
         return next((name for name in names if self.content(name) == content), "")
 
 
 def apply_log(database: str, connection: Connection, kind: Releases | None = None) -> bool:
-    """Make the leader apply everything that was committed. Returns False if the database does not exist. Raises
-    DatabaseError.
+    """Make the leader apply everything that was committed. Returns False if the database does not exist.
 
     A leader answers DUMP before it has applied its log, but runs a query only afterwards. Followers cannot do this, so
-    their copies may lag behind.
+    their copies may lag behind. Raises DatabaseError.
     """
     query = QuerySql(0, "SELECT 1")
     answer = connection.ask(query)

@@ -22,23 +22,28 @@ if TYPE_CHECKING:
 
 
 def choose(servers: str, options: Mapping[str, object]) -> ChosenSettings:
-    """The settings for `servers`: addresses, a DSN, or the name of a cluster. The environment and the configuration
-    file add what is missing. Raises ConfigurationError."""
+    """The settings for `servers`, which are addresses, a DSN, or the name of a cluster.
+
+    The environment and the configuration file add what is missing. Raises ConfigurationError.
+    """
     given: dict[str, object] = {}  # as if they were options of the command line
     for name, value in options.items():
         key = CLUSTER.get(name)
         if key is None:
             raise ConfigurationError(f"there is no setting {name!r}", advice=f"There are: {', '.join(CLUSTER)}.")
         try:
-            value = key.kind.parse(value) if isinstance(value, str) else key.kind.check(value)
+            if isinstance(value, str):
+                value = key.kind.parse(value)
+            else:
+                value = key.kind.check(value)
         except ValueError as error:
             raise ConfigurationError(f"{name}: expected {error}") from None
         if key.kind.is_path:
             value = os.path.expanduser(str(value))
         given[key.option] = 0 if value is False else value  # False would count as an option that was not given
     if servers:
-        is_name = ":" not in servers
-        given["cluster" if is_name else "servers"] = servers
+        option = "servers" if ":" in servers else "cluster"  # an address or a DSN has a colon
+        given[option] = servers
     file = None
     if settings.named(given, os.environ) is not None:
         file = settings.load(os.environ)
@@ -64,17 +69,23 @@ def product_of(chosen: ChosenSettings, variables: Mapping[str, str]) -> Product 
     product = products.by_name(chosen.name)
     if product is None:
         return products.by_transport(transport)
-    return product.here(variables) if chosen.origin("servers").startswith("profile ") else product
+    if chosen.origin("servers").startswith("profile "):
+        return product.here(variables)
+    return product
 
 
 def idle_limit(chosen: ChosenSettings) -> float | None:
     """The setting idle_timeout, as Limits takes it."""
-    return None if chosen["idle_timeout"] is None else chosen.seconds("idle_timeout")
+    if chosen["idle_timeout"] is None:
+        return None
+    return chosen.seconds("idle_timeout")
 
 
 def usable(servers: GivenServers) -> list[str]:
-    """The addresses that can be dialled. Adds the others to the `flaws` if they come from a file. Raises
-    ConfigurationError."""
+    """The addresses that can be dialled. Raises ConfigurationError.
+
+    If they come from a file, the others are only added to its `flaws`.
+    """
     addresses = []
     for address in servers.addresses:
         try:
@@ -91,24 +102,26 @@ def usable(servers: GivenServers) -> list[str]:
 def credentials(chosen: ChosenSettings, is_watched: bool = False) -> Tls | None:
     """The certificates that are configured; None for plain TCP, so that most scripts do not import more.
 
-    `is_watched`: somebody sees a warning if any server is trusted. Raises ConfigurationError, Refused.
+    `is_watched` says whether somebody would see a warning if any server is trusted. Raises ConfigurationError, Refused.
     """
-    transport, insecure = chosen.text("transport"), chosen.flag("insecure")
-    words = {name: chosen.text(name) for name in ("cert", "key", "ca", "pin", "server_name")}
-    for name, text in words.items():
+    transport = chosen.text("transport")
+    insecure = chosen.flag("insecure")
+    texts = {name: chosen.text(name) for name in ("cert", "key", "ca", "pin", "server_name")}
+    for name, text in texts.items():
         origin = chosen.origin(name)
         if text == "":  # for example from an unset variable; ignoring it would be less safe
             raise ConfigurationError(f"{origin}: it is empty")
         if transport == "tcp" and name not in ("cert", "key") and origin.startswith("--"):
             raise ConfigurationError(f"{origin} is for TLS, and the transport is tcp ({chosen.origin('transport')})")
-    if transport == "tcp" or not (transport or insecure or any(words.values())):
+    asks_for_tls = transport or insecure or any(texts.values())
+    if transport == "tcp" or not asks_for_tls:
         return None
     if insecure and not is_watched and not chosen.is_configured("insecure"):
         raise Refused(
             "--insecure trusts any server, so it needs a terminal",
             advice="Name the certificate to trust: --ca or --pin. Or put `insecure = true` into the configuration.",
         )
-    return Tls(**words, insecure=insecure)
+    return Tls(**texts, insecure=insecure)
 
 
 def network_of(
@@ -120,7 +133,8 @@ def network_of(
     hosts = dict.fromkeys(addresses, host) if host else None
     dial = None
     if tls is not None or via.routes:
-        dial = transport.dialer(chosen.text("transport"), tls, passphrase, hosts, via if via.routes else None)
+        tunnels = via if via.routes else None
+        dial = transport.dialer(chosen.text("transport"), tls, passphrase, hosts, tunnels)
     network = Network(chosen.seconds("timeout"), dial, chosen.text("transport") or "")
     network.via = via
     return network

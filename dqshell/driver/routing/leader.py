@@ -32,9 +32,9 @@ class _Candidate:
     """One node of the search: when to ask it again, and its last answer."""
 
     address: str
-    asking: bool = False
-    due: float = 0.0
-    pause: float = _FIRST_PAUSE
+    asking: bool = False  # a thread is waiting for its answer
+    due: float = 0.0  # when to ask it next, by the monotonic clock
+    pause: float = _FIRST_PAUSE  # seconds between its next answer and the attempt after that
     verdict: Verdict | None = None
 
     def postpone(self) -> None:
@@ -47,9 +47,10 @@ class _Candidate:
 class Search:
     """One search for the leader. It begins with `addresses` and adds nodes that others name.
 
-    `members`: the last known members. Voters are asked first, and counted in the report. `progress` is called from time
-    to time with the elapsed seconds and the verdicts so far. `questions`: what the caller will ask the leader next,
-    after its list of members; they are sent along (see Connection.foresee).
+    members    the last known members; voters are asked first, and counted in the report
+    progress   is called from time to time with the elapsed seconds and the verdicts so far
+    questions  what the caller will ask the leader after its list of members; they are sent along with ours
+               (see Connection.foresee)
     """
 
     def __init__(
@@ -63,17 +64,16 @@ class Search:
     ) -> None:
         self._network = network or Network()
         self._members = list(members)
-        self._lists: dict[str, list[ServerInfo]] = {}
+        self._member_lists: dict[str, list[ServerInfo]] = {}  # by the address of the node that gave the list
         self._progress = progress
         self._questions = ((Leader(), 0), (Cluster(), 0), *questions)
         self._answers = Inbox()
         self.begun = monotonic()
         self.named = Inbox()  # each node that has answered, with the leader that it named; also after the search
-        self._over = False
+        self._is_over = False
         voters = {member.address for member in members if member.role == VOTER}
-        self._candidates = {
-            address: _Candidate(address) for address in sorted(dict.fromkeys(addresses), key=lambda a: a not in voters)
-        }
+        voters_first = sorted(dict.fromkeys(addresses), key=lambda address: address not in voters)
+        self._candidates = {address: _Candidate(address) for address in voters_first}
 
     @property
     def verdicts(self) -> list[Verdict]:
@@ -98,21 +98,21 @@ class Search:
             while True:
                 now = monotonic()
                 if now - begun >= wait:
-                    raise self._failed().error(f"no leader within {round(wait, 1):g} s", wait)
+                    raise self._failed_search().error(f"no leader within {round(wait, 1):g} s", wait)
                 self._ask_all_due(now)
                 answer = self._answers.take(self._next_wakeup(now, begun + wait))
                 while answer is not None:
                     verdict, connection, members = answer
-                    self._take_note(verdict, members)
+                    self._record_answer(verdict, members)
                     if connection is not None:
                         return connection  # type: ignore[no-any-return]
                     answer = self._answers.take()
                 if not patient and self._nobody_there():
-                    raise self._failed().error("no node answers")
+                    raise self._failed_search().error("no node answers")
                 if self._progress is not None:
                     self._progress(monotonic() - begun, self.verdicts)
         finally:
-            self._over = True
+            self._is_over = True
             self._close_unwanted()
 
     def _ask_all_due(self, now: float) -> None:
@@ -125,14 +125,15 @@ class Search:
         due = [candidate.due for candidate in self._candidates.values() if not candidate.asking]
         return min([deadline, now + 0.5, *due]) - now
 
-    def _take_note(self, verdict: Verdict, members: list[ServerInfo]) -> None:
+    def _record_answer(self, verdict: Verdict, members: list[ServerInfo]) -> None:
+        """Store a node's answer, add the nodes that it names, and decide whom to ask next."""
         candidate = self._candidates[verdict.address]
         candidate.asking = False
         candidate.verdict = verdict
         if verdict.leader is None or verdict.leader.address != verdict.address:
             candidate.postpone()
         if members:
-            self._lists[verdict.address] = members
+            self._member_lists[verdict.address] = members
         named = verdict.leader.address if verdict.leader else ""
         for address in [named, *(member.address for member in members)]:
             if address and address not in self._candidates:
@@ -151,7 +152,9 @@ class Search:
             candidate.due = min(candidate.due, monotonic() + _FIRST_PAUSE)
 
     def _nobody_there(self) -> bool:
-        return all(c.verdict is not None and not c.verdict.answered for c in self._candidates.values())
+        """Whether every known node was asked, and none has answered."""
+        verdicts = (candidate.verdict for candidate in self._candidates.values())
+        return all(verdict is not None and not verdict.answered for verdict in verdicts)
 
     def _ask(self, address: str) -> None:
         """Ask one node. Runs in its own thread, so a node that hangs delays nothing else."""
@@ -174,19 +177,21 @@ class Search:
             connection.server = server
             if not leads:
                 connection.close()
-        self._answers.put((verdict, connection if leads else None, members))
-        if self._over:
+                connection = None
+        self._answers.put((verdict, connection, members))
+        if self._is_over:  # nobody takes this answer any more
             self._close_unwanted()
 
     def _close_unwanted(self) -> None:
         """Close connections to other nodes that also said that they lead. The last thread does this."""
         while (answer := self._answers.take()) is not None:
-            if answer[1] is not None:
-                answer[1].close()
+            _, connection, _ = answer
+            if connection is not None:
+                connection.close()
 
-    def _failed(self) -> FailedSearch:
+    def _failed_search(self) -> FailedSearch:
         verdicts = {address: candidate.verdict for address, candidate in self._candidates.items()}
-        return FailedSearch(verdicts, self._lists, self._members, self._network.via)
+        return FailedSearch(verdicts, self._member_lists, self._members, self._network.via)
 
 
 def search_with_others(
@@ -196,9 +201,13 @@ def search_with_others(
     wait: float,
     tell: Callable[[str], object],
 ) -> Connection | None:
-    """Look for the leader through these servers, and through the others if none of the servers answers; `tell` gets a
-    notice about that. Returns None if there is none so far. Raises NoLeader if nobody answers."""
-    named, wider = search(servers), search([member.address for member in others])
+    """Look for the leader through these servers, and through the `others` if none of the servers answers.
+
+    `tell` gets a notice if the others were needed. Returns None if there is no leader so far. Raises NoLeader if nobody
+    answers.
+    """
+    named = search(servers)
+    wider = search([member.address for member in others])
     begun = monotonic()
     try:
         return named.run(min(wait, _SILENCE))
@@ -208,6 +217,7 @@ def search_with_others(
         failure = error
     try:
         connection = wider.run(max(wait - monotonic() + begun, _SILENCE))
+        # The remembered addresses may belong to another cluster by now.
         if is_same(servers, others, connection.cluster()):
             verb = plural(len(servers), "does", "do")
             tell(f"{', '.join(servers)} {verb} not answer; found its cluster through the members seen last time")

@@ -16,11 +16,11 @@ _LONGEST = 24 * 3600.0  # seconds after which a loss is no likely cause any more
 
 HOW_TO_RELEASE = "run dqshell transfer; with a single voter, or on dqlite 1.18.2, restart the node"
 
-_of_this_process: dict[tuple[str, str], float] = {}
+_of_this_process: dict[tuple[str, str], float] = {}  # the time of each loss, by node and database
 
 
 class LostLocks:
-    """When a connection was lost, by node and database.
+    """A record of when connections with the write lock were lost, by node and database.
 
     With a `directory`, later runs know it, too: each loss is an empty file there, until a write has succeeded.
     """
@@ -30,7 +30,7 @@ class LostLocks:
 
     def _path(self, node: str, database: str) -> str:
         name = f"{node} {database}".encode("utf-8", "surrogateescape").hex()
-        return os.path.join(self._directory, name[:250])
+        return os.path.join(self._directory, name[:250])  # file systems allow 255 bytes
 
     def note(self, node: str, database: str) -> None:
         _of_this_process[node, database] = time()
@@ -51,13 +51,14 @@ class LostLocks:
         """The error with a lost connection as its likely cause; None if none was lost."""
         if node is None:
             return None
-        lost = _of_this_process.get((node, database), 0.0)
+        lost_at = _of_this_process.get((node, database), 0.0)
         if self._directory:
             with suppress(OSError):
-                lost = max(lost, os.path.getmtime(self._path(node, database)))
-        if time() - lost > _LONGEST:
+                lost_at = max(lost_at, os.path.getmtime(self._path(node, database)))
+        if time() - lost_at > _LONGEST:
             return None
+        clock = strftime("%X", localtime(lost_at))
         return error.amended(
-            reason=f"{error.reason}, probably by our own connection that was lost at {strftime('%X', localtime(lost))}",
+            reason=f"{error.reason}, probably by our own connection that was lost at {clock}",
             advice=f"{node} keeps its transaction open. To end it, {HOW_TO_RELEASE}.",
         )

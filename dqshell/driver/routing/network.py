@@ -20,25 +20,24 @@ __all__ = ["SILENCE", "Limits", "Listener", "Network"]
 
 
 class Network:
-    """Connects to nodes through `dial`: plain TCP and unix sockets, or another `transport`. Each step with a node may
-    take `timeout` seconds. `remembered`: where to look for other members if the named servers do not answer.
-    `product`: what runs the nodes, if that is known. `lost_locks`: our own connections that nodes may still keep.
-    `via`: the tunnels that `dial` uses, for hints."""
+    """The way to the nodes of a cluster. It connects through `dial`: plain TCP and unix sockets, or a `transport`."""
 
     __slots__ = ("dial", "lost_locks", "product", "remembered", "timeout", "transport", "via")
 
     def __init__(self, timeout: float = 5.0, dial_: Dial | None = None, transport: str = "") -> None:
-        self.timeout = timeout
+        self.timeout = timeout  # seconds for each step with a node
         self.dial = dial_ or dial
         self.transport = transport
-        self.product: Product | None = None
-        self.remembered: Remembered | None = None
-        self.lost_locks = LostLocks()
-        self.via = Via()
+        self.product: Product | None = None  # what runs the nodes, if that is known
+        self.remembered: Remembered | None = None  # has other members, in case the named servers do not answer
+        self.lost_locks = LostLocks()  # our own connections that nodes may still keep
+        self.via = Via()  # the tunnels that `dial` uses, for hints
 
     def connect(self, address: str, timeout: float | None = None) -> Connection:
         """Connect to one node. Raises NodeUnreachable, ConfigurationError."""
-        connection = Connection.connect(address, self.timeout if timeout is None else timeout, self.dial)
+        if timeout is None:
+            timeout = self.timeout
+        connection = Connection.connect(address, timeout, self.dial)
         connection.witness = self._find_loss
         return connection
 

@@ -13,8 +13,7 @@ ELECTION = 12.0  # seconds; with default settings, every election has ended by t
 
 
 class Verdict:
-    """The result of asking one node: `said` in words, the `milliseconds` it took, the `error` or the leader it
-    named."""
+    """The result of asking one node who leads: the leader that it named, or an error. `said` has it in words."""
 
     __slots__ = ("address", "error", "leader", "milliseconds", "said")
 
@@ -41,11 +40,7 @@ class Verdict:
 
 
 class FailedSearch:
-    """What a search has found out.
-
-    `verdicts`: the last one of each known node, or None if it has not answered so far. `lists`: the members according
-    to each node that has named them. `known`: the members before the search.
-    """
+    """What a search that found no leader has learned. `known` are the members from before the search."""
 
     def __init__(
         self,
@@ -54,23 +49,23 @@ class FailedSearch:
         known: Sequence[ServerInfo],
         via: Via,
     ) -> None:
-        self._verdicts = verdicts
-        self._lists = lists
+        self._verdicts = verdicts  # the last one of each known node; None if it has not answered so far
+        self._lists = lists  # the members according to each node that has named them
         self._via = via
         source = believed(lists)
         self._members = known if source is None else lists[source]
         self._voters = [member.address for member in self._members if member.role == VOTER]
         self._answers = {address: verdict for address, verdict in verdicts.items() if verdict and verdict.answered}
 
-    def error(self, what: str, seconds: float = 0.0) -> NoLeader:
-        """The error for the search. `what`: how it has ended. `seconds`: for how long nobody has led."""
+    def error(self, headline: str, seconds: float = 0.0) -> NoLeader:
+        """The error for the search. `headline` says how it has ended, and nobody has led for `seconds`."""
         report = [str(verdict or f"{address}: has not answered so far") for address, verdict in self._verdicts.items()]
         if error := self._out_of_reach(report):
             return error
-        arithmetic, advice = self._arithmetic(seconds)
+        tally, advice = self._count_voters(seconds)
         if not self._answers:  # only then can the addresses or the credentials be wrong
             advice = self._advice_for_connecting()
-        return NoLeader(f"{what}: {arithmetic}", report, advice)
+        return NoLeader(f"{headline}: {tally}", report, advice)
 
     def _advice_for_connecting(self) -> str:
         for verdict in self._verdicts.values():
@@ -94,7 +89,7 @@ class FailedSearch:
             return None
         return NoLeader(message, report, self._via.advice(members, leaders) or how_to_reach(leader))
 
-    def _arithmetic(self, seconds: float) -> tuple[str, str]:
+    def _count_voters(self, seconds: float) -> tuple[str, str]:
         """How many voters answered, and what would help; "" if that is unknown."""
         voters = self._voters
         if not voters:
@@ -131,14 +126,14 @@ def _is_voter(address: str, members: Sequence[ServerInfo]) -> bool:
 
 
 def nobody_elected(voters: Sequence[str], lists: Mapping[str, Sequence[ServerInfo]]) -> str:
-    """Why a majority of these voters elects no leader, and what helps. `lists`: those of the nodes that answer.
+    """Why a majority of these voters elects no leader, and what helps. `lists` are by answering node.
 
     A node votes only if its own list has it as a voter, and only a leader updates that list.
     """
     up = [address for address in voters if lists.get(address)]
     unaware = [address for address in up if not _is_voter(address, lists[address])]
     # If a list names further voters, then `voters` may be out of date, and those may only be down.
-    named = {one.address for members in lists.values() for one in members if one.role == VOTER}
+    named = {member.address for members in lists.values() for member in members if member.role == VOTER}
     if 2 * (len(up) - len(unaware)) > len(voters) or not named.issubset(voters):
         return (
             "This is longer than an election takes. Check in the nodes' logs whether they can reach each other and "

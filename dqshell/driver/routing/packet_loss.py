@@ -40,7 +40,7 @@ def find_loss(dial: Dial, step: float, address: str, awaited: Awaited) -> str:
 
 @dataclass(frozen=True)
 class _Witness:
-    """Asks the node that `connect` reaches, and watches it for `seconds`."""
+    """A second look at the node that `connect` reaches, which takes `seconds` and uses only new connections."""
 
     connect: Callable[[], Connection]
     awaited: Awaited
@@ -50,11 +50,14 @@ class _Witness:
         try:
             return self._compare_answers()
         except NodeUnreachable as error:
-            return _LOSES_LARGE if _is_stalled_handshake(error) and self._loses_handshakes() else ""
+            if _is_stalled_handshake(error) and self._loses_handshakes():
+                return _LOSES_LARGE
+            return ""
         except Error:
             return ""
 
     def _compare_answers(self) -> str:
+        """Ask for a large answer between two small ones. If only the small ones arrive, large packets are lost."""
         with self.connect() as first:
             kind = identify(first)
             self._ask_small(first)
@@ -67,7 +70,7 @@ class _Witness:
                 first.ask(_LARGE)
             except NoAnswer:
                 return _LOSES_LARGE
-        return self._if_idle(kind)
+        return self._conclusion_if_idle(kind)
 
     def _ask_small(self, connection: Connection) -> None:
         """Ask for a short answer that takes the same way through the node as rows do. A refusal counts, too."""
@@ -75,7 +78,7 @@ class _Witness:
             connection.ask(Open(self.awaited.database))
         connection.ask(_SMALL)
 
-    def _if_idle(self, kind: Releases) -> str:
+    def _conclusion_if_idle(self, kind: Releases) -> str:
         """What it means that this kind of node has answered others."""
         if self.awaited.is_made:
             return _LOST

@@ -28,9 +28,10 @@ class ReplyTimeout:
     """Limits the wait for the replies to one statement on the connection of `link`.
 
     The wait ends when another node leads, or at the hard limit: the limit for statements, or `limit` seconds from now.
-    `moment`: seconds by which an interrupt is delayed. `listener`: receives messages instead of the link's listener.
-    `has_rows`: the answer is a result. If a node loses the leadership while a part of it is on its way, some crash as
-    soon as we have read that part. So after a gap, find out before reading on.
+    Messages go to `listener`, or else to that of the link.
+
+    If a node loses the leadership while a part of a result is on its way, some crash as soon as we have read that part.
+    So after a gap, we find out before reading on.
 
     The connection itself notices if the network has lost the request or the answer (see silence.py).
     """
@@ -38,22 +39,22 @@ class ReplyTimeout:
     def __init__(
         self, link: Link, limit: float | None = None, moment: float = 0.0, listener: Listener | None = None
     ) -> None:
-        self.moment = moment
-        self.has_rows = False
+        self.moment = moment  # seconds by which an interrupt is delayed
+        self.has_rows = False  # whether the answer is a result
         self._link = link
         self._listener = listener or link.listener
         self._limit = link.limits.statement if limit is None else limit
-        self.begun = self._called = monotonic()
-        self._is_told = False  # that the node is stuck
-        self._looks = 0.0  # seconds of this silence that were spent asking other nodes
+        self.begun = self._last_call = monotonic()
+        self._has_told_stuck = False
+        self._time_asking_others = 0.0  # seconds of this silence that were spent asking other nodes
 
     def __call__(self, silent: float) -> float:
         """How many seconds to wait now, after `silent` seconds without data. Raises NoAnswer, TimedOut."""
         self._check_after_gap(silent)
         # The time in which we ask the other nodes is silence, too, but the connection does not count it.
         if not silent:
-            self._looks = 0.0
-        silent += self._looks
+            self._time_asking_others = 0.0
+        silent += self._time_asking_others
         wait = self._next_wait(silent)
 
         limits = self._link.limits
@@ -71,13 +72,14 @@ class ReplyTimeout:
         """If we have not read for a while, make sure that reading on does not crash the node. Raises NoAnswer."""
         link = self._link
         now = monotonic()
-        gap, self._called = now - self._called, now
-        if gap > _GAP and self.has_rows and not silent and link.kind.may(CRASHES_ON_LATE_READERS):
+        gap, self._last_call = now - self._last_call, now
+        reads_on_after_gap = gap > _GAP and self.has_rows and not silent
+        if reads_on_after_gap and link.kind.may(CRASHES_ON_LATE_READERS):
             if link.has_moved():
                 raise NoAnswer(
                     "the node has lost the leadership since, and would crash if we read on", node=link.address
                 )
-            self._called = monotonic()
+            self._last_call = monotonic()
 
     def _next_wait(self, silent: float) -> float:
         """The seconds until something is to be done about this silence. Raises NoAnswer."""
@@ -93,16 +95,18 @@ class ReplyTimeout:
 
     def _look_around(self, silent: float) -> None:
         """Ask whether waiting makes sense, and tell the user. Raises NoAnswer."""
-        link, node, begun = self._link, self._link.address, monotonic()
+        link = self._link
+        node = link.address
+        begun = monotonic()
         if other := link.other_leader():
-            what = f"no answer for {silent:.1f} s, and {other} took over in the meantime"
-            raise NoAnswer(what, node=node, advice=OutcomeUnknown.advice)
+            message = f"no answer for {silent:.1f} s, and {other} took over in the meantime"
+            raise NoAnswer(message, node=node, advice=OutcomeUnknown.advice)
         self._listener.waiting(f"waiting for the answer of {node} ({silent:.0f} s)")
         # By then, the connection has noticed if the network is the cause.
-        if silent >= max(_LONG, 3 * link.limits.step) and not self._is_told:
-            self._is_told = True
+        if silent >= max(_LONG, 3 * link.limits.step) and not self._has_told_stuck:
+            self._has_told_stuck = True
             self._listener.stuck(f"{node} has not answered for {silent:.0f} s, and no other node leads")
-        self._looks += min(monotonic() - begun, _LOOK_AGAIN)  # longer only if this process was stopped
+        self._time_asking_others += min(monotonic() - begun, _LOOK_AGAIN)  # longer only if this process was stopped
 
 
 class Result:

@@ -26,7 +26,7 @@ BEFORE_READING = 0.5  # seconds to wait for them while a query waits, too, and t
 QUICK = 0.2  # seconds; less than it takes to elect another leader
 _HEAD_START = 0.02  # seconds before more voters than necessary are asked
 _LOCKED = 0.5  # seconds; other writers hold the lock much shorter
-_BUSY = 5
+_BUSY = 5  # SQLITE_BUSY
 
 
 class Voters:
@@ -42,7 +42,7 @@ class Voters:
     def ask(self, seconds: float = VOTER_TIMEOUT, search: Search | None = None) -> Vote:
         """Ask whether a majority follows the leader. Does not wait for the answers, which may take `seconds`.
 
-        `search`: the one that found the leader. It has asked some of the voters.
+        The `search` that found the leader has asked some of the voters already.
         """
         return Vote(self, self._members, seconds, search)
 
@@ -81,51 +81,56 @@ class Vote:
         self._started = monotonic()
         self.begun = search.begun if search else self._started
         self._voters = voters
-        self._all = [member for member in members if member.role == VOTER]
-        self._others = [voter.address for voter in self._all if voter.id != voters.leader.id]
+        self._all_voters = [member for member in members if member.role == VOTER]
+        self._others = [voter.address for voter in self._all_voters if voter.id != voters.leader.id]
         self._seconds = seconds
         self._following: set[str] = set()
         self._refusals = 0
-        asked = search.asked if search else set()
-        self._answers = search.named if search else Inbox()
-        self._waiting = [address for address in self._others if address not in asked]  # not asked yet
-        self._ask(self._missing - (len(self._others) - len(self._waiting)))
+        if search:  # it has asked some voters already, and their answers count
+            asked = search.asked
+            self._answers = search.named
+        else:
+            asked = set()
+            self._answers = Inbox()
+        self._unasked = [address for address in self._others if address not in asked]
+        already_asked = len(self._others) - len(self._unasked)
+        self._ask(self._missing - already_asked)
 
     @property
     def _count(self) -> int:
         """How many voters name the leader. It counts itself if it is a voter."""
-        return len(self._all) - len(self._others) + len(self._following)
+        return len(self._all_voters) - len(self._others) + len(self._following)
 
     @property
     def _missing(self) -> int:
         """How many more voters must name the leader."""
-        return len(self._all) // 2 + 1 - self._count
+        return len(self._all_voters) // 2 + 1 - self._count
 
     def _ask(self, more: int) -> None:
-        for _ in range(min(more, len(self._waiting))):
-            self._answers.ask(self._voters.named_by, self._waiting.pop(0), self._seconds)
+        for _ in range(min(more, len(self._unasked))):
+            self._answers.ask(self._voters.named_by, self._unasked.pop(0), self._seconds)
 
     def doubt(self, patience: float | None = None) -> str:
         """Wait until a majority has named the leader, and return ""; or return why there is none. Raises Cancelled.
 
-        `patience`: how many seconds the vote may take, if not those for the answers.
+        The vote may take `patience` seconds, or else as long as the answers.
         """
         seconds = self._seconds if patience is None else patience
         while self._missing > 0 and self._refusals < len(self._others):
-            limit = _HEAD_START if self._waiting else seconds
+            limit = _HEAD_START if self._unasked else seconds
             answer = self._answers.take(self._started + limit - monotonic())
             if answer is not None:
-                self._take(*answer)
-            elif self._waiting:  # those that were asked are slow, so ask all
-                self._ask(len(self._waiting))
+                self._count_answer(*answer)
+            elif self._unasked:  # those that were asked are slow, so ask all
+                self._ask(len(self._unasked))
             else:
                 break
         if self._missing <= 0:
             return ""
         verb = plural(self._count, "says", "say")
-        return f"{self._count} of {len(self._all)} voters {verb} that {self._voters.leader.address} leads"
+        return f"{self._count} of {len(self._all_voters)} voters {verb} that {self._voters.leader.address} leads"
 
-    def _take(self, address: str, named: Server | None) -> None:
+    def _count_answer(self, address: str, named: Server | None) -> None:
         if address not in self._others:
             return  # the search has also asked the leader, and nodes that do not vote
         leader = self._voters.leader
@@ -151,23 +156,26 @@ class ReadCheck:
         self._keeps_transactions = kind.may(KEEPS_TRANSACTIONS)
         self._voters = voters
         self._doubt = "the voters were not asked"
-        usual, connection.timeout = connection.timeout, min(connection.timeout, VOTER_TIMEOUT)
+        usual_timeout = _shorten_timeout(connection)
         try:
             self._members = connection.cluster()  # they may have changed since the connection was made
         finally:
-            connection.timeout = usual
+            connection.timeout = usual_timeout
 
     def ask(self, seconds: float) -> None:
-        """Ask the voters until a majority confirms the leader, all have answered, or time runs out. Raises
-        Cancelled."""
+        """Ask the voters until a majority confirms the leader, all have answered, or time runs out.
+
+        Raises Cancelled.
+        """
         self._doubt = Vote(self._voters, self._members, seconds).doubt()
 
     def doubt(self) -> str:
         """Why the rows may be out of date; "" if they were current."""
         if self._doubt:
             return self._doubt
-        connection, leader = self._connection, self._voters.leader.address
-        usual, connection.timeout = connection.timeout, min(connection.timeout, VOTER_TIMEOUT)
+        connection = self._connection
+        leader = self._voters.leader.address
+        usual_timeout = _shorten_timeout(connection)
         try:
             if self._keeps_transactions and hides_rows(connection):
                 cure = "if it stays open, transfer the leadership, then restart that node"
@@ -176,16 +184,25 @@ class ReadCheck:
         except DatabaseError as error:
             return f"{leader}: {error.message}"
         finally:
-            connection.timeout = usual
+            connection.timeout = usual_timeout
         if isinstance(answer, Failure):
             connection.close()
             return f"{leader} has lost the leadership since"
         return ""
 
 
+def _shorten_timeout(connection: Connection) -> float:
+    """Wait no longer for the leader than for the voters. Returns the timeout to restore."""
+    usual = connection.timeout
+    connection.timeout = min(usual, VOTER_TIMEOUT)
+    return usual
+
+
 def hides_rows(connection: Connection) -> bool:
-    """Whether somebody else's write transaction is open all the time, which may hide rows (see
-    releases.KEEPS_TRANSACTIONS). Raises DatabaseError."""
+    """Whether somebody else's write transaction is open all the time. Raises DatabaseError.
+
+    Such a transaction may hide rows: see releases.KEEPS_TRANSACTIONS.
+    """
     begun = monotonic()
     while isinstance(answer := connection.ask(ExecSql(0, "BEGIN IMMEDIATE; ROLLBACK")), Failure):
         if answer.code != _BUSY:

@@ -36,15 +36,15 @@ _SUBJECT_ALT_NAME = b"\x55\x1d\x11"
 
 
 class Certificate:
-    """One certificate, read from its DER. Dates are UTC, as `YYYYMMDDHHMMSS`. `sha256` is hexadecimal, without colons.
+    """One certificate, read from its DER. Raises ValueError if the data is not a certificate.
 
-    Its names may contain anything and have any length, so they are shown through `visible`. Raises ValueError if the
-    data is not a certificate.
+    Dates are UTC, as `YYYYMMDDHHMMSS`. Names may contain anything and have any length, so they are shown through
+    `visible`.
     """
 
     def __init__(self, der: bytes) -> None:
         self.der = der
-        self.sha256 = sha256(der)
+        self.sha256 = sha256(der)  # hexadecimal, without colons
         self.dns_names: list[str] = []
         self.addresses: list[str] = []
         try:
@@ -53,17 +53,21 @@ class Certificate:
             raise ValueError("not a certificate") from error
 
     def _read(self, der: bytes) -> None:
-        outermost = next(_elements(der))[1]
-        fields = [field for field in _elements(next(_elements(outermost))[1]) if field[0] != _VERSION]
+        # A certificate begins with the part that is signed (RFC 5280, 4.1). In that, the version is optional.
+        signed_part = _first_content(_first_content(der))
+        fields = [(tag, content) for tag, content in _elements(signed_part) if tag != _VERSION]
         _serial, _algorithm, _issuer, (_, validity), (_, subject), _key, *rest = fields
-        self.not_before, self.not_after = map(_time, *zip(*_elements(validity), strict=True))
-        self.subject = _name(subject)
+        self.not_before, self.not_after = map(_parse_time, *zip(*_elements(validity), strict=True))
+        self.subject = _subject_name(subject)
         for tag, content in rest:
             if tag == _EXTENSIONS:
-                for _, extension in _elements(next(_elements(content))[1]):
-                    (_, kind), *_, (_, value) = _elements(extension)
-                    if kind == _SUBJECT_ALT_NAME:
-                        self._read_names(next(_elements(value))[1])
+                self._read_extensions(_first_content(content))
+
+    def _read_extensions(self, extensions: bytes) -> None:
+        for _, extension in _elements(extensions):
+            (_, kind), *_, (_, value) = _elements(extension)  # between them, a flag may say that it is critical
+            if kind == _SUBJECT_ALT_NAME:
+                self._read_names(_first_content(value))
 
     def _read_names(self, names: bytes) -> None:
         for tag, content in _elements(names):
@@ -81,7 +85,7 @@ class Certificate:
     @property
     def days_left(self) -> float:
         """Days until it expires; negative if it has expired."""
-        parts = [int(self.not_after[place : place + 2]) for place in range(4, 14, 2)]
+        parts = [int(self.not_after[start : start + 2]) for start in range(4, 14, 2)]
         return (calendar.timegm((int(self.not_after[:4]), *parts)) - time.time()) / 86400
 
     def __str__(self) -> str:
@@ -101,8 +105,11 @@ class Certificate:
 
 def visible(text: str, limit: int) -> str:
     """Make foreign text safe for a message: one line, no invisible characters, limited length."""
-    text = text if text.isprintable() else repr(text)[1:-1]
-    return text if len(text) <= limit else f"{text[:limit]}..."
+    if not text.isprintable():
+        text = repr(text)[1:-1]
+    if len(text) > limit:
+        return f"{text[:limit]}..."
+    return text
 
 
 def sha256(der: bytes) -> str:
@@ -114,12 +121,12 @@ def read(pem: str) -> list[Certificate]:
     """The certificates in a PEM file or text. Raises ConfigurationError if there is none."""
     text, where = text_of(pem), where_from(pem)
     try:
-        found = [Certificate(binascii.a2b_base64(part.partition(_END)[0])) for part in text.split(_BEGIN)[1:]]
+        certificates = [Certificate(binascii.a2b_base64(part.partition(_END)[0])) for part in text.split(_BEGIN)[1:]]
     except ValueError:
         raise ConfigurationError(f"{where}: the certificate in it is damaged") from None
-    if not found:
+    if not certificates:
         raise ConfigurationError(f"{where}: no certificate in it (expected PEM: {_BEGIN})")
-    return found
+    return certificates
 
 
 def is_pem(pem: str) -> bool:
@@ -136,7 +143,7 @@ def is_text(pem: str) -> bool:
 
 
 def where_from(pem: str) -> str:
-    """How messages refer to it."""
+    """How messages refer to a PEM file or text. The text itself is never shown."""
     return "the text given" if is_text(pem) else pem
 
 
@@ -169,36 +176,46 @@ def text_of(pem: str) -> str:
 
 def _elements(data: bytes) -> Iterator[tuple[int, bytes]]:
     """Split a DER sequence into elements, each with tag and content."""
-    at = 0
-    while at < len(data):
-        tag, length = data[at], data[at + 1]
-        at += 2
-        if length & 0x80:
+    offset = 0
+    while offset < len(data):
+        tag, length = data[offset], data[offset + 1]
+        offset += 2
+        if length & 0x80:  # the long form: the other bits say how many bytes the length has
             size = length & 0x7F
-            length = int.from_bytes(data[at : at + size], "big")
-            at += size
-        if at + length > len(data):
+            length = int.from_bytes(data[offset : offset + size], "big")
+            offset += size
+        if offset + length > len(data):
             raise ValueError("cut short")
-        yield tag, data[at : at + length]
-        at += length
+        yield tag, data[offset : offset + length]
+        offset += length
 
 
-def _name(name: bytes) -> str:
+def _first_content(data: bytes) -> bytes:
+    """The content of the first element of a DER sequence. Raises StopIteration if there is none."""
+    _tag, content = next(_elements(data))
+    return content
+
+
+def _subject_name(name: bytes) -> str:
     """The common name of a distinguished name, or else its organization."""
-    found = {}
+    attributes = {}
     for _, part in _elements(name):
         for _, pair in _elements(part):
             (_, kind), (tag, value) = _elements(pair)
-            found[kind] = value.decode("utf-16-be" if tag == _UTF16 else "utf-8", "replace")
-    if _COMMON_NAME in found:
-        return f"CN={found[_COMMON_NAME]}"
-    return f"O={found[_ORGANIZATION]}" if _ORGANIZATION in found else "no name"
+            encoding = "utf-16-be" if tag == _UTF16 else "utf-8"
+            attributes[kind] = value.decode(encoding, "replace")
+    if _COMMON_NAME in attributes:
+        return f"CN={attributes[_COMMON_NAME]}"
+    if _ORGANIZATION in attributes:
+        return f"O={attributes[_ORGANIZATION]}"
+    return "no name"
 
 
-def _time(tag: int, content: bytes) -> str:
+def _parse_time(tag: int, content: bytes) -> str:
     text = content.decode("ascii").rstrip("Z")
-    if tag == _UTC_TIME:
-        text = ("19" if text[:2] >= "50" else "20") + text
+    if tag == _UTC_TIME:  # its year has two digits, and stands for 1950 to 2049 (RFC 5280, 4.1.2.5.1)
+        century = "19" if text[:2] >= "50" else "20"
+        text = century + text
     if len(text) != 14 or not text.isdigit() or not 1 <= int(text[4:6]) <= 12:
         raise ValueError("not a time")
     return text

@@ -35,16 +35,16 @@ _REFUSALS = frozenset(
     "DECRYPT_ERROR UNKNOWN_CA UNSUPPORTED_CERTIFICATE".split()
 )
 # OpenSSL's names for data that is not TLS.
-_STRANGERS = frozenset("HTTP_REQUEST PACKET_LENGTH_TOO_LONG RECORD_LAYER_FAILURE WRONG_VERSION_NUMBER".split())
+_NOT_TLS = frozenset("HTTP_REQUEST PACKET_LENGTH_TOO_LONG RECORD_LAYER_FAILURE WRONG_VERSION_NUMBER".split())
 # OpenSSL's reasons why a key does not fit: another key, or one of another kind.
 _MISMATCHES = frozenset("KEY_VALUES_MISMATCH KEY_TYPE_MISMATCH NO_CERTIFICATE_ASSIGNED".split())
-_VERSIONS = frozenset("PROTOCOL_VERSION UNSUPPORTED_PROTOCOL NO_PROTOCOLS_AVAILABLE".split())
+_VERSION_CONFLICTS = frozenset("PROTOCOL_VERSION UNSUPPORTED_PROTOCOL NO_PROTOCOLS_AVAILABLE".split())
 
 
 class TlsStream(Stream):
     """Bytes to and from one peer through TLS. The handshake must end before `deadline`, and may raise SSLError.
 
-    Later TLS errors are raised as OSError, as in a plain stream. `fingerprint`: the SHA-256 of the peer's certificate.
+    Later TLS errors are raised as OSError, as in a plain stream.
     """
 
     _answers_later = False  # judging by the socket; TLS may have read the data already
@@ -52,32 +52,35 @@ class TlsStream(Stream):
     def __init__(self, sock: ssl.SSLSocket, address: str, client: Client, deadline: float) -> None:
         super().__init__(sock)
         self._when_ready(ssl.SSLSocket.do_handshake, sock, POLLIN, deadline - monotonic())
-        self.if_ended = f"It may have rejected our certificate: {client.ours}." if client.own else _NO_CERT
+        if client.own:
+            self.if_ended = f"It may have rejected our certificate: {client.ours}."
+        else:
+            self.if_ended = _NO_CERT
         self.if_silent = _NO_UPGRADE
         self._tls = sock
         self._address = address
         self._client = client
         self._peer = sock.getpeercert(binary_form=True) or b""
-        self.fingerprint = sha256(self._peer)
-        self._heard = False
+        self.fingerprint = sha256(self._peer)  # of the peer's certificate
+        self._has_received = False  # until then, the peer may still reject our certificate
 
     def send(self, data: memoryview, timeout: float) -> int:
         try:
             return super().send(data, timeout)
         except OSError as error:
-            if not (self._heard or isinstance(error, TimeoutError)):
+            if not (self._has_received or isinstance(error, TimeoutError)):
                 with suppress(OSError):  # a peer that has closed the connection may have sent the reason
                     self.receive_into(memoryview(bytearray(1)), 0.0)
-            raise _plain(error) from error
+            raise _as_os_error(error) from error
 
     def receive_into(self, buffer: memoryview, timeout: float, moment: float = 0.0) -> int:
         try:
             received = super().receive_into(buffer, timeout, moment)
         except OSError as error:
-            if not self._heard and _alert(error) in _REFUSALS:
+            if not self._has_received and _alert(error) in _REFUSALS:
                 raise self._client.refusal(_alert(error), self._address, self.peer) from error
-            raise _plain(error) from error
-        self._heard = self._heard or received > 0
+            raise _as_os_error(error) from error
+        self._has_received = self._has_received or received > 0
         return received
 
     def is_quiet(self) -> bool:
@@ -95,7 +98,9 @@ class TlsStream(Stream):
     def _awaited(self, error: OSError, events: int) -> int:
         if isinstance(error, ssl.SSLWantReadError):
             return POLLIN
-        return POLLOUT if isinstance(error, ssl.SSLWantWriteError) else 0
+        if isinstance(error, ssl.SSLWantWriteError):
+            return POLLOUT
+        return 0
 
     @property
     def peer(self) -> Certificate | None:
@@ -107,9 +112,9 @@ class TlsStream(Stream):
 
 
 class Client:
-    """The client side of TLS. `own` is the certificate that we show, if any.
+    """The client side of TLS: our certificate, and the rules for which nodes are trusted.
 
-    `newest_only`: use only TLS 1.3. Raises ConfigurationError for unusable files.
+    With `newest_only`, only TLS 1.3 is used. Raises ConfigurationError for unusable files.
     """
 
     def __init__(
@@ -128,38 +133,48 @@ class Client:
         if tls.key and not tls.cert:
             raise ConfigurationError("a key without a certificate", advice="Name the certificate, too: --cert.")
         self._via = via
-        self._where = where_from(tls.cert or "")
-        self.own = certificate.read(tls.cert)[0] if tls.cert else None
+        self._own_source = where_from(tls.cert or "")
+        self.own = certificate.read(tls.cert)[0] if tls.cert else None  # the certificate that we show
         self._context = context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.minimum_version = ssl.TLSVersion.TLSv1_3 if newest_only else ssl.TLSVersion.TLSv1_2
         context.options |= ssl.OP_NO_TICKET  # resumption fails between versions of go-dqlite (go-dqlite#234)
+        # Python refuses CERT_NONE while this is on. It is switched on again below if certificates are verified.
         context.check_hostname = False
         self._pin: str | None = None
         # The node's certificate must have one of them; "" stands for the host that is dialled.
         self._names: list[str] = [""]
-        self._shared = ""  # the name in our certificate, which is accepted if the node shows the same one
+        self._own_name = ""  # the name in our certificate, which is accepted if the node shows the same one
         if tls.cert:
-            self._show(tls.cert, tls.key or tls.cert, passphrase)
+            self._load_own_certificate(tls.cert, tls.key or tls.cert, passphrase)
         if tls.insecure or tls.pin:
             context.verify_mode = ssl.CERT_NONE
-            self._pin = None if tls.insecure else _fingerprint(tls.pin or "")
+            if tls.pin and not tls.insecure:
+                self._pin = _fingerprint(tls.pin)  # `dial` compares it after the handshake
         else:
             context.check_hostname = True
-            self._trust(tls)
+            self._load_trusted(tls)
         if tls.server_name:
-            self._names, self._shared = [tls.server_name], ""
-        for name in filter(None, self._names):
+            self._names = [tls.server_name]
+            self._own_name = ""
+        self._check_names()
+
+    def _check_names(self) -> None:
+        """Raise ConfigurationError now for a name that OpenSSL would refuse in every handshake."""
+        for name in self._names:
+            if not name:
+                continue
             try:
-                context.wrap_bio(ssl.MemoryBIO(), ssl.MemoryBIO(), server_hostname=name)
+                self._context.wrap_bio(ssl.MemoryBIO(), ssl.MemoryBIO(), server_hostname=name)
             except (TypeError, ValueError):
                 raise ConfigurationError(f"{name!r} cannot be the name of a server") from None
 
     @property
     def ours(self) -> str:
         """Our certificate, as messages name it."""
-        return f"{self.own} ({self._where})"
+        return f"{self.own} ({self._own_source})"
 
-    def _show(self, cert: str, key: str, passphrase: Callable[[str], str] | None) -> None:
+    def _load_own_certificate(self, cert: str, key: str, passphrase: Callable[[str], str] | None) -> None:
+        """Load the certificate that we show, and its key. Raises ConfigurationError."""
         where = where_from(key)
         asked = False
 
@@ -176,30 +191,31 @@ class Client:
                 self._context.load_cert_chain(cert_path, key_path, ask)
         except ssl.SSLError as error:
             if error.reason in _MISMATCHES:
-                problem = f"the key in {where} does not belong to the certificate in {self._where}"
+                problem = f"the key in {where} does not belong to the certificate in {self._own_source}"
             elif asked:
                 problem = f"the passphrase does not open the key in {where}"
             elif "PRIVATE KEY-----" not in text_of(key):
                 hint = "Name it: --key." if cert == key else None
                 raise ConfigurationError(f"{where}: no private key in it", advice=hint) from None
             else:
-                problem = f"{where}: no private key that can be read ({_words(error)})"
+                problem = f"{where}: no private key that can be read ({_openssl_text(error)})"
             raise ConfigurationError(problem) from None
 
-    def _trust(self, tls: Tls) -> None:
+    def _load_trusted(self, tls: Tls) -> None:
         """Trust every certificate in `ca` directly, as Go does; it need not be an authority."""
         pem = tls.ca or tls.cert or ""
         where = where_from(pem)
         trusted = certificate.read(pem)
         self._context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
         try:
-            self._context.load_verify_locations(cadata=b"".join(one.der for one in trusted))
+            self._context.load_verify_locations(cadata=b"".join(cert.der for cert in trusted))
         except ssl.SSLError as error:
-            raise ConfigurationError(f"{where}: {_words(error)}") from None
+            raise ConfigurationError(f"{where}: {_openssl_text(error)}") from None
         names = trusted[0].dns_names[:1]
         if tls.ca:
             self._names = [*names, ""]
-            self._shared = "".join(self.own.dns_names[:1]) if self.own else ""
+            if self.own and self.own.dns_names:
+                self._own_name = self.own.dns_names[0]
             return
         self._names = names
         if not names and not tls.server_name:
@@ -209,40 +225,48 @@ class Client:
             )
 
     def dial(self, address: str, deadline: float) -> TlsStream:
-        """Connect to `address` and complete the handshake before `deadline`. Raises NodeUnreachable,
-        ConfigurationError."""
+        """Connect to `address` and complete the handshake before `deadline`.
+
+        Raises NodeUnreachable, ConfigurationError.
+        """
         begun = monotonic()
         try:
             stream = self._connect(address, deadline)
         except OSError as error:
-            raise self._failure(error, address, deadline - begun) from error
+            raise self._handshake_error(error, address, deadline - begun) from error
         if self._pin is not None and stream.fingerprint != self._pin:
             stream.close()
             raise NodeUnreachable(
                 "TLS: the node's certificate is not the pinned one",
                 node=address,
-                advice=_lines(f"The node's is {stream.peer or stream.fingerprint}.", f"Pinned is SHA-256 {self._pin}."),
+                advice=_join_hint(
+                    f"The node's is {stream.peer or stream.fingerprint}.", f"Pinned is SHA-256 {self._pin}."
+                ),
             )
         return stream
 
     def _connect(self, address: str, deadline: float) -> TlsStream:
-        """Connect to a node whose certificate has one of the names. Raises NodeUnreachable, ConfigurationError,
-        OSError."""
+        """Connect to a node whose certificate has one of the expected names.
+
+        Raises NodeUnreachable, ConfigurationError, OSError.
+        """
         host = None if address.startswith("unix:") else split_address(address)[0]
         names = [name or host for name in self._names if name or host]
-        if not names and self._context.check_hostname and not self._shared:
+        if not names and self._context.check_hostname and not self._own_name:
             raise ConfigurationError(
                 f"{address}: a unix socket has no name to expect in the node's certificate",
                 advice="Use --server-name with a name in it, or --pin with the certificate.",
             )
         # OpenSSL checks one name for each handshake. If none fits, the error for the first one is reported.
-        first: tuple[ssl.SSLCertVerificationError, str | None] | None = None
-        attempts = [*names, self._shared] if self._shared else names
+        first_failure: tuple[ssl.SSLCertVerificationError, str | None] | None = None
+        attempts = list(names)
+        if self._own_name:
+            attempts.append(self._own_name)
         for name in attempts or [None]:
             try:
                 stream = self._shake_hands(self._context, address, name, deadline)
             except ssl.SSLCertVerificationError as error:
-                first = first or (error, name)
+                first_failure = first_failure or (error, name)
                 if not _is_mismatch(error):
                     break
                 continue
@@ -251,8 +275,8 @@ class Client:
             if name in names or not names or is_ours:
                 return stream
             stream.close()
-        assert first is not None
-        raise self._untrusted(*first, address, deadline)
+        assert first_failure is not None
+        raise self._untrusted_error(*first_failure, address, deadline)
 
     def _shake_hands(self, context: ssl.SSLContext, address: str, name: str | None, deadline: float) -> TlsStream:
         reach = connect if self._via is None else self._via.connect
@@ -277,50 +301,64 @@ class Client:
                 node=address,
                 advice="Name yours: --cert and --key.",
             )
-        theirs = [f"The node's own is {peer}."] if peer and peer.sha256 != self.own.sha256 else []
+        hints = [f"Ours is {self.ours}."]
+        if peer and peer.sha256 != self.own.sha256:
+            hints.append(f"The node's own is {peer}.")
         if alert == "CERTIFICATE_EXPIRED" or not self.own.is_current:  # also if it is not valid yet
-            theirs.append(f"Check the clocks of both machines: here it is {certificate.today()}.")
+            hints.append(f"Check the clocks of both machines: here it is {certificate.today()}.")
         return NodeUnreachable(
             f"TLS: the node rejected our certificate ({alert.replace('_', ' ').lower()})",
             node=address,
-            advice=_lines(f"Ours is {self.ours}.", *theirs, "The nodes of a cluster accept the pair that they share."),
+            advice=_join_hint(*hints, "The nodes of a cluster accept the pair that they share."),
         )
 
-    def _failure(self, error: OSError, address: str, seconds: float) -> NodeUnreachable:
+    def _handshake_error(self, error: OSError, address: str, seconds: float) -> NodeUnreachable:
+        """The error for a handshake that has failed, or has not ended within `seconds`."""
         advice: str | None = _NO_TLS
         if isinstance(error, TimeoutError):
             causes = "the node is frozen, or the network loses large packets"
-            problem, advice = f"no end of the handshake within {seconds:.3g} s: {causes}", None
+            problem = f"no end of the handshake within {seconds:.3g} s: {causes}"
+            advice = None
         elif isinstance(error, (ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError)):
             problem = "the node closed the connection during the handshake"
             if self._via is not None and address in self._via.routes:
                 advice = f"Check that the other end of {self._via.routes[address]} reaches it."
         elif _alert(error) in _REFUSALS:
             return self.refusal(_alert(error), address)
-        elif _alert(error) in _STRANGERS:
+        elif _alert(error) in _NOT_TLS:
             problem = "the server does not speak TLS"
-        elif _alert(error) in _VERSIONS:
-            least = "TLS 1.3" if self._context.minimum_version == ssl.TLSVersion.TLSv1_3 else "TLS 1.2 or 1.3"
-            problem, advice = f"the node and we have no version in common ({_words(error)})", f"We speak {least}."
+        elif _alert(error) in _VERSION_CONFLICTS:
+            versions = "TLS 1.3" if self._context.minimum_version == ssl.TLSVersion.TLSv1_3 else "TLS 1.2 or 1.3"
+            problem = f"the node and we have no version in common ({_openssl_text(error)})"
+            advice = f"We speak {versions}."
         elif isinstance(error, ssl.SSLError):
-            problem, advice = f"the handshake failed: {_words(error)}", None
+            problem = f"the handshake failed: {_openssl_text(error)}"
+            advice = None
         else:
             problem = reason_of(error)
         return NodeUnreachable(f"TLS: {problem}", node=address, advice=advice)
 
-    def _untrusted(
+    def _untrusted_error(
         self, error: ssl.SSLCertVerificationError, name: str | None, address: str, deadline: float
     ) -> NodeUnreachable:
-        """Explain why the node's certificate is not trusted. Reads it on another connection, which is used for nothing
-        else."""
-        bare = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        bare.check_hostname = False
-        bare.verify_mode = ssl.CERT_NONE
+        """The error that explains why the node's certificate is not trusted.
+
+        A failed handshake does not give us that certificate. So it is read on another connection, which is used for
+        nothing else.
+        """
+        trusting = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        trusting.check_hostname = False
+        trusting.verify_mode = ssl.CERT_NONE
         theirs = "It could not be looked at."
-        with suppress(OSError, NodeUnreachable), closing(self._shake_hands(bare, address, name, deadline)) as stream:
+        with (
+            suppress(OSError, NodeUnreachable),
+            closing(self._shake_hands(trusting, address, name, deadline)) as stream,
+        ):
             if peer := stream.peer:
                 theirs = f"The node's is {peer}."
-        ours = [f"Ours is {self.ours}."] if self.own else []
+        hints = [theirs]
+        if self.own:
+            hints.append(f"Ours is {self.ours}.")
         reason = error.verify_message
         remedy = "If this is the right node, name its certificate (or its authority's) with --ca or --pin."
         if _is_mismatch(error):
@@ -331,7 +369,7 @@ class Client:
         elif "not yet valid" in reason:
             remedy = f"Check the clocks of both machines: here it is {certificate.today()}."
         return NodeUnreachable(
-            f"TLS: the node's certificate is not trusted: {reason}", node=address, advice=_lines(theirs, *ours, remedy)
+            f"TLS: the node's certificate is not trusted: {reason}", node=address, advice=_join_hint(*hints, remedy)
         )
 
 
@@ -346,21 +384,21 @@ def _alert(error: OSError) -> str:
     return reason.partition("ALERT_")[2] or reason
 
 
-def _lines(*lines: str) -> str:
+def _join_hint(*lines: str) -> str:
     """Join the lines of a longer hint."""
     return "\n  ".join(lines)
 
 
-def _words(error: OSError) -> str:
+def _openssl_text(error: OSError) -> str:
     """OpenSSL's message without the names of its source files."""
     text = error.strerror or str(error)
     return re.sub(r"^\[[^]]*\] | \(_ssl\.c:\d+\)$", "", text)
 
 
-def _plain(error: OSError) -> OSError:
+def _as_os_error(error: OSError) -> OSError:
     """Turn a TLS error into an equivalent OSError. Leave other errors unchanged."""
     if isinstance(error, ssl.SSLError):
-        return ConnectionAbortedError(errno.ECONNABORTED, f"TLS: {_words(error)}")
+        return ConnectionAbortedError(errno.ECONNABORTED, f"TLS: {_openssl_text(error)}")
     return error
 
 
