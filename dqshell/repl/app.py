@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import nullcontext, suppress
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from prompt_toolkit.input import Input
@@ -35,8 +35,8 @@ if TYPE_CHECKING:
 _SCHEMA_VERBS = ("CREATE", "ALTER", "DROP")
 _SCHEMA_COMMANDS = ("edit", "import", "read", "restore")
 
-_GRACE = 0.2  # seconds that the first prompt waits for the cluster, to show its state
-_PATIENCE = 1.0  # the same if it names the databases of the cluster
+_WAIT_FOR_STATE = 0.2  # seconds that the first prompt waits for the cluster, to show its state
+_WAIT_FOR_NAMES = 1.0  # the same if it names the databases of the cluster
 
 
 class Prompt:
@@ -50,20 +50,23 @@ class Prompt:
         self._interpreter = background.interpreter
         self._console = console = background.console
         self._unfinished = ""  # the statement in which a command was typed
-        self._unknown = False  # whether the outcome of the last statement is unknown
+        self._is_outcome_unknown = False  # whether the outcome of the last statement is unknown
         self._is_working = False  # whether input is being run
         self._is_plain = input is None and console.environment.is_dumb
-        self._editor: Editor | PlainEditor = (
-            PlainEditor(console, self._prompt, self._is_command)
-            if self._is_plain
-            else Editor(background, self._prompt, self._is_command, input, output)
-        )
+        self._editor: Editor | PlainEditor
+        if self._is_plain:
+            self._editor = PlainEditor(console, self._prompt, self._is_command)
+        else:
+            self._editor = Editor(background, self._prompt, self._is_command, input, output)
 
     def run(self) -> None:
         """Read and run input until the user leaves."""
         try:
-            with nullcontext() if self._is_plain else orderly_ends(self._stop_work):
+            if self._is_plain:
                 self._run_until_left()
+            else:
+                with orderly_ends(self._stop_work):
+                    self._run_until_left()
         finally:
             self._background.stop()
 
@@ -76,9 +79,10 @@ class Prompt:
         return self._is_working
 
     def _run_until_left(self) -> None:
-        has_database = bool(self._interpreter.session.database)
-        self._background.wait(_GRACE if has_database else _PATIENCE)
-        if not has_database:
+        if self._interpreter.session.database:
+            self._background.wait(_WAIT_FOR_STATE)
+        else:
+            self._background.wait(_WAIT_FOR_NAMES)
             self._explain_missing_database()
         goes_on = True
         while goes_on and not self._console.environment.is_ending:
@@ -94,7 +98,9 @@ class Prompt:
     def _explain_missing_database(self) -> None:
         message = "no database was chosen; .use DATABASE opens one, .nodes and .health need none"
         view = self._console.view
-        members = view.authority.members if view is not None and view.authority is not None else []
+        members = []
+        if view is not None and view.authority is not None:
+            members = view.authority.members
         databases = self._interpreter.session.databases
         if databases is not None and (names := databases.names(members)):
             message += f"; known here: {', '.join(names)}"
@@ -102,14 +108,16 @@ class Prompt:
 
     def _may_leave(self) -> bool:
         """Ask what to do with an open transaction. Returns False if the user stays."""
-        interpreter, environment = self._interpreter, self._console.environment
-        if not (interpreter.session.transaction.is_open and environment.interactive) or environment.is_ending:
+        interpreter = self._interpreter
+        environment = self._console.environment
+        can_ask = environment.interactive and not environment.is_ending
+        if not (interpreter.session.transaction.is_open and can_ask):
             return True
         self._console.say("A transaction is open. Commit it, roll it back, or stay? [c/r/S] ", end="")
         try:
             answer = environment.stdin.readline()
         except Cancelled:
-            answer = b"\n"
+            answer = b"\n"  # Ctrl-C means to stay
         if not answer:  # Ctrl-D again
             self._console.say("")
             return True
@@ -120,7 +128,7 @@ class Prompt:
         if choice == b"c":
             self._run("COMMIT;")
             transaction = interpreter.session.transaction
-            if not (transaction.is_open or transaction.is_lost or self._unknown):
+            if not (transaction.is_open or transaction.is_lost or self._is_outcome_unknown):
                 return True
         interpreter.left_with = None  # the exit code given to .exit
         return False
@@ -136,8 +144,9 @@ class Prompt:
             return False
         except KeyboardInterrupt:  # the user discards the line
             return True
-        if not is_complete(text) and (found := interruption(text, self._is_command)):
-            statement, text = found
+        # A command that is typed in the middle of a statement is run, and the statement is offered again afterwards.
+        if not is_complete(text) and (parts := interruption(text, self._is_command)):
+            statement, text = parts
             if is_complete(statement) or unknown_word(statement):
                 self._run(statement)
             elif text != "\\r":  # which discards the statement in psql
@@ -192,6 +201,7 @@ class Prompt:
     # Run it.
 
     def _run(self, text: str) -> None:
+        """Run input that is complete, and then bring the prompt and the background up to date."""
         interpreter = self._interpreter
         text, is_vertical = ended(text) or (text, False)
         items = list(_items_of(text))
@@ -217,7 +227,7 @@ class Prompt:
             self._is_working = False
             is_unknown = interpreter.exit_code is ExitCode.UNKNOWN
             if is_unknown or self._last_done() != before:  # the `?` stays until another statement has run
-                self._unknown = is_unknown
+                self._is_outcome_unknown = is_unknown
             interpreter.failures.forgive()  # input at a prompt does not affect the program's exit code
         if self._console.environment.is_ending:
             return
@@ -228,7 +238,7 @@ class Prompt:
         self._background.read_names(anew=any(map(self._may_change_schema, items)))
 
     def _run_statements(self, text: str, is_vertical: bool, has_many: bool) -> None:
-        """Run input. `is_vertical`: show one column per line. `has_many`: errors must say which statement they mean."""
+        """Run input, with one column per line if it `is_vertical`. If it `has_many` statements, errors say which."""
         settings = self._console.settings
         mode = settings.mode
         if is_vertical:
@@ -243,13 +253,13 @@ class Prompt:
         return self._interpreter.recent.last(1, self._interpreter.session.transaction)
 
     def _reconnect(self, code: ExitCode) -> None:
-        """Reconnect before the next statement, unless a search has just failed, would be useless, or must not delay the
-        user. Then the background does it."""
-        if (
-            not self._interpreter.session.was_cut_off
-            or self._interpreter.failures.interrupted
-            or code is ExitCode.NO_LEADER
-        ):
+        """Reconnect before the next statement, if the connection was cut.
+
+        The background does it instead if a search has just failed, would be useless, or must not delay the user.
+        """
+        if not self._interpreter.session.was_cut_off:
+            return
+        if self._interpreter.failures.interrupted or code is ExitCode.NO_LEADER:
             return
         view = self._console.view
         if view is None or view.majority_answers:
@@ -265,7 +275,7 @@ class Prompt:
             leader = "(connecting)"
         elif view.leader is not None:
             leader = view.leader.address
-        return prompt(self._interpreter.session, leader, self._unknown, self._console.cluster, columns)
+        return prompt(self._interpreter.session, leader, self._is_outcome_unknown, self._console.cluster, columns)
 
 
 def _items_of(text: str) -> Iterator[Item]:

@@ -1,5 +1,4 @@
-"""Work in the background of the prompt: watch the cluster, keep the session connected, and read the schema for
-completion.
+"""Work in the background of the prompt: watch the cluster, keep the session connected, and read the schema.
 
 This starts before the prompt, so that nodes answer while prompt_toolkit is imported, which takes longer.
 """
@@ -47,8 +46,10 @@ class Background:
         start_thread(self._watch, ())
 
     def wait(self, seconds: float) -> None:
-        """Wait until the first look at the cluster and its consequences are done, but at most `seconds`. Raises
-        Cancelled."""
+        """Wait at most `seconds` until the first look at the cluster and its consequences are done.
+
+        Raises Cancelled.
+        """
         self._has_looked.take(seconds)
 
     def stop(self) -> None:
@@ -63,12 +64,14 @@ class Background:
         self._wake.put(True)
 
     def _watch(self) -> None:
+        """Look at the cluster again and again, until `stop`. Runs in its own thread."""
         while not self._is_ended:
             begun = monotonic()
             session = self.interpreter.session
             usual = session.network
             network = Network(min(_STEP, usual.timeout), usual.dial, usual.transport)
-            network.remembered, network.product = usual.remembered, usual.product
+            network.remembered = usual.remembered
+            network.product = usual.product
             view = probe.look(session.addresses, network)
             if not self._is_ended:
                 self.console.view = view
@@ -84,11 +87,12 @@ class Background:
             start_thread(self.keeper.look_back, ())
 
     def read_names(self, anew: bool = False) -> None:
-        """Read the schema for completion. `anew`: after a committed change of the schema; otherwise only on a new
-        connection."""
+        """Read the schema for completion, if the connection is new, or `anew` after a committed change."""
         session = self.interpreter.session
         source = session, session.node
-        if session.node is None or session.transaction.is_open or (source == self._names_from and not anew):
+        is_up_to_date = source == self._names_from and not anew
+        # The names are read on another connection, which would not see what an open transaction has changed.
+        if session.node is None or session.transaction.is_open or is_up_to_date:
             return
         self._names_from = source
         start_thread(self._read_names, (source,))
@@ -110,9 +114,9 @@ class SessionKeeper:
         self._session = session
         self._announce = announce
         self._lock = Lock()
-        self._told = ""  # the last problem that was reported
-        self._give_up: Session | None = None  # the session for which connecting failed permanently
-        self._left = 0.0  # time of the last use
+        self._last_problem = ""  # the last one that was reported
+        self._given_up_on: Session | None = None  # the session for which connecting failed permanently
+        self._last_use = 0.0  # when the foreground was last done with the session
         self._leaderless = 0  # number of consecutive looks without a leader
 
     @contextmanager
@@ -130,8 +134,8 @@ class SessionKeeper:
         try:
             yield
         finally:
-            self._give_up = None
-            self._left = monotonic()
+            self._given_up_on = None  # the user may have removed the cause
+            self._last_use = monotonic()
             self._lock.release()
 
     def leave(self) -> None:
@@ -157,54 +161,56 @@ class SessionKeeper:
             self._announce(f"notice: {outdated(doubt)}")
 
     def check_connection(self, view: View, begun: float) -> None:
-        """After a look at the cluster that started at `begun`, check the connection, unless the session is or was in
-        use since then."""
+        """Check the connection after a look at the cluster that started at `begun`.
+
+        Nothing is done if the session is in use, or was since then: it may know better than that look.
+        """
         if not self._lock.acquire(blocking=False):
             return
         try:
-            if self._left > begun:
+            if self._last_use > begun:
                 return
             session = self._session()
-            if session.node is not None and monotonic() - self._left < _IDLE:
+            if session.node is not None and monotonic() - self._last_use < _IDLE:
                 return
             was_lost = session.transaction.is_lost
             session.check()
             if session.transaction.is_lost and not was_lost:
                 self._announce(f"notice: {session.transaction.loss}. Run ROLLBACK to continue.")
             if view.leader is None:
-                self._no_leader(view)
+                self._report_no_leader(view)
             else:
                 self._leaderless = 0
                 self._connect(session)
         except Error as error:
-            self._say("\n".join(explain(error)))
+            self._announce_once("\n".join(explain(error)))
         finally:
             self._lock.release()
 
     def _connect(self, session: Session) -> None:
-        if session is self._give_up:
+        if session is self._given_up_on:
             return
         try:
             session.connect()
-            self._told = ""
+            self._last_problem = ""
         except NoLeader:
             raise
         except Error:  # another attempt would fail in the same way, or even do harm
-            self._give_up = session
+            self._given_up_on = session
             raise
 
-    def _no_leader(self, view: View) -> None:
+    def _report_no_leader(self, view: View) -> None:
         """Report a missing leader once, but not the moment between two leaders."""
         self._leaderless += 1
         nobody_there = not any(node.is_online for node in view.nodes)
         if nobody_there or self._leaderless == 2:  # one look may fall into an election
-            what = "no node answers" if nobody_there else "no node leads the cluster now"
+            problem = "no node answers" if nobody_there else "no node leads the cluster now"
             if unreached := view.out_of_reach():
-                what = unreached.message
+                problem = unreached.message
             lines = [f"  {node.address}: {node.error or node.said}" for node in view.nodes]
-            self._say("\n".join([f"notice: {what}", *lines]))
+            self._announce_once("\n".join([f"notice: {problem}", *lines]))
 
-    def _say(self, text: str) -> None:
-        if text != self._told:
-            self._told = text
+    def _announce_once(self, text: str) -> None:
+        if text != self._last_problem:
+            self._last_problem = text
             self._announce(text)

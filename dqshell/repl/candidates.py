@@ -13,17 +13,18 @@ from .catalog import Names, SchemaNames, matching
 from .context import Context, FromItem, expects_relation
 from .keywords import COLLATIONS, FUNCTIONS, KEYWORDS, PRAGMAS, TABLE_FUNCTIONS, VERBS, followers
 
-_MOST = 200  # maximum number of candidates
+_MAX_CANDIDATES = 200
 # A lower rank comes first. These are added to that of a name which has the typed text further inside.
-_AT_A_PART, _ANYWHERE = 100, 200
+_AT_A_PART = 100
+_ANYWHERE = 200
 _OF_INDEXES = (["INDEX_INFO", "("], ["INDEX_XINFO", "("])  # after PRAGMA
 
 
 class Candidate(NamedTuple):
-    """A completion. `text` replaces the input from `begin` to the cursor. `kind`: what it is."""
+    """A completion for the word at the cursor."""
 
-    text: str
-    kind: str
+    text: str  # replaces the input from `begin` to the cursor
+    kind: str  # what it is, such as "table" or "keyword"
     begin: int
 
 
@@ -34,15 +35,17 @@ def candidates(text: str, cursor: int, catalog: SchemaNames, requested: bool = T
         return []
     offers = _Offers(context.word, requested)
     if context.qualifier:
-        _qualified(offers, context, catalog)
+        _offer_qualified(offers, context, catalog)
     else:
-        _by_position(offers, context, catalog)
+        _offer_by_position(offers, context, catalog)
     return [Candidate(text, kind, context.begin) for text, kind in offers.best()]
 
 
 class _Offers:
-    """Collects candidates, ranked by how well they match: at their beginning, at the beginning of a part, or
-    anywhere."""
+    """A collection of candidates, ranked by how well they match.
+
+    A name may have the typed text at its beginning, at the beginning of a part, or anywhere.
+    """
 
     def __init__(self, word: str, requested: bool) -> None:
         self._is_quoted = word.startswith(('"', "`", "["))
@@ -51,9 +54,10 @@ class _Offers:
             self.typed = self.typed[1:]
         self.wanted = bool(self.typed) or requested
         self._capitals = not word or not word[-1].islower()
-        self._found: dict[str, tuple[int, int, int, str]] = {}  # by text: rank, place, number and kind
+        self._ranked: dict[str, tuple[int, int, int, str]] = {}  # by text: rank, place, number and kind
 
     def words(self, words: Iterable[str], rank: int, kind: str = "keyword", end: str = "") -> None:
+        """Add the keywords or other fixed words that begin with the typed text. `end` is inserted after each."""
         if self._is_quoted or not self.wanted:
             return
         if kind == "keyword" and not self._capitals:  # follow the user's style
@@ -66,11 +70,13 @@ class _Offers:
         self._add_names(((name.lower(), name) for name in names), rank, kind)
 
     def sorted_names(self, names: Names, rank: int, kind: str, *, inside: bool = True) -> None:
-        """Add names from a possibly long sorted list: those that begin with the typed text, and if there are few, those
-        that contain it (`inside`)."""
-        found = matching(names, self.typed)[:_MOST]
-        self._add_names(found, rank, kind)
-        if inside and self.typed and len(found) < _MOST:
+        """Add the names in a sorted list, which may be long, that begin with the typed text.
+
+        If these are few, also add those that have it `inside`.
+        """
+        by_prefix = matching(names, self.typed)[:_MAX_CANDIDATES]
+        self._add_names(by_prefix, rank, kind)
+        if inside and self.typed and len(by_prefix) < _MAX_CANDIDATES:
             self._add_names(names, rank, kind)
 
     def _add_names(self, names: Iterable[tuple[str, str]], rank: int, kind: str) -> None:
@@ -87,16 +93,18 @@ class _Offers:
                 self._add(as_sql(name), rank + _ANYWHERE, place, kind)
 
     def _add(self, text: str, rank: int, place: int, kind: str, end: str = "") -> None:
-        self._found.setdefault(text + end, (rank, place, len(self._found), kind))
+        self._ranked.setdefault(text + end, (rank, place, len(self._ranked), kind))
 
     def best(self) -> Iterator[tuple[str, str]]:
-        for (*_, kind), text in nsmallest(_MOST, [(how, text) for text, how in self._found.items()]):
+        for (*_, kind), text in nsmallest(_MAX_CANDIDATES, [(order, text) for text, order in self._ranked.items()]):
             yield text, kind
 
 
-def _qualified(offers: _Offers, context: Context, catalog: SchemaNames) -> None:
+def _offer_qualified(offers: _Offers, context: Context, catalog: SchemaNames) -> None:
+    """Offer what can follow `name.`: the columns of a relation, or the tables of a schema."""
     qualifier = context.qualifier.lower()
     for source in context.sources(catalog.columns_of):
+        # In an upsert, `excluded` has the columns of the table, which is the first source.
         if qualifier in (source.alias.lower(), source.name.lower(), "excluded"):
             offers.names(source.columns, 0, "column")
             return
@@ -108,7 +116,8 @@ def _qualified(offers: _Offers, context: Context, catalog: SchemaNames) -> None:
             offers.sorted_names(catalog.columns, 1, "column", inside=False)
 
 
-def _by_position(offers: _Offers, context: Context, catalog: SchemaNames) -> None:
+def _offer_by_position(offers: _Offers, context: Context, catalog: SchemaNames) -> None:
+    """Offer what can follow the words before the cursor."""
     before = context.before
     last = before[-1] if before else ""
     if not before:
@@ -123,11 +132,11 @@ def _by_position(offers: _Offers, context: Context, catalog: SchemaNames) -> Non
     elif last == "AS" or (before[0] == "CREATE" and last in ("TABLE", "VIEW")):  # the user chooses a new name
         offers.words(followers(before), 0)
     elif expects_relation(before):
-        _relations(offers, context, catalog)
+        _offer_relations(offers, context, catalog)
     elif offers.wanted:
-        _expression(offers, context, catalog)
+        _offer_expression(offers, context, catalog)
     elif last in ("SET", "BY") or before[-2:-1] == ["INTO"]:
-        _columns(offers, context.sources(catalog.columns_of))
+        _offer_columns(offers, context.sources(catalog.columns_of))
 
 
 def _kind_of_object(before: list[str]) -> str:
@@ -141,23 +150,23 @@ def _kind_of_object(before: list[str]) -> str:
     return ""
 
 
-def _relations(offers: _Offers, context: Context, catalog: SchemaNames) -> None:
+def _offer_relations(offers: _Offers, context: Context, catalog: SchemaNames) -> None:
     before = context.before
-    common = [name for name, word in pairwise(before) if word == "AS" and name != ")"]
+    query_names = [name for name, word in pairwise(before) if word == "AS" and name != ")"]
     if "WITH" in before:
-        offers.names([name.lower() for name in common], 0, "query")
+        offers.names([name.lower() for name in query_names], 0, "query")
     offers.sorted_names(catalog.relations, 0, "table")
     if "FROM" in before or "JOIN" in before:
         offers.words(TABLE_FUNCTIONS, 300, "function", "(")
     offers.words(KEYWORDS, 500)
 
 
-def _columns(offers: _Offers, sources: list[FromItem]) -> None:
+def _offer_columns(offers: _Offers, sources: list[FromItem]) -> None:
     for source in sources:
         offers.names(source.columns, 0, "column")
 
 
-def _expression(offers: _Offers, context: Context, catalog: SchemaNames) -> None:
+def _offer_expression(offers: _Offers, context: Context, catalog: SchemaNames) -> None:
     sources = context.sources(catalog.columns_of)
     if context.before[-2:] == ["USING", "("]:  # columns that the last two relations have in common
         if len(sources) > 1:
@@ -165,11 +174,12 @@ def _expression(offers: _Offers, context: Context, catalog: SchemaNames) -> None
             offers.names([name for name in left.columns if name in right.columns], 0, "column")
         return
     offers.words(followers(context.before), -1)
-    _columns(offers, sources)
+    _offer_columns(offers, sources)
     if context.before[-1] == "SELECT" or context.before[-2:] == ["COUNT", "("]:
         offers.words(("*",), 5)
     offers.names([source.alias for source in sources if source.alias], 10, "table")
-    offers.words(KEYWORDS, 20 if offers.typed else 40)
+    keyword_rank = 20 if offers.typed else 40  # before or after the functions
+    offers.words(KEYWORDS, keyword_rank)
     offers.words(FUNCTIONS, 30, "function", "(")
     if not sources and offers.typed:
         offers.sorted_names(catalog.columns, 15, "column", inside=False)

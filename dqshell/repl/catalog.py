@@ -10,7 +10,9 @@ from ..driver import Limits, Session
 from ..errors import ProgrammingError
 from ..sql.schema import schema_of
 
-_OWN = ("sqlite_schema", ("type", "name", "tbl_name", "rootpage", "sql"))
+# The schema table does not list itself.
+_SCHEMA_TABLE = "sqlite_schema"
+_SCHEMA_COLUMNS = ("type", "name", "tbl_name", "rootpage", "sql")
 
 Names = list[tuple[str, str]]  # sorted pairs: folded, and as written
 
@@ -18,12 +20,12 @@ Names = list[tuple[str, str]]  # sorted pairs: folded, and as written
 class SchemaNames:
     """The names in one database. Immutable: a changed schema makes a new catalog.
 
-    `rows`: (type, name, None) for each object, and (None, table, column) for each column.
+    It is made from `rows`: (type, name, None) for each object, and (None, table, column) for each column.
     """
 
     def __init__(self, rows: Iterable[Sequence[object]] = ()) -> None:
-        self._columns: dict[str, list[str]] = {_OWN[0]: list(_OWN[1])}
-        relations = [_OWN[0]]
+        self._columns: dict[str, list[str]] = {_SCHEMA_TABLE: list(_SCHEMA_COLUMNS)}
+        relations = [_SCHEMA_TABLE]
         indexes: list[str] = []
         triggers: list[str] = []
         for kind, name, column in rows:
@@ -35,24 +37,28 @@ class SchemaNames:
                 triggers.append(str(name))
             else:
                 relations.append(str(name))
-        self.relations = _sorted(relations)
-        self.indexes = _sorted(indexes)
-        self.triggers = _sorted(triggers)
-        self.columns = _sorted({column for columns in self._columns.values() for column in columns})
+        self.relations = _sorted_names(relations)
+        self.indexes = _sorted_names(indexes)
+        self.triggers = _sorted_names(triggers)
+        self.columns = _sorted_names({column for columns in self._columns.values() for column in columns})
 
     def columns_of(self, relation: str) -> list[str]:
         """The columns in order; none if they are unknown, or there is no such table or view."""
         return self._columns.get(relation.lower(), [])
 
 
-def _sorted(names: Iterable[str]) -> Names:
+def _sorted_names(names: Iterable[str]) -> Names:
     return sorted((name.lower(), name) for name in names)
 
 
 def matching(names: Names, prefix: str, exact: bool = False) -> Names:
     """The names that begin with the prefix (in lower case), or are equal to it if `exact`."""
     begin = bisect_left(names, (prefix,))
-    beyond = prefix + ("\0" if exact else "\U0010ffff")  # sorts after all that match
+    # `beyond` sorts after all names that match: it ends with the lowest or the highest character.
+    if exact:
+        beyond = f"{prefix}\0"
+    else:
+        beyond = f"{prefix}\U0010ffff"
     return names[begin : bisect_left(names, (beyond,), begin)]
 
 

@@ -53,12 +53,12 @@ WITHOUT_COLOUR = Style.from_dict({"bottom-toolbar": "reverse", "prompt.database"
 def style(theme: str = DEFAULT, prompt_color: str = "none") -> BaseStyle:
     """The colours of a theme: ours, or for the input those of a Pygments style. Raises ValueError.
 
-    `prompt_color`: the colour of the cluster, for the whole prompt.
+    `prompt_color` is the colour of the cluster, which the whole prompt gets.
     """
     around = dict(_AROUND)
     if prompt_color != "none":
-        manners = {"prompt": "", "prompt.database": "bold", "prompt.node": "", "prompt.mark": "reverse"}
-        around.update({part: f"ansi{prompt_color} {manner}" for part, manner in manners.items()})
+        attributes = {"prompt": "", "prompt.database": "bold", "prompt.node": "", "prompt.mark": "reverse"}
+        around.update({part: f"ansi{prompt_color} {attribute}" for part, attribute in attributes.items()})
     if theme == DEFAULT:
         return Style.from_dict({**around, **_INPUT})
     from pygments.styles import get_all_styles, get_style_by_name
@@ -75,8 +75,10 @@ _BIDI_CONTROLS = re.compile("[\u202a-\u202e\u2066-\u2069]")  # prompt_toolkit ha
 
 
 class InputLexer(Lexer):
-    """Highlights the lines that are shown, with Pygments. The tokens that completion uses say what is open at the
-    beginning of a line."""
+    """Highlights the lines that are shown, with Pygments.
+
+    The tokens that completion uses say which quote or comment is open at the beginning of a line.
+    """
 
     def lex_document(self, document: Document) -> Callable[[int], StyleAndTextTuples]:
         tokens = scanner.tokens(document.text)
@@ -86,24 +88,24 @@ class InputLexer(Lexer):
                 return []
             text = document.lines[number]
             begin = document.translate_row_col_to_index(number, 0)
-            place = bisect_right(tokens, begin, key=lambda token: token.end)
-            if place == len(tokens) or tokens[place].begin >= begin + len(text):
+            index = bisect_right(tokens, begin, key=lambda token: token.end)
+            if index == len(tokens) or tokens[index].begin >= begin + len(text):
                 return [("", text)]
-            first = tokens[place]
+            first = tokens[index]
             if first.is_command:
                 return [("class:command", _visible(text))]
             if first.begin >= begin:
-                return _coloured("", text)
+                return _highlight_line("", text)
             # The line begins inside a token of an earlier line: a comment, or something in quotes.
             opening = first.text[:2] if first.is_comment else first.text[0]
-            return _coloured(opening, text)
+            return _highlight_line(opening, text)
 
         return line
 
 
 @lru_cache(maxsize=5000)
-def _coloured(opening: str, line: str) -> StyleAndTextTuples:
-    """The parts of a line. `opening`: the quote, or the beginning of the comment, that is open before it."""
+def _highlight_line(opening: str, line: str) -> StyleAndTextTuples:
+    """The styled parts of a line. `opening` is the quote, or the beginning of the comment, that is open before it."""
     from .lexer import SqliteLexer  # only now, so that the first prompt does not wait for Pygments
 
     # Pygments sees only this line. So it gets the opening in front, which is then cut off again.

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 # Modes for people. Output in other modes is often copied, or read by programs.
-_FOR_EYES = frozenset(("auto", "table", "box", "column", "line", "vertical"))
+_MODES_FOR_PEOPLE = frozenset(("auto", "table", "box", "column", "line", "vertical"))
 
 
 class PromptConsole(Console):
@@ -72,7 +72,9 @@ class PromptConsole(Console):
         chosen = self.preferences["pager"]
         if chosen is not None:
             return str(chosen).strip()
-        return "" if self.environment.is_dumb else Pager.USUAL
+        if self.environment.is_dumb:
+            return ""
+        return Pager.USUAL
 
     def pass_on(self) -> None:
         if self._pager is not None:
@@ -117,18 +119,19 @@ class PromptConsole(Console):
             super().tell(level, message, shown)
 
     def summary(self, done: RecentStatement, in_transaction: bool) -> None:
-        if self.settings.mode in _FOR_EYES and self.on_terminal:
+        if self.settings.mode in _MODES_FOR_PEOPLE and self.on_terminal:
             self._write_footer(done, in_transaction)
         elif self._output_file is not None and not self.on_terminal:
             if done.statement.reads:
                 rows = "the result" if done.rows is None else counted(done.rows, "row")
                 self._elsewhere = f"{rows} written to {self._output_file.path}"
             else:
-                self._elsewhere = _what(done, in_transaction)
+                self._elsewhere = _effect_in_words(done, in_transaction)
 
     def _write_footer(self, done: RecentStatement, in_transaction: bool) -> None:
-        nodes = self.view.nodes if self.view is not None else ()
-        latency = next((node.latency for node in nodes if node.address == done.node), None)
+        latency = None
+        if self.view is not None:
+            latency = next((node.latency for node in self.view.nodes if node.address == done.node), None)
         done.ended()
         text = safe(footer(done, in_transaction, latency))
         if not (self.environment.variables.get("NO_COLOR") or self.environment.is_dumb):
@@ -164,21 +167,28 @@ _NOTEWORTHY = 2.0  # milliseconds; a lower latency is not worth mentioning
 
 
 def footer(done: RecentStatement, in_transaction: bool, latency: float | None) -> str:
-    """What a statement did, how long it took, and where. `latency`: the part of that spent on the network, in
-    milliseconds."""
+    """Say what a statement did, how long it took, and where.
+
+    `latency` is the part of that time spent on the network, in milliseconds.
+    """
     milliseconds = done.seconds * 1000
-    time = f"{milliseconds:.1f} ms" if milliseconds < 1000 else f"{done.seconds:.2f} s"
-    if latency is not None and _NOTEWORTHY <= latency <= milliseconds < 1000:
-        time += f", {latency:.1f} ms of it network"
+    if milliseconds >= 1000:
+        time = f"{done.seconds:.2f} s"
+    else:
+        time = f"{milliseconds:.1f} ms"
+        if latency is not None and _NOTEWORTHY <= latency <= milliseconds:
+            time += f", {latency:.1f} ms of it network"
     if done.went_on:  # the time is only that until the first rows
         time = f"the first after {time}"
-    return f"{_what(done, in_transaction)} ({time}, {done.node})"
+    return f"{_effect_in_words(done, in_transaction)} ({time}, {done.node})"
 
 
-def _what(done: RecentStatement, in_transaction: bool) -> str:
+def _effect_in_words(done: RecentStatement, in_transaction: bool) -> str:
     control = done.statement.control
+    if done.rows == 0:
+        return "no rows"
     if done.rows is not None:
-        return counted(done.rows, "row") if done.rows else "no rows"
+        return counted(done.rows, "row")
     if control == BEGIN:
         return "transaction open"
     # Releasing the outermost savepoint commits.
@@ -186,9 +196,11 @@ def _what(done: RecentStatement, in_transaction: bool) -> str:
         return "committed"
     if control == ROLLBACK:
         return "rolled back"
-    what = "done" if done.changed is None else f"{counted(done.changed, 'row')} changed"
+    effect = "done" if done.changed is None else f"{counted(done.changed, 'row')} changed"
     if done.statement.reads or control:
-        return what
+        return effect
     if in_transaction:
-        return f"{what}, not committed yet"
-    return "applied" if done.changed is None else f"applied, {what}"
+        return f"{effect}, not committed yet"
+    if done.changed is None:
+        return "applied"
+    return f"applied, {effect}"

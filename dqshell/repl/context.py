@@ -26,10 +26,7 @@ _NAME = re.compile(r"[^\W\d]\w*|\"(?:[^\"]|\"\")*\"|`(?:[^`]|``)*`|\[[^]]*\]")
 
 
 class InputToken:
-    """A token of the input and its position. `upper`: words in capitals, other tokens unchanged.
-
-    A line with a dot-command between statements is one token.
-    """
+    """A token of the input, and its position. A line with a dot-command between statements is one token."""
 
     __slots__ = ("begin", "end", "ends_statement", "is_command", "is_comment", "text", "upper")
 
@@ -58,22 +55,21 @@ class Scanner:
         self._last: tuple[str, list[InputToken]] = "", []
 
     def tokens(self, text: str) -> list[InputToken]:
-        before, tokens = self._last
+        old_text, tokens = self._last
 
         def may_differ(token: InputToken) -> bool:  # it depends on the text up to the character behind it
-            return token.end >= len(before) or not text.startswith(before[: token.end + 1])
+            return token.end >= len(old_text) or not text.startswith(old_text[: token.end + 1])
 
         tokens = tokens[: bisect_left(tokens, True, key=may_differ)]
         last = next((token for token in reversed(tokens) if not token.is_comment), None)
         is_between = last is None or last.ends_statement  # between statements, a dot may begin a command
-        at = tokens[-1].end if tokens else 0
-        while at < len(text):
-            for begin, word, is_comment in spans(text, at):
-                at = begin + len(word)
+        offset = tokens[-1].end if tokens else 0
+        while offset < len(text):
+            for begin, word, is_comment in spans(text, offset):
+                offset = begin + len(word)
                 if is_between and word[0] == "." and _begins_line(text, begin):
-                    end = text.find("\n", begin)
-                    at = end if end >= 0 else len(text)
-                    tokens.append(InputToken(begin, text[begin:at], is_command=True))
+                    offset = _end_of_line(text, begin)
+                    tokens.append(InputToken(begin, text[begin:offset], is_command=True))
                     break  # scan anew from the next line, because a quote in a command opens no string
                 tokens.append(InputToken(begin, word, is_comment))
                 if not is_comment:
@@ -82,6 +78,11 @@ class Scanner:
                 break
         self._last = text, tokens
         return tokens
+
+
+def _end_of_line(text: str, position: int) -> int:
+    end = text.find("\n", position)
+    return end if end >= 0 else len(text)
 
 
 def _begins_line(text: str, position: int) -> bool:
@@ -94,27 +95,20 @@ scanner = Scanner()
 
 @dataclass
 class FromItem:
-    """An item of a FROM clause: a relation by `name`, or a subquery. `alias`: how the statement refers to it."""
+    """An item of a FROM clause: a table, a view or a subquery."""
 
-    name: str
-    alias: str
+    name: str  # "" for a subquery
+    alias: str  # how the statement refers to it
     columns: list[str]
 
 
 class Context:
-    """The cursor in `text`.
-
-    word       the word being typed
-    begin      where it begins
-    qualifier  the name before a dot in front of it
-    before     the earlier words and signs of the statement, in capitals
-    quiet      nothing can be completed, because the cursor is in a string, a comment or a number
-    """
+    """What surrounds the cursor in a text: the word that is being typed, and the statement that it belongs to."""
 
     def __init__(self, text: str, cursor: int) -> None:
-        self.quiet = False
-        self.word = ""
-        self.begin = cursor
+        self.quiet = False  # nothing can be completed, because the cursor is in a string, a comment or a number
+        self.word = ""  # the word that is being typed
+        self.begin = cursor  # where that word begins
         tokens = scanner.tokens(text)
         # tokens[first:before] stand before the word at the cursor, and tokens[behind:last] after it.
         behind = bisect_left(tokens, cursor, key=lambda token: token.begin)
@@ -127,24 +121,24 @@ class Context:
             self.word = text[typed.begin : cursor]
             self.begin = typed.begin
             before -= 1
-        first = next((place for place in range(before, 0, -1) if tokens[place - 1].ends_statement), 0)
-        last = next((place for place in range(behind, len(tokens)) if tokens[place].ends_statement), len(tokens))
-        found = [token for token in tokens[first:before] if not token.is_comment]
-        self._here = len(found)
-        self._tokens = found + [token for token in tokens[behind:last] if not token.is_comment]
-        self.qualifier = ""
-        if len(found) > 1 and found[-1].text == "." and found[-1].end == self.begin:
-            self.qualifier = found[-2].name
-            del found[-2:]
-        self.before = [token.upper for token in found]
+        first = next((index for index in range(before, 0, -1) if tokens[index - 1].ends_statement), 0)
+        last = next((index for index in range(behind, len(tokens)) if tokens[index].ends_statement), len(tokens))
+        earlier = [token for token in tokens[first:before] if not token.is_comment]
+        self._cursor_index = len(earlier)
+        self._tokens = earlier + [token for token in tokens[behind:last] if not token.is_comment]
+        self.qualifier = ""  # the name before a dot in front of the word
+        if len(earlier) > 1 and earlier[-1].text == "." and earlier[-1].end == self.begin:
+            self.qualifier = earlier[-2].name
+            del earlier[-2:]
+        self.before = [token.upper for token in earlier]  # the earlier words and signs, in capitals
 
     def columns(self, name: str, columns_of: ColumnsOf) -> list[str]:
         """The columns of a table or common table expression, anywhere in the statement."""
-        return _Queries(self._tokens, self._here, columns_of).columns(name)
+        return _Queries(self._tokens, self._cursor_index, columns_of).columns(name)
 
     def sources(self, columns_of: ColumnsOf) -> list[FromItem]:
         """The relations in the FROM clause around the cursor, then those of the enclosing queries."""
-        queries = _Queries(self._tokens, self._here, columns_of)
+        queries = _Queries(self._tokens, self._cursor_index, columns_of)
         return [source for level in queries.around for source in queries.sources(level)]
 
 
@@ -162,16 +156,15 @@ def _may_go_on(token: InputToken, cursor: int) -> bool:
 
 
 class _Queries:
-    """The nested queries of a statement, and their relations. `around`: those around the cursor, the innermost
-    first."""
+    """The nested queries of a statement, and their relations."""
 
-    def __init__(self, tokens: Sequence[InputToken], here: int, columns_of: ColumnsOf) -> None:
+    def __init__(self, tokens: Sequence[InputToken], cursor_index: int, columns_of: ColumnsOf) -> None:
         self._columns_of = columns_of
-        self._common: dict[str, list[str]] = {}  # the columns of common table expressions
+        self._common_tables: dict[str, list[str]] = {}  # the columns of common table expressions
         whole: Level = []
         stack = [whole]
-        self.around = [whole]
-        for place, token in enumerate(tokens, 1):
+        self.around = [whole]  # the queries around the cursor, the innermost first
+        for count, token in enumerate(tokens, 1):
             if token.text == "(":
                 inner: Level = []
                 stack[-1].append(inner)
@@ -180,31 +173,33 @@ class _Queries:
                 stack[-1].append(token)
             elif len(stack) > 1:
                 stack.pop()
-            if place == here:
+            if count == cursor_index:
                 self.around = stack[::-1]
         if any(token.upper == "WITH" for token in tokens):
-            self._find_common(whole)
+            self._find_common_tables(whole)
 
-    def _find_common(self, level: Level) -> None:
+    def _find_common_tables(self, level: Level) -> None:
         """Find all `name(columns) AS (query)`."""
-        for place, item in enumerate(level):
+        for index, item in enumerate(level):
             if not isinstance(item, list):
                 continue
-            self._find_common(item)
-            before = place - 1
+            self._find_common_tables(item)
+            before = index - 1
             while before > 0 and _upper(level[before]) in ("NOT", "MATERIALIZED"):
                 before -= 1
-            if before < 1 or _upper(level[before]) != "AS" or not item or _upper(item[0]) not in _QUERIES:
+            follows_as = before >= 1 and _upper(level[before]) == "AS"
+            is_query = bool(item) and _upper(item[0]) in _QUERIES
+            if not (follows_as and is_query):
                 continue
             declared, name = level[before - 1], level[before - 2]
-            if not isinstance(declared, list):
+            if not isinstance(declared, list):  # the list of columns is optional
                 name, declared = declared, []
             if isinstance(name, InputToken) and name.is_name:
-                columns = [one.name for one in declared if isinstance(one, InputToken) and one.is_name]
-                self._common[name.name.lower()] = columns or self._output(item)
+                columns = [token.name for token in declared if isinstance(token, InputToken) and token.is_name]
+                self._common_tables[name.name.lower()] = columns or self._result_columns(item)
 
     def columns(self, name: str) -> list[str]:
-        return self._common.get(name.lower(), self._columns_of(name))
+        return self._common_tables.get(name.lower(), self._columns_of(name))
 
     def sources(self, level: Level) -> list[FromItem]:
         """The relations in the FROM clause of one query."""
@@ -213,27 +208,27 @@ class _Queries:
             if not isinstance(item, list):
                 clause.read_token(item)
             elif clause.expects_item:
-                clause.add(FromItem("", "", self._output(item)))
+                clause.add(FromItem("", "", self._result_columns(item)))
             else:
                 clause.end_item()
         return clause.items
 
-    def _output(self, level: Level) -> list[str]:
+    def _result_columns(self, level: Level) -> list[str]:
         """The names of the columns that a query returns, as far as known."""
         words = list(map(_upper, level))
         if "SELECT" not in words:
             return []
         begin = words.index("SELECT") + 1
-        ends = [place for place, word in enumerate(words) if word in ("FROM", "UNION", "EXCEPT", "INTERSECT", "WHERE")]
-        end = next((place for place in ends if place > begin), len(words))
+        ends = [index for index, word in enumerate(words) if word in ("FROM", "UNION", "EXCEPT", "INTERSECT", "WHERE")]
+        end = next((index for index in ends if index > begin), len(words))
         names: list[str] = []
-        for place in range(begin, end):
-            item = level[place]
-            ends_column = place + 1 == end or words[place + 1] == ","  # the last word of a column gives its name
+        for index in range(begin, end):
+            item = level[index]
+            ends_column = index + 1 == end or words[index + 1] == ","  # the last word of a column gives its name
             if not isinstance(item, InputToken) or not ends_column:
                 continue
             if item.text == "*":
-                qualifier = level[place - 2] if words[place - 1] == "." else None
+                qualifier = level[index - 2] if words[index - 1] == "." else None
                 names += self._all_columns(level, qualifier)
             elif item.is_name:
                 names.append(item.name)

@@ -21,8 +21,8 @@ class Continuation(Processor):
     def __init__(self) -> None:
         self._drawn: Sequence[str] = ()
         self._seen: Sequence[str] = ()  # the lines of the last call
-        self._above: Sequence[str] = ()
-        self._open: list[str] = []  # for the end of each line
+        self._above: Sequence[str] = ()  # all of them but the last
+        self._open: list[str] = []  # what is open at the end of each of those
 
     def apply_transformation(self, transformation_input: TransformationInput) -> Transformation:
         self._drawn = transformation_input.document.lines
@@ -42,5 +42,5 @@ class Continuation(Processor):
                 splitter.feed(line + "\n")
                 self._open.append(splitter.open)
         self._seen = lines
-        what = _OPEN.get(self._open[number - 1], "") if number else ""
-        return f"{what}...> ".rjust(width)
+        label = _OPEN.get(self._open[number - 1], "") if number else ""
+        return f"{label}...> ".rjust(width)

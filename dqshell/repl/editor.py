@@ -45,7 +45,7 @@ IsCommand = Callable[[str], bool]  # whether `.word` is a command, even inside a
 
 
 class PlainEditor:
-    """For a terminal that can only show text. It edits the line itself."""
+    """Reads input from a terminal that can only show text. The terminal itself edits the line."""
 
     def __init__(self, console: PromptConsole, prompt: PromptText, is_command: IsCommand) -> None:
         self._console = console
@@ -53,12 +53,14 @@ class PlainEditor:
         self._is_command = is_command
 
     def read(self, begun: str = "") -> str:
-        """Read lines until the input is complete. `begun`: the lines above. Raises EOFError, Cancelled."""
+        """Read lines until the input is complete. `begun` has the lines above. Raises EOFError, Cancelled."""
         lines = begun.splitlines()
         prompt = text_of(self._prompt(self._console.environment.width))
         try:
             while True:
-                self._console.say("...> ".rjust(len(prompt)) if lines else prompt, end="")
+                if lines:
+                    prompt = "...> ".rjust(len(prompt))
+                self._console.say(prompt, end="")
                 line = self._console.environment.stdin.readline()
                 if not line:
                     raise EOFError
@@ -128,7 +130,7 @@ class Editor:
         )
         self.app = self._session.app
         ornaments.protect(self.app)
-        self.app.before_render += lambda app: self._fit(app.output.get_size().rows)
+        self.app.before_render += lambda app: self._fit_to_height(app.output.get_size().rows)
         self._apply_theme()
         history.speed_up(self._session.default_buffer)
         # PromptSession supports either this or completion while typing, although the two do not conflict.
@@ -181,7 +183,10 @@ class Editor:
 
     def apply_preferences(self) -> None:
         """Apply settings that may have changed."""
-        self._session.editing_mode = EditingMode.VI if self._preferences["keys"] == "vi" else EditingMode.EMACS
+        if self._preferences["keys"] == "vi":
+            self._session.editing_mode = EditingMode.VI
+        else:
+            self._session.editing_mode = EditingMode.EMACS
         try:
             self._apply_theme()
         except ConfigurationError as error:
@@ -189,21 +194,23 @@ class Editor:
             self._preferences.set("theme", self._theme_and_colour[0])
 
     def _apply_theme(self) -> None:
-        """Raises ConfigurationError."""
+        """Use the chosen theme and the cluster's colour, if they have changed. Raises ConfigurationError."""
         wanted = (self._preferences.text("theme"), self._console.prompt_color)
         if wanted == self._theme_and_colour:
             return
         try:
             chosen = style(*wanted)
         except ValueError as error:
-            origin = self._preferences.origin("theme")
-            raise ConfigurationError(f"{origin}: {error}" if origin else str(error)) from None
+            message = str(error)
+            if origin := self._preferences.origin("theme"):
+                message = f"{origin}: {message}"
+            raise ConfigurationError(message) from None
         self._theme_and_colour = wanted
         if not self._is_colourless:
             self._session.style = chosen
 
-    def _fit(self, rows: int) -> None:
-        """Reserve lines below the prompt for the menu."""
+    def _fit_to_height(self, rows: int) -> None:
+        """Give the menu and the toolbar as much room as a terminal with this number of rows has for them."""
         self._session.reserve_space_for_menu = min(8, max(rows - 2, 0))
         self._session.complete_while_typing = rows > 6  # otherwise the menu would cover the input
         has_toolbar = self._preferences.flag("toolbar") and rows > 3
@@ -217,7 +224,7 @@ class Editor:
     # Completion.
 
     def _shell_completer(self) -> Completer:
-        """Completion is imported in its own thread, so that the first prompt does not wait for it."""
+        """The completer. It is imported in the thread for completion, so that the first prompt does not wait."""
         if self._completer is None:
             from .completer import ShellCompleter
 
@@ -241,7 +248,9 @@ class Editor:
 
     def _addresses(self) -> list[str]:
         view = self._console.view
-        return [node.address for node in view.nodes] if view else self._interpreter.session.addresses
+        if view:
+            return [node.address for node in view.nodes]
+        return self._interpreter.session.addresses
 
 
 def _key_bindings(is_command: IsCommand, tell: Callable[[str], object]) -> KeyBindings:
@@ -257,8 +266,9 @@ def _key_bindings(is_command: IsCommand, tell: Callable[[str], object]) -> KeyBi
         more_follows = bool(event.key_processor.input_queue)
         if is_complete(text) or cannot_go_on(text, more_follows):
             buffer.validate_and_handle()
-        elif found := interruption(text, is_command):
-            buffer.history.append_string(found[1])  # the statement comes back
+        elif parts := interruption(text, is_command):
+            _, command = parts
+            buffer.history.append_string(command)  # without the statement, which comes back at the next prompt
             event.app.exit(result=text)
         else:
             message = misplaced(buffer.document.current_line)

@@ -51,12 +51,12 @@ def orderly_ends(stop_work: Callable[[], bool], terminal: int = 0) -> Iterator[N
             finish_all()  # the background may be reading the schema
             end(number)
 
-    before = {number: signal.signal(number, on_signal) for number in (signal.SIGTERM, signal.SIGHUP)}
+    earlier_handlers = {number: signal.signal(number, on_signal) for number in (signal.SIGTERM, signal.SIGHUP)}
     try:
         yield
     finally:
         if received:
             finish_all()
             end(received[0])
-        for number, handler in before.items():
+        for number, handler in earlier_handlers.items():
             signal.signal(number, handler)

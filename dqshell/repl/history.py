@@ -23,8 +23,9 @@ if TYPE_CHECKING:
     from prompt_toolkit.search import SearchState
 
 
-_LONGEST = 1 << 16  # characters of an entry in the file, because every key searches all entries
-_READ = 1 << 20  # bytes that are read: some 10,000 entries. A search takes 5 µs for each, and a key starts several
+_LONGEST_ENTRY = 1 << 16  # characters of an entry in the file, because every key searches all entries
+# Bytes that are read, from the end: some 10,000 entries. A search takes 5 µs for each, and a key starts several.
+_TAIL_SIZE = 1 << 20
 
 
 class InputHistory(History):
@@ -50,13 +51,13 @@ class InputHistory(History):
         data = b""
         if os.path.isfile(self._path):
             with suppress(OSError), open(self._path, "rb") as file:
-                begin = max(os.fstat(file.fileno()).st_size - _READ, 0)
+                begin = max(os.fstat(file.fileno()).st_size - _TAIL_SIZE, 0)
                 file.seek(begin)
-                data = file.read(_READ)
+                data = file.read(_TAIL_SIZE)
                 if begin:  # leave out a part of an entry
                     data = data[data.find(b"\n# ") + 1 :]
-        found = re.findall(r"(?m)(?:^\+[^\n]*\n?)+", data.decode("utf-8", "replace"))
-        self._entries = [entry[1:].removesuffix("\n").replace("\n+", "\n") for entry in found]
+        blocks = re.findall(r"(?m)(?:^\+[^\n]*\n?)+", data.decode("utf-8", "replace"))
+        self._entries = [entry[1:].removesuffix("\n").replace("\n+", "\n") for entry in blocks]
         self._text = "".join(f"\n{entry}" for entry in self._entries)
 
     def load_history_strings(self) -> Iterable[str]:
@@ -70,7 +71,7 @@ class InputHistory(History):
             super().append_string(string)
 
     def store_string(self, string: str) -> None:
-        if len(string) <= _LONGEST and without_keys(string) == string:
+        if len(string) <= _LONGEST_ENTRY and without_keys(string) == string:
             lines = "".join(f"+{line}\n" for line in string.split("\n"))
             self.add(f"\n# {datetime.now()}\n{lines}")
 
@@ -86,10 +87,10 @@ class InputHistory(History):
 
     def rest_of(self, beginning: str) -> str:
         """The rest of the latest line that begins like this, or ""."""
-        place = self._text.rfind(f"\n{beginning}")
-        if place < 0:
+        offset = self._text.rfind(f"\n{beginning}")
+        if offset < 0:
             return ""
-        line = self._text[place + 1 :].partition("\n")[0]
+        line = self._text[offset + 1 :].partition("\n")[0]
         return line[len(beginning) :]
 
     def speed_up(self, buffer: Buffer) -> None:
@@ -98,7 +99,9 @@ class InputHistory(History):
 
         def search_if_known(search_state: SearchState) -> Document:
             is_known = search_state.ignore_case() or search_state.text in self._text or search_state.text in buffer.text
-            return search(search_state) if is_known else buffer.document
+            if is_known:
+                return search(search_state)
+            return buffer.document
 
         buffer.document_for_search = search_if_known  # type: ignore[method-assign]
 

@@ -19,26 +19,28 @@ _VERBS = frozenset((*VERBS, "ATTACH", "DETACH"))
 
 def is_complete(text: str) -> bool:
     """Whether the input can be run, or needs more lines."""
-    is_habit = is_quit(text) or asks_for_help(text) or is_of_psql(text)
-    return is_habit or ended(text) is not None or is_complete_sql(text)
+    is_of_other_shell = is_quit(text) or asks_for_help(text) or is_of_psql(text)
+    return is_of_other_shell or ended(text) is not None or is_complete_sql(text)
 
 
 def unknown_word(text: str) -> str:
     """How the last statement begins, if no statement can begin so; "" otherwise."""
     splitter = Splitter()
-    found = splitter.feed(f"{text}\n")
+    complete = splitter.feed(f"{text}\n")
     statement = splitter.unfinished
-    if statement is None and found:
-        statement = found[-1]
-    if statement is None or statement.text[0] in ".\\#" or next(tokens(statement.text), "") in _VERBS:
+    if statement is None and complete:
+        statement = complete[-1]
+    if statement is None:
+        return ""
+    if statement.text[0] in ".\\#" or next(tokens(statement.text), "") in _VERBS:
         return ""
     return re.match(r"\w+|\S+", statement.text)[0]  # type: ignore[index]  # always matches
 
 
 def cannot_go_on(text: str, more_follows: bool = False) -> bool:
-    """Whether the last statement is none, so that no semicolon is needed to answer it.
+    """Whether the last statement begins as no SQL does, so that it can be answered without waiting for a semicolon.
 
-    `more_follows`: this may be the first line of a pasted statement with a mistake. Its other lines must not run by
+    If `more_follows`, this may be the first line of a pasted statement with a mistake. Its other lines must not run by
     themselves.
     """
     word = unknown_word(text)
@@ -103,17 +105,22 @@ def ended(text: str) -> tuple[str, bool] | None:
 
     Also returns whether to show one column per line. None for other input.
     """
-    found = re.fullmatch(_ENDING, text)
-    if found is None or is_of_psql(text):
+    ending = re.fullmatch(_ENDING, text)
+    if ending is None or is_of_psql(text):
         return None
-    sql = found["sql"]
+    sql = ending["sql"]
     if not Splitter().feed(f"{sql};"):  # the backslash is in a string or a comment
         return None
-    if found["go"] or found["vertical"]:
-        return f"{sql};", bool(found["vertical"])
+    if ending["go"] or ending["vertical"]:
+        return f"{sql};", bool(ending["vertical"])
     # A dot-command has one line. So comments are left out, and a text with several lines cannot be a part of it.
     words = read_tokens(sql)
     if any("\n" in word for word in words):
         return None
-    one_line = "".join(f" {word}" if word.is_apart else word for word in words).lstrip()
-    return f".watch {found['seconds'] or 2} {one_line}", False
+    one_line = ""
+    for word in words:
+        if word.is_apart:
+            one_line += " "
+        one_line += word
+    seconds = ending["seconds"] or "2"  # as in psql
+    return f".watch {seconds} {one_line.lstrip()}", False

@@ -48,7 +48,7 @@ VERBS = """
 """.split()
 
 # After these words, in any clause.
-_BEHIND = {
+_AFTER_WORD = {
     "ALL": ("SELECT",),
     "ALTER": ("TABLE",),
     "BEGIN": ("IMMEDIATE", "EXCLUSIVE", "DEFERRED"),
@@ -142,37 +142,39 @@ _DEFINITIONS = (
 
 
 def followers(before: Sequence[str]) -> Sequence[str]:
-    """The keywords, the most likely first. `before`: the words and signs before the cursor, in capitals."""
+    """The keywords that can follow, the most likely first. `before` has the earlier words and signs, in capitals."""
     if not before:
         return ()
     # Each rule returns None if it does not apply, and () if it knows that no keyword can follow.
     for rule in _in_definition, _after_keyword, _after_sign:
-        found = rule(before)
-        if found is not None:
-            return found
+        keywords = rule(before)
+        if keywords is not None:
+            return keywords
     return _after_operand(before)
 
 
 def _in_definition(before: Sequence[str]) -> Sequence[str] | None:
+    """What follows in a CREATE or ALTER statement, by the first of _DEFINITIONS that matches its outline."""
     if before[0] not in ("CREATE", "ALTER"):
         return None
     text = " ".join(["x" if word[0] in "\"'`[" else word for word in before])
     replaced = 1
     while replaced:  # from the innermost parentheses outwards
         text, replaced = re.subn(r"\([^()]*\)", "#", text)
-    for pattern, found in _DEFINITIONS:
+    for pattern, keywords in _DEFINITIONS:
         if re.fullmatch(pattern, text):
-            # A constraint may be unfinished, as after PRIMARY.
-            return _BEHIND.get(before[-1], found) if found is _CONSTRAINTS else found
+            if keywords is _CONSTRAINTS and before[-1] in _AFTER_WORD:  # one is unfinished, as after PRIMARY
+                return _AFTER_WORD[before[-1]]
+            return keywords
     return None
 
 
 def _after_keyword(before: Sequence[str]) -> Sequence[str] | None:
     last = before[-1]
-    if last in _BEHIND:
-        return _BEHIND[last]
+    if last in _AFTER_WORD:
+        return _AFTER_WORD[last]
     if last == "AS":
-        return TYPES if "CAST" in before else ()
+        return TYPES if "CAST" in before else ()  # otherwise the user chooses a name
     if before[0] == "INSERT" and last == "OR":
         return ("REPLACE INTO", "IGNORE INTO")
     if before[0] == "INSERT" and last == "ON":
@@ -199,7 +201,7 @@ def _after_sign(before: Sequence[str]) -> Sequence[str] | None:
 
 def _after_operand(before: Sequence[str]) -> Sequence[str]:
     """What follows a name, a value or a closing parenthesis."""
-    clause = _clause(before)
+    clause = _enclosing_clause(before)
     is_qualified = before[-2:-1] == ["."]
     up_to_operand = before[:-3] if is_qualified else before[:-1]
     if clause in _BEGIN_TESTS and up_to_operand and up_to_operand[-1] in _BEGIN_TESTS:
@@ -207,7 +209,7 @@ def _after_operand(before: Sequence[str]) -> Sequence[str]:
     return _IN_CLAUSE.get(clause, ())
 
 
-def _clause(before: Sequence[str]) -> str:
+def _enclosing_clause(before: Sequence[str]) -> str:
     """The keyword of the clause around the cursor."""
     depth = 0
     for word in reversed(before):

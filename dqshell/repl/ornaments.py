@@ -23,7 +23,7 @@ Result = TypeVar("Result")
 
 
 class Ornaments:
-    """Knows which ornaments have failed. `tell` shows a notice."""
+    """The parts of the prompt that it can do without, and which of them have failed. `tell` shows a notice."""
 
     def __init__(self, tell: Callable[[str], object]) -> None:
         self._tell = tell
@@ -52,7 +52,9 @@ class Ornaments:
 
     def protect(self, app: Application[str]) -> None:
         """Survive faults in prompt_toolkit's own drawing and keys."""
-        render, keys, process_keys = app.renderer.render, app.key_processor, app.key_processor.process_keys
+        render = app.renderer.render
+        keys = app.key_processor
+        process_keys = keys.process_keys
 
         def render_or_skip(*arguments: Any, **more: Any) -> None:
             try:
@@ -65,7 +67,7 @@ class Ornaments:
 
         def process_all_keys() -> None:
             while True:
-                waiting = keys.input_queue
+                waiting = keys.input_queue  # after an exception, prompt_toolkit replaces it by an empty one
                 try:
                     return process_keys()
                 except Exception as error:
@@ -82,6 +84,8 @@ class Ornaments:
 
 
 class GuardedLexer(Lexer):
+    """A lexer that shows plain text after a fault."""
+
     def __init__(self, ornaments: Ornaments, lexer: Lexer) -> None:
         self._ornaments = ornaments
         self._lexer = lexer
@@ -93,7 +97,7 @@ class GuardedLexer(Lexer):
 
 
 class GuardedCompleter(Completer):
-    """`completer` is called on each use, so that it can import the real one."""
+    """A completer that offers nothing after a fault. `completer` is called on each use, so it can import late."""
 
     def __init__(self, ornaments: Ornaments, completer: Callable[[], Completer]) -> None:
         def complete(document: Document, event: CompleteEvent) -> list[Completion]:
@@ -106,6 +110,8 @@ class GuardedCompleter(Completer):
 
 
 class GuardedSuggestions(AutoSuggest):
+    """Suggestions from the history, which end after a fault."""
+
     def __init__(self, ornaments: Ornaments, suggest: AutoSuggest) -> None:
         self._suggest = ornaments.guarded("suggesting from the history", suggest.get_suggestion, lambda *_, **__: None)
 

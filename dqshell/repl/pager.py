@@ -58,6 +58,7 @@ class Pager:
             self._hold(text)
 
     def _hold(self, text: str) -> None:
+        """Keep a text back, and start the pager when the screen would be full."""
         if not self._held:
             self._begun = monotonic()
         self._held.append(text)
@@ -82,13 +83,13 @@ class Pager:
         held, self._held = self._held, []
         self._send(self._input, "".join(held))
 
-    def _send(self, to: Writer, text: str) -> None:
+    def _send(self, pipe: Writer, text: str) -> None:
         if len(self._sent) < self._PIPE:
             self._sent += text
         try:
             data = text.encode("utf-8", "surrogateescape")
             while data:
-                data = data[to.write(data) :]
+                data = data[pipe.write(data) :]
         except BrokenPipeError:
             self._wait()
             if not self._is_missing:
@@ -109,7 +110,8 @@ class Pager:
 
     def finish(self) -> str:
         """End the output, and wait until the user has left the pager. Returns what went wrong, or ""."""
-        code, is_incomplete = 0, False
+        code = 0
+        is_incomplete = False
         if self._input is not None:
             try:
                 self._input.close()  # waits until the pager has taken what waits in a temporary file
@@ -124,5 +126,5 @@ class Pager:
             return "interrupted: the pager did not get the whole result"
         if code <= 0:  # a negative code stands for a signal, such as that of `terminate`
             return ""
-        what = "cannot be run" if self._is_missing else f"ended with {code}"
-        return f"the pager {self._command!r} {what}; .set pager '' does without"
+        problem = "cannot be run" if self._is_missing else f"ended with {code}"
+        return f"the pager {self._command!r} {problem}; .set pager '' does without"

@@ -100,7 +100,7 @@ def test_random_keys_in_a_window_that_changes_its_size(keys, cluster, tmp_path, 
 @pytest.mark.parametrize(
     "broken",
     [
-        "dqshell.repl.colours._coloured",
+        "dqshell.repl.colours._highlight_line",
         "dqshell.repl.colours.InputLexer.lex_document",
         "dqshell.repl.continuation.Continuation.text",
         "dqshell.repl.history.InputHistory.rest_of",

@@ -230,12 +230,12 @@ def test_what_is_unknown_stays_so_until_another_statement_is_run(shell: Interpre
     with create_pipe_input() as pipe:
         background = Background(shell)
         there = Prompt(background, pipe, DummyOutput())
-        there._unknown = True
+        there._is_outcome_unknown = True
         for text in ("", ".print x", "-- nothing"):
             there._run(text)
-            assert there._unknown
+            assert there._is_outcome_unknown
         there._run("SELECT 1;")
-        assert not there._unknown
+        assert not there._is_outcome_unknown
 
 
 def leave_when(condition: Callable[[], object], interpreter: Interpreter) -> None:
