@@ -15,6 +15,7 @@ from ...kube.etcd import Etcd
 from ...kube.resources import NAMESPACES, SERVICES
 from ...kube.sources import Source
 from ...output.console import Console
+from ...output.steps import show_steps
 from ...system.shell_command import shell_command
 from ...wording import counted
 from ..framework.call import Call
@@ -70,12 +71,6 @@ def export(
     return ExitCode.OK
 
 
-def _show_steps(console: Console, done: str, steps: list[str]) -> None:
-    console.line(f"{done}; now do this:")
-    for number, step in enumerate(steps, 1):
-        console.line(f"{number}. {step}")
-
-
 def _to_manifests(console: Console, source: Source, path: str, namespace: str | None) -> bool:
     """Write the manifests, and say how to apply them. Returns whether every object was exported whole."""
     catalog = ObjectCatalog(source.kine)
@@ -99,7 +94,7 @@ def _to_manifests(console: Console, source: Source, path: str, namespace: str | 
         definitions = os.path.join(path, manifests.DEFINITIONS_FILE)
         wait = shell_command("kubectl", "wait", "--for=condition=Established", "-f", definitions)
         steps[:0] = [shell_command(*apply, definitions), wait]
-    _show_steps(console, f"{path} has {counted(exported.written, 'object')}", steps)
+    show_steps(console, f"{path} has {counted(exported.written, 'object')}", steps)
     return not exported.problems
 
 
@@ -118,5 +113,5 @@ def _to_etcd(console: Console, source: Source, etcd: Etcd) -> bool:
         bump = f"--bump-revision {revision + 1_000_000} --mark-compacted"
         steps[-1] += f" Or, before step 2, save a snapshot of etcd, and run: etcdutl snapshot restore FILE {bump}"
     done = f"{etcd.url} has {counted(copied.keys, 'key')}, {copied.with_lifetime:,} of them with a lifetime"
-    _show_steps(console, done, steps)
+    show_steps(console, done, steps)
     return True
