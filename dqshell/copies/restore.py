@@ -22,7 +22,7 @@ from ..driver.quirks.releases import COMPARES_BEGINNINGS, MIXES_DATABASES
 from ..driver.routing.databases import exists, find
 from ..driver.sessions.exactly_once.token import TABLE
 from ..driver.sessions.schema_changes import change_schema, keeping_copies_safe
-from ..driver.sessions.state import Transaction
+from ..driver.sessions.transaction import Transaction
 from ..errors import (
     Abandoned,
     Cancelled,

@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import Callable
 from time import monotonic, time
 
-from ..driver.sessions.state import Transaction
+from ..driver.sessions.transaction import Transaction
 from ..errors import Error, Outcome
 from ..sqltext.statement import COMMIT, RELEASE, ROLLBACK_TO, SAVEPOINT, Statement
 

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from ..driver import Session
-from ..driver.sessions.state import Transaction, TransactionState
+from ..driver.sessions.transaction import Transaction, TransactionState
 from ..output.console import safe
 
 if TYPE_CHECKING:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ..driver import Session
-from ..driver.sessions.state import RUN_AGAIN
+from ..driver.sessions.transaction import RUN_AGAIN
 from ..errors import (
     Cancelled,
     Error,

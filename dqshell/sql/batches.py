@@ -13,7 +13,7 @@ from time import monotonic
 
 from ..driver import Session
 from ..driver.bulk.pack import OneRequest
-from ..driver.sessions.state import Transaction
+from ..driver.sessions.transaction import Transaction
 from ..errors import Error, Interrupted, TransactionLost
 from ..sqltext.patterns import STRING_RUN
 from ..sqltext.splitter import SplitStatement

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Limits, Session
-from dqshell.driver.sessions.state import TransactionState
+from dqshell.driver.sessions.transaction import TransactionState
 from dqshell.errors import ExitCode, LeadershipLost, Outcome
 from tests.conftest import UNHURRIED_MS, running_sandbox
 

@@ -7,7 +7,7 @@ from itertools import product
 import pytest
 
 from dqshell.driver.sessions import outcome
-from dqshell.driver.sessions.state import Transaction
+from dqshell.driver.sessions.transaction import Transaction
 from dqshell.errors import (
     ConnectionLost,
     DatabaseError,

@@ -9,7 +9,7 @@ import pytest
 
 from dqshell.driver import VOTER, Limits, ServerInfo, Session
 from dqshell.driver.node.connection import Connection
-from dqshell.driver.sessions.state import TransactionState
+from dqshell.driver.sessions.transaction import TransactionState
 from dqshell.errors import (
     Abandoned,
     Busy,

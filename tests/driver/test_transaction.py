@@ -11,7 +11,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from dqshell.driver.sessions.state import Transaction, TransactionState
+from dqshell.driver.sessions.transaction import Transaction, TransactionState
 from dqshell.sqltext.statement import Statement
 
 if TYPE_CHECKING:

@@ -24,7 +24,7 @@ from ...errors import (
 )
 from ...sqltext.statement import Statement
 from ..node.crashes import may_ask_another
-from .state import RUN_AGAIN, Transaction
+from .transaction import RUN_AGAIN, Transaction
 
 
 def judge(error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> DatabaseError:

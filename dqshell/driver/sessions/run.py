@@ -64,7 +64,8 @@ from .background import Keeper
 from .binding import bound
 from .creation import Creation
 from .outcome import judge, may_run_again
-from .state import GIVEN_UP, RUN_AGAIN, State
+from .state import GIVEN_UP, State
+from .transaction import RUN_AGAIN
 
 if TYPE_CHECKING:
     from .exactly_once.writes import ExactlyOnce

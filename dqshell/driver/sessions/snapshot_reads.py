@@ -25,7 +25,7 @@ from ..quirks.shrinking import when_unlocked
 from ..routing.link import Link
 from ..routing.reply import ReplyTimeout, Result
 from .outcome import judge
-from .state import Transaction
+from .transaction import Transaction
 
 _IDLE_WRITER = 3.0  # seconds without a commit after which we stop waiting for the write lock
 _BUSY_WRITERS = 30.0  # seconds to wait for it while others commit

@@ -17,7 +17,7 @@ from ...node.connection import Connection, Unsent
 from ...routing.link import Link
 from ...routing.network import Listener
 from ...routing.reply import ReplyTimeout, Result
-from ..state import Transaction
+from ..transaction import Transaction
 from .in_doubt import Doubts
 from .journal import Doubt, Journal
 from .token import ADVANCE_FAILED, CREATE, TABLE, TABLE_EXISTS, CommitToken, Fate, begin_session, end_session

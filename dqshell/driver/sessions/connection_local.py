@@ -1,0 +1,84 @@
+"""Track what SQLite keeps for each connection, and refuse statements that need it after that connection has ended."""
+
+from __future__ import annotations
+
+from ...errors import DatabaseError, NotApplied
+from ...sqltext.statement import Statement
+from ..node.connection import Connection
+from ..quirks.releases import OURS
+
+_OBJECTS = f"""SELECT
+    (SELECT count(*) FROM sqlite_temp_master WHERE name NOT GLOB 'sqlite_*' AND name NOT GLOB '{OURS}*')
+    + (SELECT count(*) FROM pragma_database_list WHERE name NOT IN ('main', 'temp'))"""
+_TOLD = 60  # characters of a statement that are shown
+
+
+class TemporaryObjects:
+    """Temporary objects and attached databases, as the statements that created them.
+
+    After a temporary table is lost, a statement that uses it would act on a permanent table of the same name. We cannot
+    tell for certain which statements these are. So all statements are refused until the objects are created again with
+    the same text in the same order, or the user decides to go on without them.
+    """
+
+    def __init__(self) -> None:
+        self._made: list[str] = []
+        self._lost: list[str] = []
+
+    @property
+    def are_there(self) -> bool:
+        """Whether the connection may have any."""
+        return bool(self._made)
+
+    @property
+    def are_none(self) -> bool:
+        """Whether there are none, and none were lost. Then any other connection is equally good."""
+        return not (self._made or self._lost)
+
+    @property
+    def lost(self) -> str:
+        """The lost objects as text; "" for none."""
+        return "; ".join(sql[:_TOLD] for sql in self._lost)
+
+    def ran(self, statement: Statement, connection: Connection | None, in_transaction: bool) -> None:
+        """Record a statement that was run. If it may have removed the last object, ask the server."""
+        if statement.makes_temporary:
+            self._made.append(_words(statement))
+            self._lost = [sql for sql in self._lost if sql != self._made[-1]]
+        elif connection and not in_transaction and (statement.control or statement.verb in ("DETACH", "DROP")):
+            try:
+                if connection.query(_OBJECTS).fetchall() == [(0,)]:
+                    self._made.clear()
+            except DatabaseError:  # not the fault of the statement
+                pass
+
+    def disconnected(self) -> None:
+        """The connection ended."""
+        self._lost += [sql for sql in self._made if sql not in self._lost]
+        self._made = []
+
+    def take_over(self, another: TemporaryObjects) -> None:
+        """Also miss the objects that another session has lost."""
+        self._lost = list(another._lost)
+
+    def failed(self, statement: Statement) -> None:
+        """Record an object that could not be created, because later statements may rely on it."""
+        if _words(statement) not in self._lost:
+            self._lost.append(_words(statement))
+
+    def forget(self) -> None:
+        """Go on without the lost objects."""
+        self._lost = []
+
+    def check(self, statement: Statement) -> None:
+        """Raise NotApplied while objects are lost, unless the statement creates the next one of them, or controls a
+        transaction."""
+        if self._lost and not statement.control and _words(statement) != self._lost[0]:
+            raise NotApplied(
+                f"lost with its connection: {self.lost}; this statement was not run",
+                advice="Create it again with the same text, in the same order. Or go on without it: .reconnect",
+            )
+
+
+def _words(statement: Statement) -> str:
+    return " ".join(statement.sql.split())
