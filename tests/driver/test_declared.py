@@ -99,6 +99,10 @@ def check(session: Session, judge: sqlite3.Connection, sql: str, params: list[in
         "SELECT group_concat(id), ok FROM d GROUP BY ok HAVING count(*) > 0 ORDER BY max(id)",
         "SELECT count(*), max(ts) FROM d",
         "SELECT ts FROM d UNION SELECT at FROM e ORDER BY 1 LIMIT 4",
+        "SELECT at, 1.5 FROM e UNION ALL SELECT 'id', 9007199254740993",
+        "SELECT at, CAST(id AS REAL) FROM e UNION SELECT 'id', 9007199254740993 ORDER BY 2 DESC",
+        "SELECT ts FROM d UNION SELECT at FROM e ORDER BY 1 COLLATE nocase",
+        "SELECT ts FROM d UNION ALL SELECT at FROM e ORDER BY NULL",
         "SELECT ts FROM d WHERE",
         "SELECT ts FROM d ORDER BY",
         "SELECT ts FROM d ORDER BY nothing",
@@ -360,6 +364,60 @@ def test_returning_returns_what_is_there(cluster: Sandbox, writer: Session) -> N
     with Session(cluster.addresses, writer.database, unsafe=True) as other:
         other.run("UPDATE t SET ok = 'no' WHERE id = 2")
     assert writer.run("DELETE FROM t WHERE id = 2 RETURNING ok").fetchall() == [("no",)]
+
+
+@pytest.mark.servers(since="1.18.2")
+def test_a_subquery_after_returning_returns_what_is_there(cluster: Sandbox, writer: Session) -> None:
+    writer.run("CREATE TABLE visit(guest)")
+    with Session(cluster.addresses, writer.database, unsafe=True) as other:
+        other.run("UPDATE t SET ts = 1.5, ok = NULL WHERE id = 2")
+    items = ["(SELECT ts FROM t WHERE id = 2)", "((SELECT ok FROM t WHERE id = 2))"]
+    result = writer.run(f"INSERT INTO visit VALUES (2) RETURNING *, {', '.join(items)}")
+    assert (result.columns, result.fetchall()) == (["guest", *items], [(2, 1.5, None)])
+
+
+def test_case_sensitive_like_hides_no_column(writer: Session) -> None:
+    writer.run("PRAGMA case_sensitive_like = ON")
+    writer.run("CREATE TABLE small(ok boolean)")
+    writer.run("INSERT INTO small VALUES (NULL)")
+    assert writer.run("SELECT ok FROM small").fetchall() == [(None,)]
+
+
+@pytest.mark.parametrize("begin", ["BEGIN", "SELECT 1"])
+def test_the_work_for_a_table_of_a_dump_does_not_grow_with_their_number(writer: Session, begin: str) -> None:
+    connection = writer._state.link.connection
+    assert connection is not None
+    writer.run(begin)
+    work = []
+    for number in range(10, 90):
+        requests, sent = connection.requests, connection.bytes_sent
+        writer.run(f"DROP TABLE IF EXISTS t{number}")
+        writer.run(f"CREATE TABLE t{number}(at DATETIME)")
+        writer.run(f"INSERT INTO t{number} VALUES ('2026-01-31')")
+        work.append((connection.requests - requests, connection.bytes_sent - sent))
+    (first_requests, first_sent), (requests, sent) = work[1], min(work[-3:])
+    assert requests <= first_requests
+    assert sent < 1.1 * first_sent
+    assert writer.run("SELECT count(*) < 80 FROM sqlite_temp_master").fetchall() == [(1,)]
+    for table in ("t89", "t10", "t50"):
+        with pytest.raises(IntegrityError, match=table):
+            writer.run(f"INSERT INTO {table} VALUES (1.5)")
+
+
+@pytest.mark.parametrize("begin", ["BEGIN", "SELECT 1"])
+def test_a_table_that_was_just_created_is_guarded(writer: Session, begin: str) -> None:
+    writer.run(begin)
+    for _ in range(2):  # the second table has the same columns, but not the triggers of the first
+        writer.run('CREATE TABLE "a""b"(ok BOOLEAN)')
+        with pytest.raises(IntegrityError):
+            writer.run(f"/* {' ' * 3000} */ INSERT INTO [A\"B] VALUES ('no')")
+        writer.run('DROP TABLE "a""b"')
+    writer.run('CREATE TABLE "c""d"(ok BOOLEAN)')
+    writer.run("CREATE TABLE source(a)")
+    writer.run("INSERT INTO source VALUES ('no')")
+    writer.run('CREATE TRIGGER copied AFTER INSERT ON source BEGIN INSERT INTO "c""d" VALUES (NEW.a); END')
+    with pytest.raises(IntegrityError, match="ok is BOOLEAN"):
+        writer.run("INSERT INTO source VALUES ('no')")
 
 
 def test_what_a_trigger_writes_into_another_table_is_looked_at(writer: Session) -> None:

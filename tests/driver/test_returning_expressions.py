@@ -7,18 +7,18 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.driver.quirks.expressions import returning_expressions, target_of
+from dqshell.driver.quirks.expressions import returning_expressions
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-CHANGES = {
-    "INSERT INTO t(ts, ok) VALUES (1, 2), (NULL, 'a, b')": "t",
-    "REPLACE INTO main.t(id, ts) VALUES (1, 'RETURNING')": "main.t",
-    "UPDATE OR IGNORE t SET ts = 'q' WHERE id IN (SELECT id FROM t)": "t",
-    "WITH w AS (SELECT 1 FROM t) UPDATE [t] SET ts = 5": "[t]",
-    'DELETE FROM "t" WHERE ok = (SELECT 3)': '"t"',
-}
+CHANGES = [
+    "INSERT INTO t(ts, ok) VALUES (1, 2), (NULL, 'a, b')",
+    "REPLACE INTO main.t(id, ts) VALUES (1, 'RETURNING')",
+    "UPDATE OR IGNORE t SET ts = 'q' WHERE id IN (SELECT id FROM t)",
+    "WITH w AS (SELECT 1 FROM t) UPDATE [t] SET ts = 5",
+    'DELETE FROM "t" WHERE ok = (SELECT 3)',
+]
 RETURNED = [
     "*",
     "TS",
@@ -30,6 +30,7 @@ RETURNED = [
     "x'00', x 'a'",
     '"odd ""n", rowid',
     "max(id, 2), ts || 'a', 5, 'ts', -id, ts COLLATE nocase, CASE WHEN ok THEN ts END, NULL, TRUE",
+    "(t.ts), (ts) + (ok), (SELECT 1) /* named so */, (VALUES (ts)), (WITH v AS (SELECT 1) SELECT * FROM v)",
     "ts -- one\n, id /* a, b */, ok + 1 AS y -- end",
 ]
 
@@ -54,7 +55,6 @@ def test_it_returns_the_same(judge: sqlite3.Connection, change: str, returned: s
         judge.execute("ROLLBACK")
         return result
 
-    columns = [name for name, *_ in judge.execute("SELECT * FROM t").description]
+    columns = dict(judge.execute("SELECT name, type FROM pragma_table_xinfo('t')"))
     sql = f"{change} RETURNING {returned}"
-    assert target_of(sql) == CHANGES[change]
     assert found(returning_expressions(sql, columns)) == found(sql)

@@ -1,108 +1,107 @@
 """Work around columns declared as DATETIME, DATE, TIMESTAMP or BOOLEAN, whose values servers convert.
 
-The server returns NULL from such a column as "" or 0. If a value does not fit the type, the server crashes on a failed
-assertion (dqlite src/query.c). So:
+The server returns NULL from such a typed column as "" or 0. If a value does not fit the type, the server crashes on a
+failed assertion (dqlite src/query.c). So:
 
 - a query that may return such a column is sent as one that returns expressions (expressions.py);
 - writes of values that do not fit are refused (value_triggers.py, typed_values.py).
 
 Other clients may change the schema at any time. An answer tells whether the server has converted a column of it, so a
 query whose values were converted is run again. But a plain query of a table that we have not seen may already crash the
-server, and nothing tells which values were written. So we look at the schema again before a statement with a new name,
-and otherwise once a second.
+server, and nothing tells which values were written. So we check the version of the schema before a statement with a new
+name, and otherwise once a second.
+
+After a change, the whole schema is read again when a statement needs it (typed_columns.py). A dump would need that for
+each of its tables, which takes quadratic time. So a write to a table that this session has just created reads only the
+part of the schema that it can reach.
 """
 
 from __future__ import annotations
 
 import re
+from collections import deque
 from collections.abc import Callable, Sequence
-from itertools import pairwise, takewhile
+from functools import partial
+from itertools import takewhile
 from time import monotonic
 from typing import TYPE_CHECKING
 
 from ...errors import DatabaseError, ProgrammingError
 from ...sqltext.patterns import STRING_RUN
-from ...sqltext.quoting import fold, quoted, unquoted
+from ...sqltext.quoting import fold
 from ...sqltext.statement import BEGIN, ROLLBACK_TO, SAVEPOINT, Statement
-from ...sqltext.tokens import tokens
 from ...wire.rows import Page, Rows
 from ...wire.values import Params
 from ..node.connection import Connection
 from ..node.exchange import Patience
-from .releases import OURS
 from .result_columns import long_names
+from .typed_columns import QUERIES_FOR_MAIN, TypedColumns
 
 if TYPE_CHECKING:
-    from .value_triggers import Column, ValueTriggers
+    from .value_triggers import ValueTriggers
 
-
-# For each column: table, name, type, whether it is generated, whether the table is virtual, and whether a trigger may
-# write to it. Searching the SQL of the tables first is much faster than looking at every column.
-_COLUMNS = f"""
-    SELECT s.name, c.name, upper(c.type), c.hidden > 1, s.sql LIKE 'CREATE VIRTUAL%', EXISTS (
-        SELECT 1 FROM ({{triggers}}) AS t
-        WHERE t.type = 'trigger' AND t.name NOT GLOB '{OURS}*' AND instr(lower(t.sql), lower(s.name)))
-    FROM {{schema}}.sqlite_master AS s, pragma_table_xinfo(s.name, {{text}}) AS c
-    WHERE s.type = 'table' AND (s.sql LIKE '%DATE%' OR s.sql LIKE '%TIME%' OR s.sql LIKE '%BOOL%')
-    AND upper(c.type) IN ('DATETIME', 'DATE', 'TIMESTAMP', 'BOOLEAN')
-"""
-_VIEWS = "SELECT name FROM {schema}.sqlite_master WHERE type = 'view'"
 _VERSION = "PRAGMA schema_version"
 
-
-def _of_schema(sql: str, schema: str, triggers: str = "SELECT * FROM main.sqlite_master") -> str:
-    """One of these queries for a schema."""
-    text = "'" + schema.replace("'", "''") + "'"
-    return sql.format(schema=quoted(schema), text=text, triggers=triggers)
-
-
-FIRST_LOOK = (_VERSION, _of_schema(_COLUMNS, "main"), _of_schema(_VIEWS, "main"))
+FIRST_LOOK = (_VERSION, *QUERIES_FOR_MAIN)
 """What is asked on each new connection."""
 
 _NAMES = re.compile(rf"{STRING_RUN}|([^\W\d]\w*)").findall  # finds names, and an empty string for each text literal
-_BEGINNING = 2000  # characters of a write that are searched for names
+_BEGINNING = 2000  # characters of a write that are searched for new names
 _REMEMBERED = 1000  # number of words or statements
-_OLD = 1.0  # seconds after which the schema is looked at again
+_RECENT_WRITES = 16  # beginnings of writes whose table is remembered
+_OLD = 1.0  # seconds after which the version of the schema is checked again
+
+
+class SchemaQuery(Statement):
+    """A query of our own that reads only the schema. It returns no typed column, so these need not be known for it."""
 
 
 class DeclaredTypes:
-    """Knows these columns of a session's database. Call `prepare` before each statement, and `query` to run queries.
+    """Knows the typed columns of a database. Call `prepare` before each statement, and `query` to run queries.
 
-    `reply_timeout` creates a timeout for our own queries. `unguarded`: do not check writes.
+    `reply_timeout` creates a timeout for our own queries. `unguarded`: do not check writes. `generation` grows whenever
+    the schema may have changed, so that others who keep facts about it need no checks of their own.
     """
 
     def __init__(self, reply_timeout: Callable[[], Patience], unguarded: bool) -> None:
+        self.generation = 0
         self._reply_timeout = reply_timeout
         self._unguarded = unguarded
         self._triggers: ValueTriggers | None = None  # of this connection
-        self._is_passing = False  # whether the open transaction changed the schema, which a rollback may undo
-        self._is_fresh = False  # whether nothing was run since the last look
-        self._looked = 0.0  # when that was
+        self._created: set[str] = set()  # tables that this session has created since the whole schema was read
+        self._may_be_undone = False  # whether the open transaction has changed the schema
+        self._was_just_checked = False  # whether no statement has relied on the last check of the version yet
+        self._checked_at = 0.0
+        self._recent_writes: deque[tuple[str, str]] = deque(maxlen=_RECENT_WRITES)  # see _table_of
         self._forget()
 
     def _forget(self) -> None:
         """Forget everything that depends on the schema."""
+        self.generation += 1
         self._version: object = None
-        self._met: set[str] = set()  # words in statements for which the schema was checked
-        self._tables: dict[str, set[str] | None] = {}  # columns by table; None for a view
-        self._columns: dict[str, list[str] | None] = {}  # names of its columns, by query
+        self._known_words: set[str] = set()  # of statements for which the version was checked
+        self._whole: TypedColumns | None = None
+        self._parts: dict[str, TypedColumns] = {}  # by the table that is written to, while the whole is not read
+        self._result_names: dict[str, list[str] | None] = {}  # by query; None if it is sent as it is
         self._returning: dict[str, str] = {}  # the SQL that replaces a statement with RETURNING
 
     def connected(self, connection: Connection, is_open: bool) -> None:
-        """Look at the schema on a new connection, if a database is open there. If that fails, the next statement tries
+        """Read the schema on a new connection, if a database is open there. If that fails, the next statement tries
         again."""
         self._triggers = None
-        self._is_passing = False
+        self._may_be_undone = False
         self._forget()
         if is_open:
             try:
-                self._look(connection, ["main"], self._reply_timeout())
+                self._check_version(connection, self._reply_timeout())
+                self._read_whole(connection, ["main"])
             except DatabaseError:
                 self._forget()
 
     def look(self, connection: Connection) -> None:
-        """Look whether the schema has changed. This fails if the node does not lead. Raises DatabaseError."""
-        self._look(connection, None, None)
+        """Read the schema if it has changed. This fails if the node does not lead. Raises DatabaseError."""
+        self._check_version(connection, None)
+        self._whole_schema(connection)
 
     def prepare(
         self, connection: Connection, statement: Statement, behind: Sequence[str], is_open: bool
@@ -111,13 +110,17 @@ class DeclaredTypes:
 
         `is_open`: a transaction is open. Raises DatabaseError, also for an invalid query.
         """
-        if self._is_passing and not is_open:
-            self._is_passing = False
+        if self._may_be_undone and not is_open:
+            self._may_be_undone = False
             self._forget()
+        if isinstance(statement, SchemaQuery):
+            return behind
         if statement.verb in ("SELECT", "VALUES"):
-            return self._prepare_query(connection, [statement.sql, *behind])
-        if statement.changes_rows or statement.control in (BEGIN, SAVEPOINT):
+            return self._prepare_query(connection, statement.sql, behind)
+        if statement.changes_rows:
             self._prepare_write(connection, statement, is_open)
+        elif statement.control in (BEGIN, SAVEPOINT) and not is_open:
+            self._prepare_transaction(connection, statement)
         elif statement.control == ROLLBACK_TO:
             self._rolled_back()
         elif not (statement.reads or statement.control):
@@ -126,179 +129,222 @@ class DeclaredTypes:
 
     # Queries.
 
-    def _prepare_query(self, connection: Connection, queries: Sequence[str]) -> Sequence[str]:
-        self._know(connection, queries[0] if len(queries) == 1 else "\n".join(queries))
-        sql, behind = queries[0], queries[1:]
+    def _prepare_query(self, connection: Connection, sql: str, behind: Sequence[str]) -> Sequence[str]:
+        self._check_if_due(connection, "\n".join([sql, *behind]))
+        typed = self._whole_schema(connection)
+        # Queries that are sent along cannot be rewritten, so they end before the first one that needs it.
         if behind:
             behind = list(takewhile(lambda query: long_names(query) is None, behind))
-        if not self._tables:
+        if typed.are_none:
             return behind
-        if sql not in self._columns and long_names(sql) is None:
-            if len(self._columns) == _REMEMBERED:
-                self._columns.clear()
-            self._columns[sql] = self._ask_for_names(connection, sql) if self._may_return_one(sql) else None
-        return list(takewhile(lambda query: not self._may_return_one(query), behind))
-
-    def _may_return_one(self, sql: str) -> bool:
-        """Whether a query may return such a column: it names the column, or uses a view or `*`."""
-        words = list(tokens(sql))
-        names = {fold(unquoted(word)) for word in words}
-        tables = names & self._tables.keys()
-        if not tables:
-            return False
-        has_star = any(word == "*" and before != "(" for before, word in pairwise(words))  # ignore count(*)
-        return any(columns is None or has_star or names & columns for columns in map(self._tables.get, tables))
+        if sql not in self._result_names and long_names(sql) is None:
+            if len(self._result_names) == _REMEMBERED:
+                self._result_names.clear()
+            self._result_names[sql] = self._ask_for_names(connection, sql) if typed.may_be_returned_by(sql) else None
+        return list(takewhile(lambda query: not typed.may_be_returned_by(query), behind))
 
     def _ask_for_names(self, connection: Connection, sql: str) -> list[str]:
         from .expressions import names_of
 
         try:
-            rows = self._query(connection, names_of(sql))
+            rows = connection.query(names_of(sql), reply_timeout=self._reply_timeout())
             rows.fetchall()
         except ProgrammingError:
             _compile(connection, sql)
             raise
         return rows.columns
 
-    def _query(self, connection: Connection, sql: str) -> Rows:
-        """Ask something for ourselves."""
-        return connection.query(sql, reply_timeout=self._reply_timeout())
-
     def query(
         self, connection: Connection, statement: Statement, params: Params, behind: Sequence[str], limit: Patience
     ) -> Rows:
         """Run a statement that returns rows, after `prepare`. Raises as Connection.query does."""
         sql = statement.sql
-        names = self._columns.get(sql) or (long_names(sql) if statement.verb == "SELECT" else None)
-        if names is None:
-            rows = connection.query(self._returning.get(sql, sql), params, behind, limit)
-            if not (rows.is_converted and statement.reads):
-                return rows
-            for _ in rows:
-                pass
-            self._forget()
-        else:
-            from .expressions import ROWS, as_expressions
+        names = self._result_names.get(sql)
+        if names is None and statement.verb == "SELECT":
+            names = long_names(sql)
+        if names is not None:
+            return self._query_expressions(connection, sql, names, params, behind, limit)
+        rows = connection.query(self._returning.get(sql, sql), params, behind, limit)
+        if not (rows.is_converted and statement.reads):
+            return rows
+        # Another client has added a typed column. The rows are discarded, but the server must be rid of them.
+        for _ in rows:
+            pass
+        self._forget()
+        names = self._result_names[sql] = self._ask_for_names(connection, sql)
+        return self._query_expressions(connection, sql, names, params, (), limit)
 
-            try:
-                rows = connection.query(as_expressions(sql, len(names)), params, behind, limit)
-                rows.columns = names.copy()
-                return rows
-            except ProgrammingError as error:
-                _compile(connection, sql)
-                if ROWS not in error.message:
-                    raise
-        self._columns[sql] = self._ask_for_names(connection, sql)  # another client has changed the table
-        return self.query(connection, statement, params, (), limit)
+    def _query_expressions(
+        self, connection: Connection, sql: str, names: list[str], params: Params, behind: Sequence[str], limit: Patience
+    ) -> Rows:
+        from .expressions import as_expressions
 
-    # Writes.
+        try:
+            rows = connection.query(as_expressions(sql, len(names)), params, behind, limit)
+        except ProgrammingError:
+            _compile(connection, sql)
+            if not self._result_names.get(sql):  # the names come from its text, so they cannot be out of date
+                raise
+            # Another client may have changed the number of columns that `*` stands for.
+            new_names = self._result_names[sql] = self._ask_for_names(connection, sql)
+            if len(new_names) == len(names):
+                raise
+            return self._query_expressions(connection, sql, new_names, params, (), limit)
+        rows.columns = names.copy()
+        return rows
+
+    # Writes. A transaction that reads before it writes may be unable to write. So the schema is checked before a
+    # transaction begins, and inside it only after it has changed the schema itself.
+
+    def _prepare_transaction(self, connection: Connection, statement: Statement) -> None:
+        if self._unguarded:
+            return
+        self._check_if_due(connection, statement.sql)
+        typed = self._whole_schema(connection)
+        if self._triggers is not None:
+            self._triggers.before_transaction(connection, typed, self._reply_timeout())
 
     def _prepare_write(self, connection: Connection, statement: Statement, is_open: bool) -> None:
-        """Prepare for a change of rows, or for the beginning of a transaction.
-
-        Do not check the schema again inside a transaction: reading first can make it impossible to write later.
-        """
-        sql = statement.sql
-        if (not is_open or self._version is None) and not (self._unguarded and not statement.returning):
-            self._know(connection, sql[:_BEGINNING], is_sure=statement.returning)
-        if not self._tables:
+        if self._unguarded and not statement.returning:
             return
-        if self._triggers is not None and not self._unguarded:
-            write = sql if statement.changes_rows else ""
-            self._triggers.prepare(connection, write, is_open, self._reply_timeout())
-        if statement.returning and sql not in self._returning:
-            from .expressions import returning_expressions, target_of
+        if not is_open or self._version is None:
+            # A query can be run again if the schema has surprised us, and a write with RETURNING cannot.
+            self._check_if_due(connection, statement.sql[:_BEGINNING], is_risky=statement.returning)
+        if self._whole is not None and self._whole.are_none:
+            return
+        if statement.returning:
+            self._rewrite_returning(connection, statement)
+        if not self._unguarded:
+            self._guard(connection, self._table_of(statement), is_open)
 
-            target = target_of(sql)
-            *_, name = tokens(target)
-            if fold(unquoted(name)) in self._tables:
-                rows = self._query(connection, f"SELECT * FROM {target} LIMIT 0")
-                rows.fetchall()
-                if len(self._returning) == _REMEMBERED:
-                    self._returning.clear()
-                self._returning[sql] = returning_expressions(sql, rows.columns)
+    def _table_of(self, statement: Statement) -> str:
+        """The folded name of the table that a write changes.
+
+        To read it takes a tenth of the time of a whole INSERT. But most writes begin like a recent one.
+        """
+        for beginning, table in self._recent_writes:
+            if statement.sql.startswith(beginning):
+                return table
+        target = statement.target
+        if target is None:
+            return ""
+        table = fold(target.name)
+        # Only a parenthesis or a keyword shows that the name has ended, and is not that of a schema.
+        if after_name := re.match(r" ?\(| [A-Za-z]", statement.sql[target.end : target.end + 2]):
+            self._recent_writes.appendleft((statement.sql[: target.end] + after_name[0], table))
+        return table
+
+    def _guard(self, connection: Connection, table: str, is_open: bool) -> None:
+        typed = self._schema_for_write(connection, table)
+        written = typed.written_with(table)
+        if not written:
+            return
+        if self._triggers is None:
+            from .value_triggers import ValueTriggers
+
+            self._triggers = ValueTriggers(typed.has_temporary_schema)
+        self._triggers.before_write(connection, written, is_open, self._reply_timeout())
+
+    def _rewrite_returning(self, connection: Connection, statement: Statement) -> None:
+        sql = statement.sql
+        typed = self._whole_schema(connection)
+        if typed.are_none or sql in self._returning:
+            return
+        from ...sqltext.schema import SchemaReader
+        from .expressions import returning_expressions
+
+        target = statement.target
+        if target is None:
+            return
+        columns = {}
+        if typed.may_be_in(fold(target.name)):
+            table = SchemaReader(partial(self._ask, connection), target.schema).table(target.name)
+            if table is not None:
+                columns = {column.name: column.type for column in table.columns}
+        elif not typed.may_be_returned_by(sql):  # from a subquery
+            return
+        if len(self._returning) == _REMEMBERED:
+            self._returning.clear()
+        self._returning[sql] = returning_expressions(sql, columns)
+
+    # Changes of the schema.
 
     def _prepare_change(self, connection: Connection, statement: Statement, is_open: bool) -> None:
         """Prepare for a statement that may change the schema or the connection."""
-        if statement.verb == "ALTER":
-            if not self._unguarded:
-                from .typed_values import check_default
+        if statement.verb == "ALTER" and not self._unguarded:
+            from .typed_values import check_default
 
-                check_default(statement.sql)
-            if self._triggers is not None:
-                self._triggers.remove(connection, self._reply_timeout())
+            check_default(statement.sql)
+        if self._triggers is not None:
+            self._triggers.before_change(connection, statement, self._reply_timeout())
+        if statement.verb == "CREATE" and statement.target is not None:
+            self._created.add(fold(statement.target.name))
         self._forget()
-        self._is_passing = is_open
+        self._may_be_undone = is_open
 
     def _rolled_back(self) -> None:
-        """The transaction returned to a savepoint."""
+        """The transaction returns to a savepoint."""
         if self._triggers is not None:
             self._triggers.rolled_back()
-        if self._is_passing:
+        if self._may_be_undone:
             self._forget()
 
-    # The schema.
+    # Reading the schema.
 
-    def _know(self, connection: Connection, sql: str, is_sure: bool = False) -> None:
-        """Make sure that we know the tables in `sql`. `is_sure`: look at the schema in any case."""
-        is_old = monotonic() - self._looked > _OLD
-        words = [word for word in sql.split() if word not in self._met]
-        names = set(_NAMES(" ".join(words))) if words else set[str]()
-        is_known = self._is_fresh or (self._met.issuperset(names) and not is_sure)
-        if self._version is None or is_old or not is_known:
-            self._look(connection, None, self._reply_timeout())
-        self._is_fresh = False
-        if len(self._met) > _REMEMBERED:
-            self._met.clear()
-        self._met.update(words, names)
+    def _check_if_due(self, connection: Connection, sql: str, is_risky: bool = False) -> None:
+        """Check the version of the schema if the last check is old, or if `sql` has a new name or `is_risky`."""
+        new_words = [word for word in sql.split() if word not in self._known_words]
+        names = set(_NAMES(" ".join(new_words))) if new_words else set[str]()
+        is_wanted = is_risky or not self._known_words.issuperset(names)
+        is_old = self._version is None or monotonic() - self._checked_at > _OLD
+        if is_old or (is_wanted and not self._was_just_checked):
+            self._check_version(connection, self._reply_timeout())
+        self._was_just_checked = False
+        if len(self._known_words) > _REMEMBERED:
+            self._known_words.clear()
+        self._known_words.update(new_words, names)
 
-    def _look(self, connection: Connection, schemas: list[str] | None, limit: Patience | None) -> None:
-        """Read the schema if its version is new. `schemas`: None for all of the connection."""
+    def _check_version(self, connection: Connection, limit: Patience | None) -> None:
+        """Forget the schema if it has changed."""
         version = connection.query(_VERSION, reply_timeout=limit).fetchall()
         if version != self._version:
+            if self._version is not None:  # another client has changed it, so nothing that we know can be kept
+                self._created.clear()
             self._forget()
-            self._load(connection, schemas)
-        self._version, self._is_fresh, self._looked = version, True, monotonic()
+        self._version = version
+        self._was_just_checked = True
+        self._checked_at = monotonic()
 
-    def _load(self, connection: Connection, schemas: list[str] | None) -> None:
-        """Read everything anew."""
-        if schemas is None:
-            schemas = [
-                str(name) for (name,) in self._query(connection, "SELECT name FROM pragma_database_list").fetchall()
-            ]
-        triggers = "SELECT * FROM main.sqlite_master"
-        if "temp" in schemas:  # otherwise, the query would create it
-            triggers += " UNION ALL SELECT * FROM temp.sqlite_master"
+    def _whole_schema(self, connection: Connection) -> TypedColumns:
+        if self._whole is not None:
+            return self._whole
+        return self._read_whole(connection, self._schemas(connection))
 
-        def rows(sql: str, schema: str) -> Page:
-            return self._query(connection, _of_schema(sql, schema, triggers)).fetchall()
-
-        watched: dict[str, list[Column]] = {}
-        reached = set()
-        for schema in schemas:
-            try:
-                found = rows(_COLUMNS, schema)
-            except ProgrammingError:  # the server does not support some virtual table
-                found = rows(f"{_COLUMNS} AND s.sql NOT LIKE 'CREATE VIRTUAL%'", schema)
-            for table, name, kind, is_generated, is_virtual, is_reached in found:
-                columns = self._tables.setdefault(fold(str(table)), set())
-                assert columns is not None
-                columns.add(fold(str(name)))
-                if schema == "main" and not is_virtual:
-                    watched.setdefault(str(table), []).append((str(name), str(kind), bool(is_generated)))
-                    if is_reached:
-                        reached.add(str(table))
-        views = [fold(str(name)) for schema in schemas for (name,) in rows(_VIEWS, schema)]
-        if self._tables:
-            self._tables.update(dict.fromkeys(views))
-        if self._triggers is None and watched:
-            from .value_triggers import ValueTriggers
-
-            self._triggers = ValueTriggers("temp" in schemas)
+    def _read_whole(self, connection: Connection, schemas: Sequence[str]) -> TypedColumns:
+        typed = TypedColumns(schemas)
+        typed.read_all(partial(self._ask, connection))
+        self._whole = typed
+        self._created.clear()
         if self._triggers is not None:
-            self._triggers.watch(watched, reached)
+            self._triggers.distrust()
+        return typed
+
+    def _schema_for_write(self, connection: Connection, table: str) -> TypedColumns:
+        if self._whole is not None or table not in self._created:
+            return self._whole_schema(connection)
+        if table not in self._parts:
+            part = TypedColumns(self._schemas(connection))
+            part.read_for_write(partial(self._ask, connection), table)
+            self._parts[table] = part
+        return self._parts[table]
+
+    def _schemas(self, connection: Connection) -> list[str]:
+        return [str(name) for (name,) in self._ask(connection, "SELECT name FROM pragma_database_list")]
+
+    def _ask(self, connection: Connection, sql: str, params: Sequence[str] = ()) -> Page:
+        return connection.query(sql, params, reply_timeout=self._reply_timeout()).fetchall()
 
 
 def _compile(connection: Connection, sql: str) -> None:
-    """Raise the error that the original statement causes."""
+    """Raise the error that the original statement causes, so that no message shows our rewriting."""
     connection.finalize(connection.prepare(sql))

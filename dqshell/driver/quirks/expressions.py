@@ -1,41 +1,91 @@
 """Rewrite statements so that they return expressions instead of columns, because expressions have no declared type.
 
-    SELECT * FROM t
-    WITH dqshell_rows(c1, c2) AS (SELECT * FROM t) SELECT +c1, +c2 FROM dqshell_rows WHERE 1
+A compound query takes the declared types of its first part. So a query gets a first part that has no rows:
 
-    DELETE FROM t RETURNING *, a AS b
-    DELETE FROM t RETURNING +"a" AS "a", +"c" AS "c", +a AS b
+    SELECT a, b FROM t
+    SELECT +NULL, +NULL WHERE 0 UNION ALL SELECT a, b FROM t
+
+That leaves the values alone. A subquery would not: its column has the affinity of the first part of a compound, and
+turns the integers of the other parts into floats. But a compound can be ordered only by its own columns, so a simple
+query with ORDER BY does become a subquery:
+
+    SELECT a, b FROM t ORDER BY c
+    WITH dqshell_rows(c0, c1) AS (SELECT a, b FROM t ORDER BY c LIMIT -1) SELECT +c0, +c1 FROM dqshell_rows WHERE 1
 
 Rows, their order and parameters stay the same. The names of a query's columns are lost; `names_of` returns them.
+
+After RETURNING, the items are rewritten one by one, and keep their names. Here, only `day` is a typed column:
+
+    DELETE FROM t RETURNING *, day AS d
+    DELETE FROM t RETURNING "id", +"day" AS "day", +day AS d
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from itertools import pairwise
 
-from ...sqltext.quoting import fold, quoted, unquoted
-from ...sqltext.tokens import has_open_comment, read_tokens
+from ...sqltext.quoting import fold, folded_name, quoted
+from ...sqltext.tokens import Token, has_open_comment, read_tokens
+from .result_columns import ResultColumn, is_column_name, result_columns
+from .typed_values import needs_fitting
 
-Piece = tuple[int, int, str]  # a token, or everything between parentheses: begin, end and text
+_SUBQUERY = "dqshell_rows"
+_COMPOUND_OPERATORS = ("UNION", "EXCEPT", "INTERSECT")
 
-ROWS = "dqshell_rows"
-_OPERATORS = ("ISNULL", "NOTNULL")  # may be followed by a new name without AS
+
+class _Query:
+    """A query, with its words that are outside of parentheses. More SQL can be added behind its `sql`."""
+
+    def __init__(self, sql: str) -> None:
+        self.sql = sql + "*/" if has_open_comment(sql) else sql
+        self._words = read_tokens(sql)
+        self._outer = [word for word in self._words if word.depth == 0]
+
+    def offset_of(self, *keywords: str) -> int | None:
+        """Where the first of these keywords begins."""
+        return next((word.begin for word in self._outer if word.upper() in keywords), None)
+
+    def has(self, *keywords: str) -> bool:
+        return self.offset_of(*keywords) is not None
+
+    def as_sqlite_runs_it(self) -> _Query:
+        """SQLite makes a subquery of a compound that removes duplicates and is ordered with COLLATE.
+
+        That changes its names, its types, and which rows are equal (select.c, convertCompoundSelectToSubquery). SQLite
+        would not do it inside our WITH clause, so we do.
+        """
+        order = self.offset_of("ORDER")
+        if order is None or not any(word.begin > order and word.upper() == "COLLATE" for word in self._words):
+            return self
+        keywords = [word.upper() for word in self._outer]
+        if not any(word in _COMPOUND_OPERATORS and after != "ALL" for word, after in pairwise(keywords)):
+            return self
+        return _Query(f"SELECT * FROM ({self.sql[:order]}\n) {self.sql[order:]}")
 
 
 def as_expressions(sql: str, count: int) -> str:
-    """Rewrite the query `sql`, which has `count` columns, so that it returns expressions.
+    """Rewrite the query `sql`, which has `count` columns, so that it returns expressions."""
+    query = _Query(sql).as_sqlite_runs_it()
+    if query.has("ORDER") and not query.has(*_COMPOUND_OPERATORS):
+        return _in_subquery(query.sql, count, has_limit=query.has("LIMIT"))
+    begin = query.offset_of("SELECT", "VALUES") or 0  # after a WITH clause
+    # ORDER BY looks for its terms in the first part, and must not find them there. So that has no plain NULL.
+    return f"{sql[:begin]} SELECT {','.join(['+NULL'] * count)} WHERE 0 UNION ALL {sql[begin:]}"
+
+
+def _in_subquery(sql: str, count: int, has_limit: bool) -> str:
+    """Rewrite a query with ORDER BY.
 
     SQLite would merge the inner and the outer query, and then evaluate `SELECT random() AS r ... ORDER BY r` twice. A
     LIMIT in the inner query and a WHERE in the outer one prevent this.
     """
-    sql = _closed(sql)
-    _, last = _body(sql)
-    rows = ROWS
-    while rows in sql.lower():
-        rows += "_"
+    name = _SUBQUERY
+    while name in sql.lower():  # it would hide a table of the same name
+        name += "_"
     columns = [f"c{number}" for number in range(count)]
-    limit = " LIMIT -1" if last == "ORDER" else ""
-    return f"WITH {rows}({','.join(columns)}) AS ({sql}\n{limit}) SELECT +{',+'.join(columns)} FROM {rows} WHERE 1"
+    limit = "" if has_limit else " LIMIT -1"
+    return f"WITH {name}({','.join(columns)}) AS ({sql}\n{limit}) SELECT +{',+'.join(columns)} FROM {name} WHERE 1"
 
 
 def names_of(sql: str) -> str:
@@ -44,70 +94,60 @@ def names_of(sql: str) -> str:
     The leftmost part of a compound query names the columns. With ORDER BY and LIMIT 0, SQLite runs no part at all;
     LIMIT 0 alone would still fill the subqueries of a join.
     """
-    body, _ = _body(_closed(sql))
+    query = _Query(sql).as_sqlite_runs_it()
+    body = query.sql[: query.offset_of("ORDER", "LIMIT")]
     return f"{body}\nUNION ALL SELECT * FROM ({body}\n) ORDER BY 1 LIMIT 0"
 
 
-def _closed(sql: str) -> str:
-    return sql + "*/" if has_open_comment(sql) else sql
+def returning_expressions(sql: str, columns: Mapping[str, str]) -> str:
+    """Rewrite a statement with RETURNING so that it returns expressions in place of typed columns.
+
+    `columns`: the declared type of each column of the table that it changes; or nothing if none of them is typed.
+    """
+    # Other columns must stay as they are: here, +price would return the REAL 2.0 as the integer that is stored for it.
+    typed = {fold(name): name for name, kind in columns.items() if needs_fitting(kind.upper())}
+    words = read_tokens(sql)
+    returning = next(at for at, word in enumerate(words) if word.depth == 0 and word.upper() == "RETURNING")
+    pieces: list[str] = []
+    done = 0
+    for item in result_columns(sql, words, returning):
+        begin, end = item.words[0].begin, item.words[-1].end
+        if item.words == ["*"] and typed:
+            rewritten = ", ".join(_for_star(name, typed) for name in columns)
+        else:
+            rewritten = _as_expression(item, sql[begin:end], typed)
+        pieces += sql[done:begin], " ", rewritten
+        done = end
+    return "".join(pieces) + sql[done:]
 
 
-def _body(sql: str) -> tuple[str, str]:
-    """The query without its final ORDER BY and LIMIT, and the keyword of the last of these clauses, or ""."""
-    clauses = [token for token in read_tokens(sql) if token.depth == 0 and token.upper() in ("ORDER", "LIMIT")]
-    return (sql[: clauses[0].begin], clauses[-1].upper()) if clauses else (sql, "")
+def _for_star(column: str, typed: Mapping[str, str]) -> str:
+    if fold(column) in typed:
+        return f"+{quoted(column)} AS {quoted(column)}"
+    return quoted(column)
 
 
-# Changes of rows.
+def _as_expression(item: ResultColumn, written: str, typed: Mapping[str, str]) -> str:
+    """One item after RETURNING as an expression with the same name. Only columns and subqueries have declared types.
+
+    `typed`: how the table spells each typed column, by its folded name.
+    """
+    value = _without_parentheses(item.expression)
+    if not value:  # a syntax error, which the server reports
+        return written
+    if is_column_name(value) and folded_name(value[-1]) in typed:
+        name = typed[folded_name(value[-1])]
+    elif value[0].depth > 0 and value[0].upper() in ("SELECT", "VALUES", "WITH"):
+        name = item.text
+    else:
+        return written
+    if item.has_alias:
+        return f"+{written}"
+    return f"+{written} AS {quoted(name)}"
 
 
-def target_of(sql: str) -> str:
-    """The table that an INSERT, REPLACE, UPDATE or DELETE changes, as SQL, with its schema if given."""
-    words = [text for _, _, text in _pieces(sql)]
-    at = next(at for at, word in enumerate(words) if word.upper() in ("INTO", "UPDATE", "FROM")) + 1
-    if words[at].upper() == "OR":  # UPDATE OR IGNORE t
-        at += 2
-    return "".join(words[at : at + 3]) if words[at + 1] == "." else words[at]
-
-
-def returning_expressions(sql: str, columns: Sequence[str]) -> str:
-    """Rewrite the statement `sql`, which changes a table with these columns, so that it returns expressions."""
-    names = {fold(column): column for column in columns}
-    pieces = _pieces(sql)
-    begin = max(at for at, (_, _, text) in enumerate(pieces) if text.upper() == "RETURNING") + 1
-    start = pieces[begin][0]
-    items = []
-    for at in range(begin, len(pieces) + 1):
-        if at == len(pieces) or pieces[at][2] == ",":
-            items.append(_expression(sql, pieces[begin:at], names))
-            begin = at + 1
-    return sql[:start] + ", ".join(items)
-
-
-def _expression(sql: str, pieces: Sequence[Piece], names: Mapping[str, str]) -> str:
-    """Turn one item of the clause into an expression with the same name, if it is a column or in parentheses."""
-    words = [text for _, _, text in pieces]
-    if words == ["*"]:
-        return ", ".join(f"+{quoted(name)} AS {quoted(name)}" for name in names.values())
-    written = sql[pieces[0][0] : pieces[-1][1]]
-    end = 1
-    while words[end : end + 1] == ["."]:
-        end += 2
-    rest = [word for word in words[end:] if word.upper() != "AS"]  # the item's new name, if nothing else follows
-    column = names.get(fold(unquoted(words[end - 1].strip("( )"))))
-    if (column or words[0][0] == "(") and not (
-        len(rest) > 1 or "".join(rest).upper() in _OPERATORS or written.lower().startswith(("'", "x'"))
-    ):
-        written = sql[pieces[0][0] : pieces[end - 1][1]]
-        return f"+{written} AS {rest[0] if rest else quoted(column or written)}"
-    return written
-
-
-def _pieces(sql: str) -> list[Piece]:
-    """Split the statement, without its comments."""
-    pieces: list[Piece] = []
-    for token in read_tokens(sql):
-        if token.depth == 0:
-            begin = pieces.pop()[0] if token == ")" else token.begin
-            pieces.append((begin, token.end, sql[begin : token.end]))
-    return pieces
+def _without_parentheses(words: Sequence[Token]) -> Sequence[Token]:
+    """An expression without the parentheses that enclose all of it. SQLite drops them, too."""
+    while len(words) > 1 and words[0] == "(" and all(word.depth > words[0].depth for word in words[1:-1]):
+        words = words[1:-1]
+    return words

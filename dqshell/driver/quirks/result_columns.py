@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from functools import lru_cache
 
 from ...sqltext.quoting import unquoted
@@ -17,6 +16,7 @@ from ...sqltext.tokens import Token, read_tokens
 _PAGE = 4096 - 16  # bytes, without the header of the response and the number of columns
 _LONGEST = 1 << 20  # characters of a query that is examined
 
+_BLANKS = " \t\n\f\r"
 _ENDS = frozenset("FROM WHERE GROUP HAVING ORDER LIMIT UNION INTERSECT EXCEPT ON RETURNING".split())
 # Keywords after which an expression goes on, and those that end it and are no name.
 _OPERATORS = frozenset("AND OR NOT IS IN LIKE GLOB MATCH REGEXP ESCAPE BETWEEN COLLATE OVER FROM".split())
@@ -25,12 +25,12 @@ _is_name = re.compile(r"""[A-Za-z_'"`\[]|[^\x00-\x7f]""").match
 _ends_a_value = re.compile(r"[)0-9?:@$#]|\.[0-9]").match
 
 
-@dataclass
 class ResultColumn:
     """An item between SELECT and FROM, or after RETURNING. `text`: all of it, as SQLite names an expression."""
 
-    words: Sequence[Token]
-    text: str
+    def __init__(self, words: Sequence[Token], text: str) -> None:
+        self.words = words
+        self.text = text
 
     @property
     def has_alias(self) -> bool:
@@ -42,13 +42,31 @@ class ResultColumn:
         is_blob = before.upper() == "X" and last[0] == "'" and not last.is_apart
         if is_blob or not _is_name(last) or last.upper() in _LAST_WORDS:
             return False
-        return bool(_ends_a_value(before) or (_is_name(before) and before.upper() not in _OPERATORS))
+        # Without AS, a name is an alias if the expression before it is complete.
+        if _is_name(before):
+            return before.upper() not in _OPERATORS
+        return bool(_ends_a_value(before))
+
+    @property
+    def expression(self) -> Sequence[Token]:
+        """Its words without the alias."""
+        if not self.has_alias:
+            return self.words
+        return self.words[:-2] if self.words[-2].upper() == "AS" else self.words[:-1]
 
     @property
     def name(self) -> str:
         """Its name in the result. A table may spell the name of its column in another case."""
-        is_column = {*self.words[1::2]} <= {"."} and _is_name(self.words[-1]) and self.words[0][0] != "'"
-        return unquoted(self.words[-1]) if is_column or self.has_alias else self.text
+        if self.has_alias or is_column_name(self.words):
+            return unquoted(self.words[-1])
+        return self.text
+
+
+def is_column_name(words: Sequence[Token]) -> bool:
+    """Whether an expression is only a name, perhaps with those of a table and a schema before it."""
+    if len(words) == 1 and words[0].startswith("'"):  # next to a dot, SQLite would take a text for a name
+        return False
+    return all(word == "." for word in words[1::2]) and bool(_is_name(words[-1]))
 
 
 def result_columns(sql: str, words: Sequence[Token], at: int) -> Iterator[ResultColumn]:
@@ -57,18 +75,21 @@ def result_columns(sql: str, words: Sequence[Token], at: int) -> Iterator[Result
     first = at + 1
     if first < len(words) and words[first].upper() in ("DISTINCT", "ALL"):
         first += 1
-    for end in range(first, len(words) + 1):
-        is_last = end == len(words) or words[end].depth < depth or (words[end].depth == depth and _ends(words, end))
-        if is_last or (words[end] == "," and words[end].depth == depth):
+    for end in range(first, len(words)):
+        word = words[end]
+        is_last = word.depth < depth or (word.depth == depth and _ends(words, end))
+        if is_last or (word == "," and word.depth == depth):
             if first < end:
-                text = sql[words[first].begin : words[end].begin if end < len(words) else None]
-                yield ResultColumn(words[first:end], text.rstrip(" \t\n\f\r"))
+                yield ResultColumn(words[first:end], sql[words[first].begin : word.begin].rstrip(_BLANKS))
             if is_last:
                 return
             first = end + 1
+    if first < len(words):
+        yield ResultColumn(words[first:], sql[words[first].begin :].rstrip(_BLANKS))
 
 
 def _ends(words: Sequence[Token], at: int) -> bool:
+    """Whether this word begins the clause after the items."""
     word = words[at].upper()
     if word == "WINDOW":  # which is also a name
         return at + 2 < len(words) and words[at + 2].upper() == "AS"
@@ -77,11 +98,11 @@ def _ends(words: Sequence[Token], at: int) -> bool:
 
 def long_names(query: str) -> list[str] | None:
     """The names of the columns of a SELECT, if they are too long for the server, and its text tells them."""
-    if (
-        len(query) < _PAGE // 8
-        or len(query) > _LONGEST
-        or len(query.encode(errors="replace")) + 8 * query.count(",") < _PAGE - 8
-    ):
+    if not _PAGE // 8 <= len(query) <= _LONGEST:
+        return None
+    # On the wire, each name takes its bytes and up to 8 more. This spares most queries the reading of their tokens.
+    most_bytes = len(query.encode(errors="replace")) + 8 * (query.count(",") + 1)
+    if most_bytes < _PAGE:
         return None
     return _long_names(query)
 
@@ -90,8 +111,15 @@ def long_names(query: str) -> list[str] | None:
 def _long_names(query: str) -> list[str] | None:
     words = read_tokens(query)
     at = next((at for at, word in enumerate(words) if word.depth == 0 and word.upper() == "SELECT"), None)
-    columns = [] if at is None else list(result_columns(query, words, at))
+    if at is None:
+        return None
+    columns = list(result_columns(query, words, at))
     if any(column.words[-1] == "*" for column in columns):
         return None
     names = [column.name for column in columns]
-    return names if sum(len(name.encode(errors="replace")) // 8 * 8 + 8 for name in names) >= _PAGE else None
+    return names if sum(map(_size_on_the_wire, names)) >= _PAGE else None
+
+
+def _size_on_the_wire(name: str) -> int:
+    """A text is sent with a NUL, and padded to whole words of 8 bytes."""
+    return len(name.encode(errors="replace")) // 8 * 8 + 8

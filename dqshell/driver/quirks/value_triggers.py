@@ -1,113 +1,168 @@
 """Refuse values that would crash a server when a client reads them (see declared_types.py), with temporary triggers.
 
 The triggers belong to the connection, and check everything that is written through it: literals, parameters, INSERT ...
-SELECT, other triggers. Creating one takes 0.1 ms, so only tables that are written to get them.
+SELECT, other triggers. Creating one takes 0.1 ms, so a table gets them only when it is about to be written to.
+
+We are not told whether a transaction was committed or rolled back. So triggers that were created inside one count as
+gone after its end, and are created again before the next transaction, where they last.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
 from ...errors import Busy, DatabaseError
-from ...sqltext.quoting import quoted
+from ...sqltext.quoting import fold, quoted, text_literal
+from ...sqltext.statement import Statement
 from ..node.connection import Connection
 from ..node.exchange import Patience
 from .releases import CRASHES_ON_FILES, OURS, identify
+from .typed_columns import GuardedTable, TypedColumns
 
-Column = tuple[str, str, bool]  # name, declared type, whether it is generated
-
-_BEGINNING = 2000  # characters of a write that are searched for its table's name
+_MOST = 32  # tables that keep their triggers while more tables are created
 
 
 class ValueTriggers:
-    """The triggers of one connection."""
+    """The triggers of one connection. All methods that take the connection raise DatabaseError."""
 
     def __init__(self, has_temporary: bool) -> None:
         """`has_temporary`: the connection already has a schema for temporary objects."""
         self._has_temporary = has_temporary
-        self._made: set[str] = set()  # names of triggers that may exist
-        self._columns: dict[str, list[Column]] = {}  # columns to check, by table
-        self._reached: set[str] = set()  # tables that other triggers may write to
-        self._written: set[str] = set()  # tables that need triggers
-        self._watched: set[str] = set()  # tables that have them
-        self._passing: set[str] = set()  # tables that got them in the open transaction, which may be undone
+        # Tables are known by their folded names.
+        self._ever_guarded: set[str] = set()  # tables that may have triggers: a rollback brings dropped ones back
+        self._checked: dict[str, GuardedTable] = {}  # those that certainly have, with the columns that are checked
+        self._in_transaction: set[str] = set()  # those of them that got their triggers in the open transaction
+        self._to_renew: set[str] = set()  # tables that got theirs in an earlier transaction
 
-    def watch(self, columns: dict[str, list[Column]], reached: set[str]) -> None:
-        """The schema has changed; check these columns from now on."""
-        self._columns = columns
-        self._reached = reached
-        self._written &= columns.keys()
-        self._watched.clear()
-        self._passing.clear()
+    def distrust(self) -> None:
+        """Any table may have changed, so create its triggers anew before the next write to it."""
+        self._checked.clear()
 
     def rolled_back(self) -> None:
         """Triggers created in the transaction may be gone."""
-        self._watched -= self._passing
-        self._passing.clear()
+        for table in self._in_transaction:
+            self._checked.pop(table, None)
+        self._to_renew |= self._in_transaction
+        self._in_transaction.clear()
 
-    def prepare(self, connection: Connection, write: str, is_open: bool, reply_timeout: Patience) -> None:
-        """Create missing triggers before a write, or before a transaction if `write` is "".
-
-        `is_open`: a transaction is open. Raises DatabaseError.
-        """
-        if self._passing and not is_open:
-            self.rolled_back()
-        if write and len(self._written) < len(self._columns):
-            text = (write if write[:4].upper() == "WITH" else write[:_BEGINNING]).lower()
-            named = {table for table in self._columns if table.lower().replace('"', '""') in text}
-            self._written |= named | self._reached
-        missing = self._written - self._watched
-        if not missing:
+    def before_transaction(self, connection: Connection, typed: TypedColumns, reply_timeout: Patience) -> None:
+        """Create the triggers that earlier transactions needed, so that a rollback cannot take them away."""
+        self.rolled_back()
+        self._to_renew &= typed.guarded.keys()
+        if not self._to_renew:
             return
-        statements: list[str] = []
-        if not self._has_temporary and identify(connection).may(CRASHES_ON_FILES):
-            # CREATE TEMP needs this setting (see servers.spills). It cannot be changed in a transaction once there is a
-            # trigger.
-            statements.append("PRAGMA temp_store=MEMORY")
-        self._has_temporary = True
-        for table in missing:
-            for event, body in _bodies(table, self._columns[table]):
-                name = quoted(f"{OURS}{event}_{table}")
-                self._made.add(name)
-                statements += f"DROP TRIGGER IF EXISTS temp.{name}", f"CREATE TEMP TRIGGER {name} {body}"
         try:
-            connection.exec(";".join(statements), reply_timeout=reply_timeout)
+            self._create(connection, [typed.guarded[table] for table in self._to_renew], False, reply_timeout)
+        except Busy:
+            # Newer servers let only one connection at a time create triggers. A transaction that will only read must
+            # not wait for that, and one that writes creates them then.
+            pass
+
+    def before_write(
+        self, connection: Connection, tables: Sequence[GuardedTable], is_open: bool, reply_timeout: Patience
+    ) -> None:
+        """Create the triggers that these tables lack. `is_open`: a transaction is open."""
+        if self._in_transaction and not is_open:
+            self.rolled_back()
+        missing = [table for table in tables if not self._is_checked(table)]
+        if missing:
+            self._create(connection, missing, is_open, reply_timeout)
+
+    def _is_checked(self, table: GuardedTable) -> bool:
+        checked = self._checked.get(table.folded_name)
+        return checked is not None and checked.columns == table.columns
+
+    def before_change(self, connection: Connection, statement: Statement, reply_timeout: Patience) -> None:
+        """Prepare for a statement that may change the schema."""
+        target = statement.target
+        if statement.verb == "ALTER":  # it fails if a trigger names the column
+            self.distrust()
+            _drop(connection, self._ever_guarded, reply_timeout)
+        elif target is not None and target.kind == "table":  # triggers end with their table
+            self._checked.pop(fold(target.name), None)
+            if statement.writes:
+                self._thin_out(connection, reply_timeout)
+        elif statement.verb != "CREATE":
+            self.distrust()
+
+    def _thin_out(self, connection: Connection, reply_timeout: Patience) -> None:
+        """Drop the triggers of the tables that a dump has left behind. The next write to one creates them again.
+
+        SQLite goes through all temporary triggers for each write and each CREATE, which would take quadratic time.
+        """
+        tables = {name for name, table in self._checked.items() if not table.is_reached}
+        if len(tables) > _MOST:
+            for name in tables:
+                del self._checked[name]
+            self._in_transaction -= tables
+            _drop(connection, tables, reply_timeout)
+
+    def _create(
+        self, connection: Connection, tables: Sequence[GuardedTable], is_open: bool, reply_timeout: Patience
+    ) -> None:
+        try:
+            connection.exec(";".join(self._statements(connection, tables)), reply_timeout=reply_timeout)
         except DatabaseError as error:
-            # Newer servers let only one connection at a time create triggers, so a transaction does not wait for this
-            # before it writes. Other errors come from connections that must not write, or from a table that has just
-            # changed.
-            if not error.survives or (write and isinstance(error, Busy)):
+            if isinstance(error, Busy) or not error.survives:
                 raise
-        else:
-            self._watched |= missing
+            return  # other errors come from a connection that must not write, or from a table that has just changed
+        for table in tables:
+            self._checked[table.folded_name] = table
+            self._to_renew.discard(table.folded_name)
             if is_open:
-                self._passing |= missing
+                self._in_transaction.add(table.folded_name)
 
-    def remove(self, connection: Connection, reply_timeout: Patience) -> None:
-        """Remove all triggers before ALTER TABLE, which fails if one names the column. Raises DatabaseError."""
-        if self._made:
-            drops = ";".join(f"DROP TRIGGER IF EXISTS temp.{name}" for name in self._made)
-            connection.exec(drops, reply_timeout=reply_timeout)
+    def _statements(self, connection: Connection, tables: Sequence[GuardedTable]) -> Iterator[str]:
+        if not self._has_temporary and identify(connection).may(CRASHES_ON_FILES):
+            # CREATE TEMP needs this setting (see refusals.spills). It cannot be changed in a transaction once there is
+            # a trigger.
+            yield "PRAGMA temp_store=MEMORY"
+        self._has_temporary = True
+        for table in tables:
+            if table.folded_name in self._ever_guarded:
+                yield from _drop_statements(table.folded_name)
+            self._ever_guarded.add(table.folded_name)
+            yield from _create_statements(table)
 
 
-def _bodies(table: str, columns: Sequence[Column]) -> Iterator[tuple[str, str]]:
-    """The event and the body of each of the two triggers."""
-    inserted, updated = [], []
-    for column, kind, _ in columns:
-        new, old = f"NEW.{quoted(column)}", f"OLD.{quoted(column)}"
+def _trigger_name(event: str, table: str) -> str:
+    return quoted(f"{OURS}{event}_{table}")
+
+
+def _drop(connection: Connection, tables: Collection[str], reply_timeout: Patience) -> None:
+    if tables:
+        drops = [sql for table in tables for sql in _drop_statements(table)]
+        connection.exec(";".join(drops), reply_timeout=reply_timeout)
+
+
+def _drop_statements(table: str) -> list[str]:
+    return [f"DROP TRIGGER IF EXISTS temp.{_trigger_name(event, table)}" for event in ("insert", "update")]
+
+
+def _create_statements(table: GuardedTable) -> list[str]:
+    on_insert = []
+    on_update = []
+    for column, kind, _ in table.columns:
+        new = f"NEW.{quoted(column)}"
         if kind == "BOOLEAN":
             is_harmful = f"typeof({new}) <> 'integer' AND {new} IS NOT NULL"
             takes = "1, 0 or NULL"
         else:
             is_harmful = f"(typeof({new}) = 'real' OR typeof({new}) = 'blob')"  # IN would take five times as long
             takes = "text, an integer or NULL"
-        message = f"{table}.{column} is {kind} and takes {takes}; servers crash when they send another value"
-        refuse = f"THEN RAISE(ABORT, '{message.replace(chr(39), chr(39) * 2)}')"
-        inserted.append(f"WHEN {is_harmful} {refuse}")
+        message = f"{table.name}.{column} is {kind} and takes {takes}; servers crash when they send another value"
+        refuse = f"THEN RAISE(ABORT, {text_literal(message)})"
+        on_insert.append(f"WHEN {is_harmful} {refuse}")
         # Lets UPDATE repair a row that already has such a value.
-        updated.append(f"WHEN {is_harmful} AND {new} IS NOT {old} {refuse}")
-    on = f"ON main.{quoted(table)} BEGIN SELECT CASE"
-    yield "insert", f"AFTER INSERT {on} {' '.join(inserted)} END; END"
+        on_update.append(f"WHEN {is_harmful} AND {new} IS NOT OLD.{quoted(column)} {refuse}")
     # Do not slow down an UPDATE of other columns. Generated columns may change with any of them.
-    of = "" if any(generated for *_, generated in columns) else "OF " + ", ".join(quoted(name) for name, *_ in columns)
-    yield "update", f"AFTER UPDATE {of} {on} {' '.join(updated)} END; END"
+    update = "UPDATE"
+    if not any(is_generated for _, _, is_generated in table.columns):
+        update += " OF " + ", ".join(quoted(column) for column, _, _ in table.columns)
+    on_table = f"ON main.{quoted(table.name)}"
+    return [
+        f"CREATE TEMP TRIGGER {_trigger_name('insert', table.name)} AFTER INSERT {on_table} "
+        f"BEGIN SELECT CASE {' '.join(on_insert)} END; END",
+        f"CREATE TEMP TRIGGER {_trigger_name('update', table.name)} AFTER {update} {on_table} "
+        f"BEGIN SELECT CASE {' '.join(on_update)} END; END",
+    ]
