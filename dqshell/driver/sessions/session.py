@@ -23,10 +23,10 @@ from ..routing.network import Limits, Listener, Network
 from ..routing.reply import Result
 from ..routing.stale_reads import VOTER_TIMEOUT, ReadCheck
 from .background import Keeper
-from .connection_local import TemporaryObjects
 from .creation import Creation, is_new
 from .run import BulkWork, Run
 from .state import State
+from .temporary import TemporaryObjects
 
 if TYPE_CHECKING:
     from .exactly_once.journal import Journal

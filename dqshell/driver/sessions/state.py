@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from functools import partial
 from time import monotonic
 
@@ -16,9 +15,10 @@ from ..routing.link import Link
 from ..routing.lost_locks import HOW_TO_RELEASE
 from ..routing.reply import ReplyTimeout
 from ..routing.stale_reads import BEFORE_READING, QUICK
-from .connection_local import TemporaryObjects
+from .counters import Counters
 from .foreign_keys import ForeignKeys
 from .large_commits import LargeCommits
+from .temporary import TemporaryObjects
 from .transaction import Transaction
 
 GIVEN_UP = "the rest of a result was given up"
@@ -26,13 +26,13 @@ GIVEN_UP = "the rest of a result was given up"
 _IDLE = 1.0  # seconds of idle time after which a connection is checked before use
 
 
-@dataclass(eq=False)
 class Reads:
     """The reads of a session that are not confirmed. `unconfirmed`: there are some on the present connection. `lost`:
     why earlier ones can never be confirmed, or ""."""
 
-    unconfirmed: bool = False
-    lost: str = ""
+    def __init__(self) -> None:
+        self.unconfirmed = False
+        self.lost = ""
 
     @property
     def is_open(self) -> bool:
@@ -48,9 +48,16 @@ class Reads:
 class State:
     """The state of one session. `link` keeps the connection and finds the next one.
 
-    These end with the connection: the `transaction`, the `temporary` objects, the `rows` of the last query, and the
-    chance to confirm the `reads`. `declared` knows which values the server converts. `unsafe`: do not check whether a
-    statement crashes it. `look_back` is called with each new connection.
+    These end with the connection:
+
+        transaction  the open one, or the fact that it was lost
+        temporary    temporary objects and attached databases
+        counters     the values of last_insert_rowid(), changes() and total_changes()
+        rows         those of the last query, while the server may still be sending them
+        reads        the chance to confirm that they were current
+
+    `declared` knows which values the server converts, and `commits` protects large commits. `unsafe`: do not check
+    whether a statement crashes the server. `look_back` is called with each new connection.
     """
 
     def __init__(self, link: Link, *, unsafe: bool, readonly: bool) -> None:
@@ -62,6 +69,7 @@ class State:
         link.questions = lambda members: FIRST_LOOK + commits.questions(members)
         link.has_lock = lambda: transaction.may_hold_lock
         self.temporary = TemporaryObjects()
+        self.counters = Counters(partial(ReplyTimeout, link), self.declared, self.temporary)
         self.reads = Reads()
         self.foreign_keys = ForeignKeys(link)
         self.rows: Rows | None = None
@@ -120,15 +128,20 @@ class State:
         """
         link = self.link
         vote, link.vote = link.vote, None
-        keeps_transactions = link.kind.may(KEEPS_TRANSACTIONS)
-        if keeps_transactions and link.voters is not None and (vote is None or vote.begun < since):
+        if vote is not None and vote.begun < since:  # it proves nothing about this read
+            vote = None
+        if not link.kind.may(KEEPS_TRANSACTIONS):
+            return vote is not None and not vote.doubt(self._time_for_a_vote)
+        # These servers need both: a vote before each read, and the later check that no transaction hides anything.
+        if vote is None and link.voters is not None:
             vote = link.voters.ask()
-        if vote is None or vote.begun < since:
-            return False
-        doubt = vote.doubt(BEFORE_READING + 4 * link.delay)
-        if doubt and keeps_transactions:
+        if vote is not None and (doubt := vote.doubt(self._time_for_a_vote)):
             self.reads.lost = doubt
-        return not (doubt or keeps_transactions)
+        return False
+
+    @property
+    def _time_for_a_vote(self) -> float:
+        return BEFORE_READING + 4 * self.link.delay
 
     def has_read(self, is_confirmed: bool, seconds: float) -> None:
         """The first rows have arrived, `seconds` after they were requested."""
@@ -136,7 +149,7 @@ class State:
         if not (is_confirmed and is_quick):
             self.reads.unconfirmed = True
         if not is_quick and self.link.kind.may(KEEPS_TRANSACTIONS) and self.link.voters is not None:
-            self.reads.lost = self.reads.lost or self.link.voters.ask().doubt(BEFORE_READING + 4 * self.link.delay)
+            self.reads.lost = self.reads.lost or self.link.voters.ask().doubt(self._time_for_a_vote)
 
     def give_up(self, rows: Rows) -> None:
         """Stop the server from sending more of these rows. Does nothing if they are not those of the last query."""
@@ -180,3 +193,4 @@ class State:
         self.reads.unconfirmed = False
         self.transaction.disconnected()
         self.temporary.disconnected()
+        self.counters.disconnected()

@@ -1,4 +1,4 @@
-"""Track what SQLite keeps for each connection, and refuse statements that need it after that connection has ended."""
+"""Track temporary objects and attached databases, and refuse statements after they were lost with their connection."""
 
 from __future__ import annotations
 
@@ -45,7 +45,10 @@ class TemporaryObjects:
         if statement.makes_temporary:
             self._made.append(_words(statement))
             self._lost = [sql for sql in self._lost if sql != self._made[-1]]
-        elif connection and not in_transaction and (statement.control or statement.verb in ("DETACH", "DROP")):
+            return
+        # Inside a transaction, a rollback may bring the objects back. So ask after its end.
+        may_have_removed = statement.control or statement.verb in ("DETACH", "DROP")
+        if may_have_removed and connection is not None and not in_transaction:
             try:
                 if connection.query(_OBJECTS).fetchall() == [(0,)]:
                     self._made.clear()
@@ -81,4 +84,5 @@ class TemporaryObjects:
 
 
 def _words(statement: Statement) -> str:
+    """Its text, in a form in which white space makes no difference."""
     return " ".join(statement.sql.split())

@@ -1,0 +1,125 @@
+"""Find out which counters of changes a statement reads: in its own text, or through views, triggers and defaults.
+
+This is needed only after a counter was lost (see counters.py). Triggers that only the action of a foreign key sets off
+are not followed.
+"""
+
+from __future__ import annotations
+
+from ...sqltext.counters import CHANGES, COUNTERS, LAST_INSERT_ROWID, counters_called
+from ...sqltext.definition import after_keyword, in_parentheses
+from ...sqltext.inserts import insert_head
+from ...sqltext.quoting import fold, folded_name
+from ...sqltext.schema import SchemaObject, SchemaReader
+from ...sqltext.statement import Statement
+from ...sqltext.tokens import read_tokens, tokens
+from ...sqltext.triggers import Trigger
+
+Uses = dict[str, str]
+"""For each counter that is read, what calls it, such as "the view v"; or "" for the statement itself."""
+
+
+def evaluates_expressions(statement: Statement) -> bool:
+    """Whether the statement calls the functions in its text. CREATE VIEW only stores them, for example."""
+    if statement.changes_rows or statement.verb in ("SELECT", "VALUES"):
+        return True
+    target = statement.target
+    if statement.verb != "CREATE" or target is None or target.kind != "table":
+        return False
+    return next(tokens(statement.sql, target.end), "") == "AS"
+
+
+def called_by(statement: Statement) -> set[str]:
+    """The counters whose values from before the statement are read by its own text."""
+    sql = statement.sql
+    called = counters_called(sql)
+    if not called or not evaluates_expressions(statement):
+        return set()
+    if statement.returning and _events(statement) == {"INSERT"}:
+        # After RETURNING, last_insert_rowid() is that of the new row.
+        returning = next(word for word in read_tokens(sql) if word.depth == 0 and word.upper() == "RETURNING")
+        called.discard(LAST_INSERT_ROWID)
+        called |= counters_called(sql[: returning.begin])
+    return called
+
+
+class CounterUses:
+    """Knows the objects of a schema that may call a counter. The constructor raises what the reader raises."""
+
+    def __init__(self, schema: SchemaReader) -> None:
+        callers = [one for one in schema.objects(mentioning=COUNTERS) if counters_called(one.sql)]
+        self._objects = [one for one in callers if one.kind == "table"]
+        if callers:  # any view or trigger may lead to one of them
+            self._objects += schema.objects("view", "trigger")
+
+    def of(self, statement: Statement, within: tuple[SchemaObject, ...] = ()) -> Uses:
+        """The counters that a statement reads. `within`: the views and triggers that it is a part of."""
+        uses = dict.fromkeys(called_by(statement), "")
+        if not self._objects or not evaluates_expressions(statement):
+            return uses
+        names = {folded_name(word) for word in tokens(statement.sql) if not word.startswith("'")}
+        for one in self._objects:
+            if fold(one.table) in names and one not in within:
+                for counter in self._through(one, statement, (*within, one)):
+                    uses.setdefault(counter, _described(one))
+        return uses
+
+    def _through(self, one: SchemaObject, statement: Statement, within: tuple[SchemaObject, ...]) -> set[str]:
+        """The counters that a statement reads through an object whose table it names."""
+        if one.kind == "view":
+            return set(self.of(Statement(_query_of(one)), within))
+        if not statement.changes_rows or statement.target is None or not statement.target.is_named(fold(one.table)):
+            return set()
+        if one.kind == "table":
+            return _through_defaults(one, statement)
+        trigger = Trigger(one.sql)
+        if trigger.event not in _events(statement):
+            return set()
+        return self._through_trigger(trigger, within)
+
+    def _through_trigger(self, trigger: Trigger, within: tuple[SchemaObject, ...]) -> set[str]:
+        """Most triggers read only values that they or their statement have just set. These are not lost."""
+        read: set[str] = set()
+        just_set = set()
+        if trigger.is_after and trigger.event == "INSERT":
+            just_set.add(LAST_INSERT_ROWID)
+        for step in [Statement(f"SELECT {trigger.condition}"), *trigger.steps]:
+            read |= self.of(step, within).keys() - just_set
+            if step.changes_rows:
+                just_set.add(CHANGES)
+            if "INSERT" in _events(step):
+                just_set.add(LAST_INSERT_ROWID)
+        return read
+
+
+def _through_defaults(table: SchemaObject, statement: Statement) -> set[str]:
+    """The counters that are called by the defaults of those columns which an INSERT leaves out."""
+    head = insert_head(statement)
+    if head is None or head.columns is None:
+        return set()
+    called: set[str] = set()
+    for column in table.definition.parts:
+        default = after_keyword("DEFAULT", column)
+        if default[:1] == ["("] and folded_name(column[0]) not in head.columns:
+            called |= counters_called(" ".join(in_parentheses(default)))
+    return called
+
+
+def _events(statement: Statement) -> set[str]:
+    """The kinds of triggers that a change of rows may set off."""
+    if statement.verb not in ("INSERT", "REPLACE"):
+        return {statement.verb}
+    if "UPDATE" in tokens(statement.sql):  # ON CONFLICT DO UPDATE
+        return {"INSERT", "UPDATE"}
+    return {"INSERT"}
+
+
+def _query_of(view: SchemaObject) -> str:
+    after_name = next(word for word in read_tokens(view.sql) if word.depth == 0 and word.upper() == "AS")
+    return view.sql[after_name.end :]
+
+
+def _described(one: SchemaObject) -> str:
+    if one.kind == "table":
+        return f"a default of {one.name}"
+    return f"the {one.kind} {one.name}"

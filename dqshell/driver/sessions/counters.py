@@ -1,0 +1,231 @@
+"""Refuse statements that would read a wrong value from last_insert_rowid(), changes() or total_changes().
+
+SQLite keeps these counters for each connection. A session replaces its connection when the leader changes, after an
+interrupt, and when a result is given up. The counters are 0 there, and a script would store that without an error.
+
+    counter               is lost if the old connection has   is right again after
+    last_insert_rowid()   inserted a row that has a rowid     the next such row
+    changes()             changed rows with its last write    the next INSERT, UPDATE or DELETE
+    total_changes()       run any INSERT, UPDATE or DELETE    `forget`, which accepts the count of the new connection
+
+Two things of our own disturb the counters on a connection that lives: commit tokens, and a batch that is run again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Sequence
+from contextlib import suppress
+from functools import partial
+from itertools import takewhile
+from typing import TYPE_CHECKING
+
+from ...errors import Error, IntegrityError, Outcome, ProgrammingError, Refused
+from ...sqltext.counters import CHANGES, COUNTERS, LAST_INSERT_ROWID, TOTAL_CHANGES, counters_called
+from ...sqltext.statement import BEGIN, SAVEPOINT, Statement
+from ...wire.rows import Page
+from ..node.connection import Connection
+from ..node.exchange import Patience
+from ..quirks.declared_types import DeclaredTypes
+from ..routing.reply import Result
+from .temporary import TemporaryObjects
+
+if TYPE_CHECKING:
+    from .counter_uses import CounterUses
+
+_WITH_CONNECTION = "its value was lost with the last connection"
+_WITH_PROCESS = "its value comes from a statement that was skipped"
+_BY_TOKEN = "it also counts the commit tokens of exactly_once"
+_BY_BATCH = "it also counts statements that were rolled back and run again, to find the one that failed"
+
+_ADVICE = {
+    LAST_INSERT_ROWID: "Look the row up with SELECT, and use its id. "
+    "To avoid this, run the INSERT and the statements that need its id in one transaction.",
+    CHANGES: "To avoid this, run the change and the statement that counts its rows in one transaction.",
+    TOTAL_CHANGES: "Add up changes() after each write instead. To begin again with all counters at 0: .reconnect",
+}
+
+
+class Counters:
+    """Knows which counters of a session are wrong. Call `prepare` before each attempt to send a statement, and then
+    `succeeded` or `failed`.
+
+    `reply_timeout` creates a timeout for our own queries.
+    """
+
+    def __init__(
+        self, reply_timeout: Callable[[], Patience], declared: DeclaredTypes, temporary: TemporaryObjects
+    ) -> None:
+        self._reply_timeout = reply_timeout
+        self._declared = declared
+        self._temporary = temporary
+        self._uses: CounterUses | None = None
+        self._uses_generation = 0  # of the schema that `_uses` was read from
+        self._running: Statement | None = None
+        self.forget()
+
+    def forget(self) -> None:
+        """Accept the values that the connection has."""
+        self._nonzero: set[str] = set()  # counters that the connection may have set
+        self._last_changes: int | None = 0  # what changes() should return; None if the server has not told us
+        self._lost: dict[str, str] = {}  # with the reason for each
+        self._disturbed: dict[str, str] = {}  # the same for those that our own statements have changed
+        # Those that the running statement may have set when its connection ended. They are lost unless it turns out
+        # that it was not applied.
+        self._in_doubt: Collection[str] = ()
+
+    # The course of a statement.
+
+    def prepare(self, connection: Connection, statement: Statement, behind: Sequence[str]) -> Sequence[str]:
+        """Raise Refused if the statement would read a wrong value. Returns the queries of `behind` that can be sent
+        along with it. Raises DatabaseError if the connection fails."""
+        if self._in_doubt:
+            # A statement is sent again only if it was not applied.
+            self._end_doubt(may_be_applied=statement is not self._running)
+        self._running = None
+        if self._lost or self._disturbed:
+            if refusal := self._refusal(connection, statement):
+                raise refusal
+            behind = list(takewhile(lambda sql: self._refusal(connection, Statement(sql)) is None, behind))
+        self._running = statement
+        return behind
+
+    def before_token(self, statement: Statement) -> None:
+        """exactly_once writes one row before this statement, which the counters count. Raises Refused."""
+        if statement.control in (BEGIN, SAVEPOINT) and TOTAL_CHANGES in self._disturbed:
+            return  # only the first transaction begins with a write, which adds the session's row
+        self._disturbed[TOTAL_CHANGES] = _BY_TOKEN
+        if self._last_changes != 1:
+            self._disturbed[CHANGES] = _BY_TOKEN
+        if refusal := self._refusal_of_disturbed(statement):
+            raise refusal
+
+    def succeeded(self, statement: Statement, result: Result) -> None:
+        self._running = None
+        if self._in_doubt:  # exactly_once has found out that it was applied, on the old connection
+            self._end_doubt(may_be_applied=True)
+        elif statement.changes_rows:
+            self._count(result.rows_affected)
+            # The server tells nothing about RETURNING, or about work in bulk.
+            if result.last_insert_id:
+                self._nonzero.add(LAST_INSERT_ROWID)
+                self._lost.pop(LAST_INSERT_ROWID, None)
+            elif result.last_insert_id is None:
+                self._nonzero.update(_set_by(statement) if statement.returning else COUNTERS)
+
+    def failed(self, error: Error) -> None:
+        statement, self._running = self._running, None
+        if statement is None or not statement.changes_rows:
+            return
+        may_be_applied = error.outcome is not Outcome.NOT_APPLIED or error.stays
+        if self._in_doubt:
+            self._end_doubt(may_be_applied)
+        elif may_be_applied:  # under FAIL, the rows before the bad one stay
+            self._count(None)
+            self._nonzero.update(_set_by(statement))
+        elif isinstance(error, IntegrityError):
+            self._count(0)
+
+    def _count(self, changes: int | None) -> None:
+        """A change of rows has set changes() on this connection."""
+        self._last_changes = changes
+        self._lost.pop(CHANGES, None)
+        self._disturbed.pop(CHANGES, None)
+        self._nonzero.add(TOTAL_CHANGES)  # it also counts the work of triggers, which `changes` does not
+        if changes == 0:
+            self._nonzero.discard(CHANGES)
+        else:
+            self._nonzero.add(CHANGES)
+
+    # Losses.
+
+    def disconnected(self) -> None:
+        """The connection ended."""
+        self._lose(self._nonzero, _WITH_CONNECTION)
+        self._nonzero.clear()
+        self._disturbed.clear()
+        self._last_changes = 0
+        self._uses = None
+        if self._running is not None:
+            self._in_doubt = _set_by(self._running)
+
+    def skipped(self, sql: str) -> None:
+        """A script is resumed after this statement, which another process has run."""
+        if len(self._lost) < len(COUNTERS):
+            with suppress(ProgrammingError):  # then it was not run there, either
+                self._lose(_set_by(Statement(sql)), _WITH_PROCESS)
+
+    def counted_twice(self) -> None:
+        """Statements that were sent together are run again. A rollback has not taken them out of total_changes()."""
+        self._disturbed[TOTAL_CHANGES] = _BY_BATCH
+
+    def are_needed_by(self, sql: str) -> bool:
+        """Whether this SQL reads a value that a new process would not have."""
+        return any(counter in self._nonzero or counter in self._lost for counter in counters_called(sql))
+
+    def _end_doubt(self, may_be_applied: bool) -> None:
+        if may_be_applied:
+            self._lose(self._in_doubt, _WITH_CONNECTION)
+        self._in_doubt = ()
+
+    def _lose(self, counters: Iterable[str], reason: str) -> None:
+        for counter in counters:
+            self._lost[counter] = reason
+
+    # Refusals.
+
+    def _refusal(self, connection: Connection, statement: Statement) -> Refused | None:
+        if self._lost:
+            for counter, caller in sorted(self._read_by(connection, statement).items()):
+                if counter in self._lost and not self._is_right_again(connection, counter):
+                    return _refusal(counter, self._lost[counter], caller)
+        return self._refusal_of_disturbed(statement)
+
+    def _refusal_of_disturbed(self, statement: Statement) -> Refused | None:
+        """Commit tokens disturb counters all the time. So this costs no request, and reads only the statement."""
+        if not self._disturbed or not counters_called(statement.sql):
+            return None
+        from .counter_uses import called_by
+
+        called = called_by(statement)
+        for counter, reason in self._disturbed.items():
+            if counter in called:
+                return _refusal(counter, reason, "")
+        return None
+
+    def _read_by(self, connection: Connection, statement: Statement) -> dict[str, str]:
+        from ...sqltext.schema import MAIN_AND_TEMP, SchemaReader
+        from .counter_uses import CounterUses, evaluates_expressions
+
+        # Read the schema before a transaction begins: one that has read first may be unable to write.
+        if statement.control not in (BEGIN, SAVEPOINT) and not evaluates_expressions(statement):
+            return {}
+        uses = self._uses
+        if uses is None or self._uses_generation != self._declared.generation:
+            schema = MAIN_AND_TEMP if self._temporary.are_there else "main"
+            uses = CounterUses(SchemaReader(partial(self._ask, connection), schema))
+            self._uses, self._uses_generation = uses, self._declared.generation
+        return uses.of(statement)
+
+    def _is_right_again(self, connection: Connection, counter: str) -> bool:
+        """Ask for a rowid that the answer to an INSERT has not told."""
+        if counter != LAST_INSERT_ROWID or self._ask(connection, "SELECT last_insert_rowid()") == [(0,)]:
+            return False
+        del self._lost[counter]
+        self._nonzero.add(counter)
+        return True
+
+    def _ask(self, connection: Connection, sql: str, params: Sequence[str] = ()) -> Page:
+        return connection.query(sql, params, reply_timeout=self._reply_timeout()).fetchall()
+
+
+def _set_by(statement: Statement) -> Collection[str]:
+    """The counters that a statement may set."""
+    if statement.verb in ("INSERT", "REPLACE"):
+        return COUNTERS
+    return (CHANGES, TOTAL_CHANGES) if statement.changes_rows else ()
+
+
+def _refusal(counter: str, reason: str, caller: str) -> Refused:
+    """This is no NotApplied, which says that running it again is safe: a new process would read 0 without an error."""
+    function = f"{counter}(), which {caller} calls," if caller else f"{counter}()"
+    return Refused(f"{function} would be wrong here: {reason}", advice=_ADVICE[counter])

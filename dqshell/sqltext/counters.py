@@ -1,0 +1,18 @@
+"""Find the calls of SQLite's counters: the functions that tell what earlier statements of the connection have done."""
+
+from __future__ import annotations
+
+from .quoting import folded_name
+from .tokens import tokens
+
+LAST_INSERT_ROWID, CHANGES, TOTAL_CHANGES = COUNTERS = ("last_insert_rowid", "changes", "total_changes")
+
+
+def counters_called(sql: str) -> set[str]:
+    """The counters that any SQL calls. A table with a list of columns is no call: INSERT INTO changes(id)."""
+    lowered = sql.lower()
+    if CHANGES not in lowered and LAST_INSERT_ROWID not in lowered:  # only saves the time for reading the tokens
+        return set()
+    words = [word for word in tokens(sql) if word != "*"]  # SQLite takes changes(*) for changes()
+    names = {folded_name(word) for at, word in enumerate(words) if words[at + 1 : at + 3] == ["(", ")"]}
+    return names.intersection(COUNTERS)

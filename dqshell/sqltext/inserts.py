@@ -1,0 +1,89 @@
+"""Read INSERT statements, as far as is needed to join the rows of several into one."""
+
+from __future__ import annotations
+
+from itertools import takewhile
+from string import ascii_lowercase, ascii_uppercase, digits, punctuation
+from typing import NamedTuple
+
+from .parameters import parameter_names
+from .quoting import folded_name
+from .statement import Statement
+from .tokens import spans, tokens
+
+# Outside of text literals, each of these begins a parameter, a quoted name or a comment.
+_NOT_PLAIN = ("?", ":", "@", "$", "#", '"', "`", "[", "--", "/*")
+_SEPARATORS = digits + punctuation.replace("_", "")
+_TO_WORDS = str.maketrans(ascii_lowercase + _SEPARATORS, ascii_uppercase + " " * len(_SEPARATORS))
+
+
+class InsertHead(NamedTuple):
+    """The beginning of an INSERT or REPLACE.
+
+    columns  the folded names of the columns that it gives values to; None for all
+    source   the keyword that follows them: "VALUES", "SELECT", "WITH" or "DEFAULT"
+    end      the offset after that keyword
+    """
+
+    columns: list[str] | None
+    source: str
+    end: int
+
+
+class ParameterRow(NamedTuple):
+    """An INSERT of one row that consists of `width` question marks: the SQL `before` that row, and `behind` it."""
+
+    before: str
+    width: int
+    behind: str
+
+
+def insert_head(statement: Statement) -> InsertHead | None:
+    """None if the statement is no INSERT or REPLACE. The rows are not read, so their size does not matter."""
+    if statement.verb not in ("INSERT", "REPLACE") or statement.target is None:
+        return None
+    code = (span for span in spans(statement.sql, statement.target.end) if not span[2])
+    nothing = (len(statement.sql), "", False)
+    begin, word, _ = next(code, nothing)
+    if word.upper() == "AS":
+        next(code, nothing)
+        begin, word, _ = next(code, nothing)
+    columns = None
+    if word == "(":
+        listed = takewhile(lambda span: span[1] != ")", code)
+        columns = [folded_name(name) for _, name, _ in listed if name != ","]
+        begin, word, _ = next(code, nothing)
+    if word.upper() == "DEFAULT":
+        columns = []
+    return InsertHead(columns, word.upper(), begin + len(word))
+
+
+def parameter_row(statement: Statement) -> ParameterRow | None:
+    """None unless the statement is such an INSERT, without other parameters. Only ON CONFLICT may follow the row."""
+    sql = statement.sql
+    head = insert_head(statement)
+    if head is None or head.source != "VALUES" or next(tokens(sql)) == "WITH":
+        return None
+    width = len(parameter_names(sql))
+    expected = "(" + ",".join("?" * width) + ")"
+    code = ((begin, text) for begin, text, is_comment in spans(sql, head.end) if not is_comment)
+    row = [span for _, span in zip(expected, code, strict=False)]
+    if not width or [text for _, text in row] != list(expected):
+        return None
+    behind = sql[row[-1][0] + 1 :]
+    if next(tokens(behind), "ON") != "ON":
+        return None
+    return ParameterRow(sql[: head.end], width, behind)
+
+
+def plain_words(sql: str) -> set[str] | None:
+    """The words outside of text literals, in capitals. None if the SQL has a parameter, a quoted name or a comment.
+
+    This is for the rows of a dump, whose tokens would take longer to read than the rows take to insert. Digits separate
+    words here. So no keyword is missed, but one may be found in a name such as in2.
+    """
+    # Every other piece is a literal, as long as nothing else can contain a quote. The first such thing is found.
+    code = " ".join(sql.split("'")[::2])
+    if any(mark in code for mark in _NOT_PLAIN):
+        return None
+    return set(code.translate(_TO_WORDS).split())

@@ -1,0 +1,34 @@
+"""Read the CREATE statement of a trigger."""
+
+from __future__ import annotations
+
+from .statement import Statement, statements
+from .tokens import read_tokens
+
+_EVENTS = frozenset(("INSERT", "UPDATE", "DELETE"))
+_FIRST_WORDS = _EVENTS | {"REPLACE", "SELECT", "VALUES", "WITH"}  # of a step
+
+
+class Trigger:
+    """The parts of a trigger that SQLite has accepted.
+
+    event      "INSERT", "UPDATE" or "DELETE"
+    is_after   it runs after the change, and not before it or in its place
+    condition  the expression after WHEN, or ""
+    steps      the statements of its body
+    """
+
+    def __init__(self, sql: str) -> None:
+        words = [word for word in read_tokens(sql) if word.depth == 0]
+        keywords = [word.upper() for word in words]
+        event_at = next(at for at, word in enumerate(keywords) if word in _EVENTS)
+        self.event = keywords[event_at]
+        self.is_after = keywords[event_at - 1] == "AFTER"
+        # BEGIN is no reserved word, so a table or column may have that name.
+        body_at = event_at + 2
+        while keywords[body_at - 1] != "BEGIN" or keywords[body_at] not in _FIRST_WORDS:
+            body_at += 1
+        self.condition = ""
+        if "WHEN" in keywords[:body_at]:
+            self.condition = sql[words[keywords.index("WHEN")].end : words[body_at - 1].begin]
+        self.steps: list[Statement] = list(statements(sql[words[body_at].begin : words[-1].begin]))
