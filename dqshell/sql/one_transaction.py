@@ -98,6 +98,7 @@ class OneTransaction:
         if self._session().transaction.is_lost:
             self._session().run(ROLLBACK)
         self._session().temporary.forget()  # they are created again, too
+        self._session().counters.forget()
         for statement, params, self.failed_at in kept:
             try:
                 self._session().run(statement, params)

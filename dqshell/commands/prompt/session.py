@@ -157,6 +157,7 @@ def _reconnect(shell: Shell) -> None:
         shell.console.confirm("the open transaction would be lost")
     shell.session.reconnect("the connection was closed on request")
     shell.session.temporary.forget()
+    shell.session.counters.forget()
 
 
 @_command("set [SETTING] [VALUE]", offline=True, sets=True)

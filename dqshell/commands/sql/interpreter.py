@@ -227,6 +227,8 @@ class Interpreter(Executor):
                 self.run_together(item, Place(*where))  # type: ignore[arg-type]
             elif not self.was_run() or is_setting(item.text):
                 self.execute(item.text, behind=behind)
+            else:
+                self.session.counters.skipped(item.text)
         except Cancelled as cancelled:
             goes_on = self._ended(cancelled.doubt or self._interrupted(), Place(*where), behind) and not cancelled.doubt
         except Error as error:
@@ -341,6 +343,8 @@ class Interpreter(Executor):
         advise(error, self.session, self.console, self._beginning if self.reads_script else "")
         if self._in_script:
             can_resume = self.whole is None and self.session.temporary.are_none
+            if self._began == self._number and self.session.counters.are_needed_by(error.statement or ""):
+                can_resume = False  # a new process would refuse the very statement at which it resumes
             say_how_to_resume(
                 error,
                 place if can_resume and place is not None and place.file is not None else None,

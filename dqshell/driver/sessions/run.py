@@ -146,6 +146,7 @@ class Run:
                     if (state.transaction.unbegun or state.transaction.undone) and statement.control in _OPENERS:
                         state.transaction.ended(connected=state.link.is_open)
                     result = self._on_a_leader(params)
+                state.counters.succeeded(statement, result)
                 if not (statement.reads or state.transaction.is_open) and state.link.connection is not None:
                     state.commits.finish(state.link.connection)
                 if not statement.reads and (state.temporary.are_there or statement.makes_temporary):
@@ -153,6 +154,7 @@ class Run:
                 return result
             except Error as error:
                 error.statement = statement.sql
+                state.counters.failed(error)
                 if statement.makes_temporary and (not error.survives or isinstance(error, TimedOut)):
                     state.temporary.failed(statement)
                 if not isinstance(error, ProgrammingError):
@@ -282,6 +284,7 @@ class Run:
                 if not state.unsafe and spills(statement, kind):
                     connection.exec("PRAGMA temp_store=MEMORY")
                 self._behind = state.declared.prepare(connection, statement, self._behind, state.transaction.is_open)
+                self._behind = state.counters.prepare(connection, statement, self._behind)
                 if not statement.reads:
                     values = () if isinstance(params, BulkWork) else params
                     following = (each.text for each in self._creation.behind)
@@ -309,6 +312,7 @@ class Run:
             state.drop("the database was deleted", quietly=True)  # the node keeps it as long as a connection is open
             return result
         if self._once is not None and self._once.concerns(statement, transaction):
+            state.counters.before_token(statement)
             self._phase = Phase.HARMLESS  # `once` knows by itself that a COMMIT is in doubt
             send = partial(self._send, connection, params, Phase.HARMLESS)
             return self._once.run(connection, statement, params, transaction, send, commit)

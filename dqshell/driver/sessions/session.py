@@ -97,6 +97,7 @@ class Session:
         self.keeper = Keeper(state)
         self.creation = Creation(database, state, None if readonly and create else create, databases)
         self.transaction, self.temporary, self.reads = state.transaction, state.temporary, state.reads
+        self.counters = state.counters
         self._process = getpid()
         self._run: Run | None = None  # the latest
         self._once: ExactlyOnce | None = None
@@ -192,6 +193,7 @@ class Session:
             self._state.drop("the session was closed", quietly=True)
             self.transaction.ended(connected=False)
             self.temporary.forget()
+            self.counters.forget()
 
     def _check_process(self) -> None:
         """In a forked child, leave the connection and the commit tokens to the parent."""
