@@ -12,45 +12,54 @@ from collections.abc import Callable, Sequence
 from time import monotonic
 
 from ..driver import Session
+from ..driver.bulk.joining import can_join, schema_of
 from ..driver.bulk.pack import OneRequest
+from ..driver.sessions.counters import Counters
 from ..driver.sessions.transaction import Transaction
-from ..errors import Error, Interrupted, TransactionLost
+from ..errors import Effect, Error, Interrupted, TransactionLost
+from ..sqltext.counters import COUNTERS, counters_called
+from ..sqltext.definition import conflict_actions
+from ..sqltext.inserts import insert_head, plain_words
 from ..sqltext.patterns import STRING_RUN
+from ..sqltext.quoting import fold
 from ..sqltext.splitter import SplitStatement
 from ..sqltext.statement import Statement
+from ..sqltext.target import StatementTarget
 from .script import Item
 
 Run = Callable[[Statement, OneRequest], object]
 
-# The first batch of a kind, the largest, and the smallest that pays.
-_FIRST, _MOST, _LEAST = 16, 2000, 3
+# Statements in a row that share a head, each without it. An UPDATE or DELETE is a group of its own, with the head "".
+Group = tuple[str, list[str]]
+
+# Numbers of statements.
+_FIRST = 16  # in the first batch of a kind
+_MOST = 2000  # in any batch
+_LEAST = 3  # in a batch that pays
+_WORTH_JOINING = 12  # INSERTs of a kind after which it pays to ask whether they can be joined
+
 _SIZE = 1 << 17  # characters in a batch
 # A server that works on one request answers nobody else, and does not vote. So a batch should take about this long.
 _QUICK = 0.025  # seconds
 _KINDS = 200  # number of kinds that are remembered
+_LONGEST_CHANGE = 500  # characters of an UPDATE or DELETE
 
-_NAME = r"""(?!["'`\[]?sqlite_)(?:\w+|"[^"]+")"""
-_insert = re.compile(
-    rf"(?i)(?:INSERT(?:\s+OR\s+(?:REPLACE|IGNORE|ABORT))?|REPLACE)\s+INTO\s+{_NAME}\s*(?:\([^()]*\)\s*)?VALUES"
-).match
-_change = re.compile(rf"(?i)(?:UPDATE|DELETE\s+FROM)\s+{_NAME}\s").match
-_value = re.compile(rf"{STRING_RUN}|\b[0-9][\w.]*").sub
-_LONGEST_CHANGE = 500  # characters
+# These patterns only find the key under which a kind is looked up. The tokens decide whether it is one (see _kind_of).
+_up_to_values = re.compile(r"(?is)(?:INSERT|REPLACE)\b.{0,50000}?\bVALUES\b").match
+_replace_values = re.compile(rf"{STRING_RUN}|\b[0-9][\w.]*").sub
 
-# Outside of text literals, these may be a parameter, hide something, return rows, take long, or depend on earlier
-# statements that were rolled back.
-_MARKS = ("?", ":", "@", "$", "#", '"', "`", "[", "--", "/*", "returning", "select", "changes", "last_insert_rowid")
-
-# The same in the schema, and anything that ends the whole transaction.
-_HAZARDS = """SELECT count(*) FROM sqlite_master WHERE sql LIKE '%rollback%'
-    OR sql LIKE '%last_insert_rowid%' OR replace(sql, ' ', '') LIKE '%changes()%'"""
+# A statement with one of these words returns rows, may take long, or may see statements that were rolled back.
+_NOT_IN_BATCHES = frozenset(("RETURNING", "SELECT", *map(str.upper, COUNTERS)))
+# With one of these, VALUES is followed by more than rows, or a row reads a table: 1 IN t.
+_NOT_JOINED = frozenset(("CONFLICT", "UNION", "EXCEPT", "INTERSECT", "IN"))
 
 
 class CombinedStatements(SplitStatement):
     """Statements that run together. Its `text` and `line` are those of the first one.
 
-    `texts` have the same effect: INSERTs into one table become one with many rows, which takes half the time. `done`:
-    how many statements are finished. After a failure, that is 0, or 1 if there is nothing to roll back to.
+    `texts` have the same effect: INSERTs into one table become one with many rows where that means the same, which
+    takes half the time. `done`: how many statements are finished. After a failure, that is 0, or 1 if there is nothing
+    to roll back to.
     """
 
     def __init__(self, statements: Sequence[SplitStatement], texts: Sequence[str], kinds: set[str]) -> None:
@@ -62,39 +71,81 @@ class CombinedStatements(SplitStatement):
         self.done = 1
 
 
+class _Kind:
+    """Statements that differ only in their values.
+
+    `most`: how many a batch may have; it follows the time that batches take. `can_join`: whether several INSERTs can
+    become one; None until so many were `seen` that this is asked.
+    """
+
+    def __init__(self, target: StatementTarget | None, most: int) -> None:
+        self.target = target
+        self.most = most
+        self.seen = 0
+        self.can_join: bool | None = None
+
+
+_ALONE = _Kind(None, most=0)
+
+
 class Batches:
     """Knows which kinds of statements can be combined now, and how many of each."""
 
     def __init__(self) -> None:
-        self._most: dict[str, int] = {}  # by kind
+        self._kinds: dict[str, _Kind] = {}  # by head or form
         self._is_harmless: bool | None = None  # whether the schema allows batches, once that was checked
         self._alone = 0  # this many of the next statements must run one by one
+        self._counters: Counters | None = None  # of the session
 
     def ran(self, statement: Statement, session: Session) -> None:
         """A statement was run alone."""
-        if not session.transaction.is_open or not (statement.reads or statement.changes_rows):
-            self._most.clear()
+        self._counters = session.counters
+        if not session.transaction.is_open:
+            self._kinds.clear()
             self._is_harmless = None
-        elif (
-            statement.changes_rows and (kind := _head(statement.sql) or _form(statement.sql)) and kind not in self._most
-        ):
-            if len(self._most) == _KINDS:
-                self._most.clear()
-            self._most[kind] = _FIRST
+        elif statement.changes_rows:
+            key = _head(statement.sql) or _form(statement.sql)
+            if key and key not in self._kinds:
+                if len(self._kinds) == _KINDS:
+                    self._kinds.clear()
+                self._kinds[key] = _kind_of(statement)
+        elif not statement.reads:
+            self._kinds.clear()
+            # A dump creates many tables. Searching the whole schema after each would take quadratic time.
+            if statement.verb != "CREATE" or _is_hazard(statement.sql):
+                self._is_harmless = None
 
     def next(self, items: Sequence[Item], begin: int, session: Session) -> CombinedStatements | None:
         """The items from `begin` on that can run together, or None."""
         if self._alone:
             self._alone -= 1
             return None
-        if not self._most or self._is_harmless is False:
+        if not self._kinds or self._is_harmless is False:
             return None
+        found, groups, keys = self._collect(items, begin)
+        if len(found) < _LEAST:
+            return None
+        unconfirmed = session.reads.unconfirmed
+        try:
+            texts = self._texts(groups, session)
+        except Error:  # the next statement causes and reports the same error
+            self._alone = len(found) - 1
+            return None
+        session.reads.unconfirmed = unconfirmed  # the user sees nothing of this answer
+        if not texts:
+            self._alone = len(found) - 1
+            return None
+        return CombinedStatements(found, texts, keys & self._kinds.keys())
+
+    def _collect(self, items: Sequence[Item], begin: int) -> tuple[list[SplitStatement], list[Group], set[str]]:
+        """As many statements of known kinds as fit into a batch; the same in groups; and the keys of their kinds."""
         found: list[SplitStatement] = []
-        parts: list[tuple[str, list[str]]] = []  # for each INSERT, its rows; other statements have no common beginning
-        kinds: set[str] = set()
+        groups: list[Group] = []
+        keys: set[str] = set()
         head = ""
         rows: list[str] = []
-        most, size = _MOST, 0
+        most = _MOST
+        size = 0
         for place in range(begin, len(items)):
             item = items[place]
             if not isinstance(item, SplitStatement):
@@ -102,67 +153,109 @@ class Batches:
             text = item.text
             if not (head and text.startswith(head)):
                 head = _head(text)
-                kind = head or _form(text)
-                most = min(most, self._most.get(kind, 0))
-                kinds.add(kind)
+                key = head or _form(text)
+                most = min(most, self._kinds.get(key, _ALONE).most)
+                keys.add(key)
                 rows = []
-                parts.append((head, rows))
+                groups.append((head, rows))
             size += len(text)
             if len(found) >= most or size > _SIZE:
                 break
             found.append(item)
             rows.append(text[len(head) :])
-        if len(found) < _LEAST:
-            return None
+        if not rows:  # the statement that did not fit has begun a group
+            del groups[-1:]
+        return found, groups, keys
+
+    def _texts(self, groups: list[Group], session: Session) -> list[str]:
+        """The SQL to send for these statements; none if they must run one by one. Raises Error."""
+        together = ";".join([";".join(rows) for _, rows in groups])
+        words = plain_words(together)
+        if words is None or words & _NOT_IN_BATCHES or "\0" in together:
+            return []
         if self._is_harmless is None:
-            unconfirmed = session.reads.unconfirmed
-            try:
-                self._is_harmless = session.run(_HAZARDS).fetchall() == [(0,)]
-            except Error:  # the next statement causes and reports the same error
-                self._alone = len(found) - 1
-                return None
-            session.reads.unconfirmed = unconfirmed  # the user sees nothing of this answer
-        together = ";".join([";".join(rows) for _, rows in parts])
-        code = "".join(together.split("'")[::2]).lower()  # without text literals, if nothing else can contain a quote
-        if not self._is_harmless or "\0" in together or any(mark in code for mark in _MARKS):
-            self._alone = len(found) - 1
-            return None
-        if "conflict" in code:
-            texts = [f"{head}{row}" for head, rows in parts for row in rows]
-        else:
-            texts = [head + ",".join(rows) for head, rows in parts if rows]
-        return CombinedStatements(found, texts, kinds & self._most.keys())
+            suspects = schema_of(session).objects(mentioning=["ROLLBACK", *COUNTERS])
+            self._is_harmless = not any(_is_hazard(one.sql) for one in suspects)
+        if not self._is_harmless:
+            return []
+        # The last statement stays as it is, so that changes() counts only its rows afterwards.
+        last_head, last_rows = groups[-1]
+        last = last_head + last_rows.pop()
+        has_only_rows = words.isdisjoint(_NOT_JOINED)
+        texts = []
+        for head, rows in groups:
+            if len(rows) > 1 and has_only_rows and self._joins(self._kinds[head], len(rows), session):
+                texts.append(head + ",".join(rows))
+            else:
+                texts += [head + row for row in rows]
+        return [*texts, last]
+
+    @staticmethod
+    def _joins(kind: _Kind, rows: int, session: Session) -> bool:
+        kind.seen += rows
+        if kind.can_join is None and kind.target is not None and kind.seen >= _WORTH_JOINING:
+            kind.can_join = can_join(session, kind.target)
+        return bool(kind.can_join)
 
     def run(self, batch: CombinedStatements, run: Run, transaction: Transaction) -> None:
         """Run the batch, or arrange that its statements run one by one. Raises Error if the transaction has ended."""
         begun = monotonic()
         try:
             run(Statement(batch.text), OneRequest(batch.texts))
+        except TransactionLost:  # it says what became of the transaction
+            raise
         except Error as error:
             if isinstance(error, Interrupted) or not transaction.is_open:
-                if not isinstance(error, TransactionLost):
-                    error.message += "; this ended the transaction, and all of it was rolled back"
-                raise
-            batch.done, self._alone = 0, len(batch.statements)
+                raise error.amended(Effect.TRANSACTION_ROLLED_BACK) from None
+            batch.done = 0
+            self._alone = len(batch.statements)
+            if self._counters is not None:
+                self._counters.counted_twice()
             return
         batch.done = len(batch.statements)
-        self._learn(batch, monotonic() - begun)
+        self._adjust_sizes(batch, monotonic() - begun)
 
-    def _learn(self, batch: CombinedStatements, seconds: float) -> None:
-        for kind in batch.kinds:
-            most = self._most[kind]
+    def _adjust_sizes(self, batch: CombinedStatements, seconds: float) -> None:
+        """Halve the next batches after a slow one, and double them after a quick one."""
+        for key in batch.kinds:
+            kind = self._kinds[key]
+            if kind is _ALONE:  # the statement that ended the batch
+                continue
             if seconds > 2 * _QUICK:
-                self._most[kind] = max(min(most, batch.done) // 2, 1)
+                kind.most = max(min(kind.most, batch.done) // 2, 1)
             elif seconds < _QUICK:
-                self._most[kind] = max(most, min(2 * batch.done, _MOST))
+                kind.most = max(kind.most, min(2 * batch.done, _MOST))
 
 
 def _head(sql: str) -> str:
-    """An INSERT up to its values."""
-    found = _insert(sql)
+    """An INSERT up to its values, or ""."""
+    found = _up_to_values(sql)
     return found[0] if found else ""
 
 
 def _form(sql: str) -> str:
-    """An UPDATE or DELETE without its values."""
-    return _value("?", sql) if len(sql) <= _LONGEST_CHANGE and _change(sql) else ""
+    """A short UPDATE or DELETE without its values, or ""."""
+    if len(sql) > _LONGEST_CHANGE or sql[:6].upper() not in ("UPDATE", "DELETE"):
+        return ""
+    return _replace_values("?", sql)
+
+
+def _kind_of(statement: Statement) -> _Kind:
+    """The kind of all statements that have the same head or form as this one."""
+    target = statement.target
+    if target is None or fold(target.schema) not in ("", "main", "temp"):  # only these are searched for hazards
+        return _ALONE
+    # SQLite's own tables may change the schema. ROLLBACK would end the transaction, and FAIL keeps rows.
+    if fold(target.name).startswith("sqlite_") or target.on_conflict in ("ROLLBACK", "FAIL"):
+        return _ALONE
+    if head := insert_head(statement):
+        is_known = head.source == "VALUES" and head.end == len(_head(statement.sql))
+    else:
+        # A name in single quotes would be missing in the form, which then fits other tables, too.
+        is_known = "'" not in statement.sql[: target.end]
+    return _Kind(target, _FIRST) if is_known else _ALONE
+
+
+def _is_hazard(definition: str) -> bool:
+    """Whether an object of the schema may end the whole transaction, or see statements that were rolled back."""
+    return "ROLLBACK" in conflict_actions(definition) or bool(counters_called(definition))

@@ -12,7 +12,15 @@ from enum import IntEnum
 import pytest
 
 from dqshell import driver
-from dqshell.errors import BusySnapshot, ConfigurationError, NotApplied, Outcome, TransactionLost
+from dqshell.errors import (
+    BusySnapshot,
+    ConfigurationError,
+    ConnectionLost,
+    NotApplied,
+    Outcome,
+    OutcomeUnknown,
+    TransactionLost,
+)
 
 
 @pytest.fixture
@@ -192,6 +200,26 @@ def test_a_lost_leader_after_some_rows_does_not_invite_to_run_all_again(ours):
     with pytest.raises(driver.OperationalError, match="10 rows") as raised:
         ours.executemany("INSERT INTO t VALUES (?)", rows())
     assert not isinstance(raised.value, NotApplied)
+
+
+def test_rows_of_unknown_outcome_stay_unknown_after_others_were_applied(ours, monkeypatch):
+    def lose_the_third_answer(connection, request, sql, *more):
+        answer = execute(connection, request, sql, *more)
+        sent.append(sql)
+        if len(sent) == 3:
+            connection.close()
+            raise ConnectionLost("the connection was closed", node=connection.address)
+        return answer
+
+    ours.autocommit = True
+    ours.execute("CREATE TABLE t (a)")
+    sent, execute = [], driver.Connection._exec
+    monkeypatch.setattr(driver.Connection, "_exec", lose_the_third_answer)
+    with pytest.raises(OutcomeUnknown, match="2 rows") as raised:
+        ours.executemany("INSERT INTO t VALUES (?)", [(1,), (2,), (3,), (4,)])
+    assert (raised.value.outcome, raised.value.exit_code, raised.value.stays) == (Outcome.UNKNOWN, 5, True)
+    assert "the rest" not in raised.value.advice
+    assert ours.execute("SELECT * FROM t").fetchall() == [(1,), (2,), (3,)]
 
 
 def test_a_failure_that_the_iterator_swallows_is_raised(ours):

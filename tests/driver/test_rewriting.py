@@ -1,4 +1,7 @@
-"""Statements that the driver rewrites mean what they mean to SQLite. The examples are random, and seeded."""
+"""Statements with many parameters mean what they mean to SQLite. The examples are random, and seeded.
+
+tests/sql/test_rewrites.py does the same for the other statements that are rewritten.
+"""
 
 from __future__ import annotations
 
@@ -97,56 +100,6 @@ def test_rows_may_be_wider_than_a_byte_counts(both):
         each.execute(f"CREATE TABLE t ({','.join(f'c{i}' for i in range(300))})")
         each.executemany(f"INSERT INTO t VALUES ({','.join('?' * 300)})", [[row / 7] * 300 for row in range(6)])
     assert result(both[0], "SELECT * FROM t", ()) == result(both[1], "SELECT * FROM t", ())
-
-
-TABLES = [
-    ["CREATE TABLE t (a INTEGER PRIMARY KEY, b)"],
-    ["CREATE TABLE t (a INTEGER PRIMARY KEY, b REFERENCES T)"],
-    ["CREATE TABLE t (a INTEGER PRIMARY KEY, b REFERENCES p)"],
-    ["CREATE TABLE t (a INTEGER PRIMARY KEY ON CONFLICT REPLACE, b REFERENCES p)"],
-    ["CREATE TABLE t (a UNIQUE, b, c DEFAULT (last_insert_rowid() * 0))"],
-    ["CREATE TEMP TABLE t (a INTEGER PRIMARY KEY, b REFERENCES t)"],
-    [
-        "CREATE TABLE t (a INTEGER PRIMARY KEY, b REFERENCES p)",
-        "CREATE TRIGGER r AFTER INSERT ON t BEGIN INSERT INTO p SELECT new.a WHERE new.a NOT IN p; END",
-    ],
-]
-INSERTS = [f"INSERT {how} INTO t (a, b) VALUES (?, ?)" for how in ("", "OR IGNORE", "OR REPLACE")]
-INSERTS += [
-    f"INSERT INTO t (a, b) VALUES (?, ?) ON CONFLICT (a) DO UPDATE SET b = {new}"
-    for new in ("excluded.b", "(SELECT count(*) FROM t)", "b + 1 WHERE 3 NOT IN (SELECT b FROM t)")
-]
-
-
-def inserted(connection, schema, sql, rows, reads):
-    def reading():
-        for a, _ in rows:
-            yield a, connection.execute("SELECT count(*) FROM t").fetchone()[0]
-
-    connection.execute("BEGIN")
-    for each in "CREATE TABLE p (i INTEGER PRIMARY KEY)", "INSERT INTO p VALUES (0), (1), (2), (3), (4)", *schema:
-        connection.execute(each)
-    try:
-        count = connection.executemany(sql, reading() if reads else rows).rowcount
-        return count, connection.execute("SELECT * FROM t").fetchall()
-    except (sqlite3.IntegrityError, driver.IntegrityError):
-        return "refused"
-    finally:
-        connection.rollback()
-
-
-@pytest.mark.slow
-def test_joined_rows_mean_what_single_ones_do(both):
-    dice = random.Random(47)
-    succeeded = 0
-    for _ in range(ROUNDS):
-        keys = dice.choice([dice.sample(range(6), 6), dice.choices(range(6), k=8)])
-        rows = [(key, dice.randrange(6)) for key in keys]
-        case = dice.choice(TABLES), dice.choice(INSERTS), rows, dice.random() < 0.2
-        ours, theirs = [inserted(each, *case) for each in both]
-        assert ours == theirs, case
-        succeeded += isinstance(theirs, tuple)
-    assert succeeded > ROUNDS // 4
 
 
 def test_ordinary_rows_are_joined(both):

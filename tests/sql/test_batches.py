@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.driver.bulk.pack import OneRequest
+from dqshell.driver.quirks.typed_columns import TypedColumns
 from dqshell.errors import Cancelled, ExitCode, Outcome
 from tests.conftest import UNHURRIED_MS, running_sandbox
 from tests.facts import Facts
@@ -101,6 +102,7 @@ def test_what_is_said_and_what_is_true_are_the_same_as_one_by_one(
     found = []
     for one_by_one in (True, False):
         with pytest.MonkeyPatch.context() as patch:
+            patch.setattr("dqshell.sql.batches._WORTH_JOINING", 0)
             if one_by_one:
                 patch.setattr("dqshell.sql.batches._LEAST", 1000)
             shell = run(cluster, "batches", script, keep_going=keep_going and not whole, whole=whole)
@@ -117,6 +119,30 @@ def test_a_dump_goes_together(cluster: Sandbox, database: str, batches: list[int
     assert shell.errors == ""
     assert rows(cluster, database, "SELECT count(*), sum(a), min(b) FROM t") == [(3000, 4498500, "name; 0")]
     assert 0 < len(batches) < 40
+
+
+@pytest.mark.parametrize(("foreign_keys", "are_joined"), [("OFF", True), ("ON", False)])
+def test_rows_that_refer_to_each_other_are_joined_only_without_foreign_keys(
+    cluster: Sandbox, database: str, batches: list[int], foreign_keys: str, are_joined: bool
+) -> None:
+    table = "CREATE TABLE t (a INTEGER PRIMARY KEY, b, c REFERENCES t)"
+    shell = run(cluster, database, f"PRAGMA foreign_keys={foreign_keys};\n{table};\nBEGIN;\n{many(1000)}COMMIT;\n")
+    assert shell.errors == ""
+    assert (sum(batches) < 500) == are_joined
+
+
+def test_a_dump_of_many_tables_does_not_read_the_schema_for_each(
+    cluster: Sandbox, database: str, batches: list[int], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    readings: list[object] = []
+    read_all = TypedColumns.read_all
+    monkeypatch.setattr(TypedColumns, "read_all", lambda typed, ask: readings.append(read_all(typed, ask)))
+    table = f"CREATE TABLE IF NOT EXISTS t (a, b DATETIME, c);\n{many(20)}"
+    tables = "".join(table.replace(" t ", f" t{number} ") for number in range(40))
+    shell = run(cluster, database, f"BEGIN;\n{tables}INSERT INTO t0 VALUES(0,1.5,0);\n")
+    assert shell.errors == Facts("line 842", "t0.b is DATETIME")
+    assert len(batches) >= 40
+    assert len(readings) < 5
 
 
 def test_an_error_among_them_is_that_of_its_line(cluster: Sandbox, database: str, batches: list[int]) -> None:
@@ -187,7 +213,7 @@ def test_ctrl_c_among_them_ends_the_script(cluster: Sandbox, database: str, monk
 def test_what_cannot_be_asked_is_no_reason_to_end_the_script(
     cluster: Sandbox, database: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("dqshell.sql.batches._HAZARDS", "SELECT * FROM nowhere")
+    monkeypatch.setattr("dqshell.sqltext.schema.SchemaReader._catalog", "nowhere")
     shell = run(cluster, database, f"{TABLES}BEGIN;\n{many(50)}COMMIT;\n")
     assert shell.errors == ""
     assert rows(cluster, database, "SELECT count(*) FROM t") == [(50,)]

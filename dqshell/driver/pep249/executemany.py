@@ -2,48 +2,25 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from itertools import chain, islice
 from typing import Any
 
-from ...errors import Error, LocalProtocolError, NotApplied, Outcome, PartlyDone, ProgrammingError
-from ...sqltext.quoting import fold, unquoted
+from ...errors import Effect, Error, LocalProtocolError, NotApplied, Outcome, Partial, PartlyDone, ProgrammingError
+from ...sqltext.counters import counters_called
+from ...sqltext.inserts import ParameterRow, parameter_row
 from ...sqltext.statement import Statement
 from ...sqltext.tokens import tokens
 from ...wire.values import MAX_PARAMS, Value
 from ...wording import counted
 from ..bulk.insert import Bulk, most_rows
 from ..bulk.pack import Pack
-from ..quirks.releases import OURS
 from ..sessions.binding import bound
 from ..sessions.session import Session
 from .adapting import is_sequence, plain_types, sql_parameters, sql_values
 
-_NAME = r"(?: \"(?:[^\"]|\"\")*\" | `[^`]*` | \[[^]]*\] | [^\W\d][\w$]* )"
-# An INSERT of one row that consists of parameters.
-_INSERT = rf"""(?xis)
-    (?P<before> \s* (?: INSERT (?:\s+OR\s+\w+)? | REPLACE ) \s+ INTO \s*
-      (?: (?P<schema>{_NAME}) \s*\.\s* )? (?P<table>{_NAME}) (?: \s+AS\s+ {_NAME} )?
-      \s* (?: \( \s* {_NAME} (?: \s*,\s* {_NAME} )* \s* \) )? \s* VALUES \s* )
-    (?P<row> \( \s* \? (?: \s*,\s* \? )* \s* \) )
-    (?P<behind> \s* (?: ON\s+CONFLICT\b [^?:@$\#]* )? )"""
-
-# Several rows in one statement differ from several statements in three ways. A subquery is evaluated only once.
-# Functions that count changes see the end of a statement. And foreign keys are checked at its end, when a later row, a
-# trigger or a conflict clause may have mended what a row broke.
-_ONCE = frozenset(("select", "in", "changes", "total_changes", "last_insert_rowid"))
-_DIFFERS = f"""
-    SELECT 1 FROM {{schema}} AS s WHERE s.tbl_name = ?1 COLLATE NOCASE AND s.name NOT GLOB '{OURS}*'
-        AND (s.type IN ('trigger', 'view') OR s.sql LIKE '%changes%(%)%' AND s.sql LIKE '%DEFAULT%changes%')
-    UNION ALL
-    SELECT 1 FROM {{schema}} AS s, pragma_foreign_key_list(s.name) AS k
-    WHERE s.type = 'table' AND s.sql LIKE '%REFERENCES%'
-        AND (s.name = ?1 COLLATE NOCASE) + (k."table" = ?1 COLLATE NOCASE) + (?2 OR EXISTS (
-            SELECT 1 FROM {{schema}} WHERE name = ?1 COLLATE NOCASE AND sql LIKE '%CONFLICT%REPLACE%')) >= 2
-    LIMIT 1"""
-_WITH_TEMPORARY = "(SELECT * FROM sqlite_master UNION ALL SELECT * FROM sqlite_temp_master)"
+_SUBQUERY = frozenset(("SELECT", "IN"))  # a statement evaluates it only once, for all its rows
 _FEW = 4  # rows that take less time one by one than the question whether they can be joined
 
 
@@ -64,7 +41,8 @@ class ManyRows:
         self._receive = receive
         self._alone = 0  # rows of the table that single statements changed
         self._bulk: Bulk | None = None
-        self._width = self._most = 0  # values in a row, and rows in a statement
+        self._width = 0  # values in a row
+        self._most = 0  # rows in a statement
         self._taken: list[Value] = []  # of rows that are in no pack yet
         self._failure: BaseException | None = None  # of `flush`, which the iterator may have caught
 
@@ -91,25 +69,21 @@ class ManyRows:
     def _run(self, rows: Iterable[Any], is_part: bool) -> None:
         left = iter(rows)
         is_list = isinstance(rows, (list, tuple))
-        insert = re.compile(_INSERT).fullmatch(self.statement.sql)
-        if insert is None or insert["row"].count("?") > MAX_PARAMS or (is_list and len(rows) <= _FEW):  # type: ignore[arg-type]
+        are_few = isinstance(rows, (list, tuple)) and len(rows) <= _FEW
+        insert = None if are_few else parameter_row(self.statement)
+        if insert is None or insert.width > MAX_PARAMS:
             self._one_by_one(left)
             return
         if is_part and not self._session.transaction.blocks_others:
             self._one_by_one(islice(left, 1))  # a transaction that reads first may be unable to write
         self._receive()
-        self._width = insert["row"].count("?")
+        self._width = insert.width
         self._most = most_rows(self._width) if self._may_join(insert) else 1
-        self._bulk = Bulk(self._session, around=(insert["before"], insert["behind"]), width=self._width, careless=True)
-        if not is_list:
+        self._bulk = Bulk(self._session, around=(insert.before, insert.behind), width=self._width, careless=True)
+        if is_list:
+            self._take_list(left)
+        else:
             self._take(left)
-            return
-        while some := list(islice(left, self._most)):
-            try:
-                self._taken = self._values(some)
-            except Exception:
-                self._take(iter(some))  # up to the bad one
-            self._send()
 
     def _one_by_one(self, rows: Iterator[Any]) -> None:
         for row in rows:
@@ -117,18 +91,30 @@ class ManyRows:
             self._receive()
             self._alone += self._session.run(self.statement, values, is_repeated=True).rows_affected or 0
 
-    def _may_join(self, insert: re.Match[str]) -> bool:
+    def _may_join(self, insert: ParameterRow) -> bool:
         """Whether one INSERT of several rows certainly does the same as one for each of them."""
-        words = {fold(unquoted(word)) for word in tokens(insert["behind"])}
-        if words & _ONCE or fold(unquoted(insert["schema"] or "main")) not in ("main", "temp"):
+        from ..bulk.joining import can_join
+
+        target = self.statement.target
+        upsert = set(tokens(insert.behind))
+        if target is None or upsert & _SUBQUERY or counters_called(insert.behind):
             return False
         session = self._session
-        overwrites = "update" in words or "REPLACE" in tokens(insert["before"])
-        question = _DIFFERS.format(schema=_WITH_TEMPORARY if session.temporary.are_there else "sqlite_master")
         unconfirmed = session.reads.unconfirmed
-        differs = session.run(question, [unquoted(insert["table"]), overwrites]).fetchall()
+        means_the_same = can_join(session, target, updates="UPDATE" in upsert)
         session.reads.unconfirmed = unconfirmed  # the program sees nothing of this answer
-        return not differs
+        return means_the_same
+
+    # Rows stay in `_taken` until one more comes, because the last row of all must be sent alone (see `flush`).
+
+    def _take_list(self, rows: Iterator[Any]) -> None:
+        """Convert the rows of a whole statement at a time, which is faster."""
+        while some := list(islice(rows, self._most)):
+            self._send()
+            try:
+                self._taken = self._values(some)
+            except Exception:
+                self._take(iter(some))  # up to the bad one
 
     def _values(self, rows: list[Any]) -> list[Value]:
         if not all(map(is_sequence, {*map(type, rows)})) or {*map(len, rows)} != {self._width}:
@@ -137,17 +123,23 @@ class ManyRows:
 
     def _take(self, rows: Iterator[Any]) -> None:
         """Copy each row when it is given, because an iterator may reuse it."""
-        sql, full = self.statement.sql, self._most * self._width
+        sql = self.statement.sql
+        full = self._most * self._width
         are_plain = plain_types().issuperset
         for row in rows:
             if not (type(row) is tuple and len(row) == self._width and are_plain(map(type, row))):
                 row = bound(sql, sql_parameters(sql, row))
-            self._taken += row
             if len(self._taken) == full or self._failure is not None:
                 self._send()
+            self._taken += row
 
     def flush(self) -> None:
         """Send all rows that were given so far, so that the next statement sees them. Raises Error."""
+        # As in sqlite3, changes() must then count only the last row.
+        last_row = self._taken[-self._width :]
+        del self._taken[-self._width :]
+        self._send()
+        self._taken = last_row
         self._send(is_all=True)
 
     def _send(self, is_all: bool = False) -> None:
@@ -158,7 +150,8 @@ class ManyRows:
         try:
             self._receive()
             if self._taken:
-                pack, self._taken = Pack(self._taken, self._width, int), []
+                pack = Pack(self._taken, self._width, origin=int)  # a row is known by its position
+                self._taken = []
                 with suppress(LocalProtocolError):  # reported when the row is inserted
                     pack.encode()  # that is needed anyway, and tells the size
                 self._bulk.extend(pack)
@@ -172,10 +165,7 @@ class ManyRows:
 def after_changes(error: Error, what: str) -> Error:
     """The error of a call whose earlier part is applied. `what` describes that part."""
     if isinstance(error, NotApplied):  # which programs answer by running everything again
-        error = PartlyDone(error.message, code=error.code, node=error.node, statement=error.statement)
-        error.survives = False
-    error.message += f"; applied before that: {what}"
-    error.stays = True
-    if error.outcome is not Outcome.UNKNOWN:
-        error.outcome, error.advice = Outcome.APPLIED, "Run only the rest again."
-    return error
+        error = error.converted(PartlyDone).amended(survives=False)
+    if error.outcome is Outcome.UNKNOWN:  # its advice says how to find out
+        return error.amended(partial=Partial(what))
+    return error.amended(Effect.APPLIED, partial=Partial(what), advice="Run only the rest again.")

@@ -1,0 +1,57 @@
+"""Decide whether one INSERT of several rows certainly does the same as one INSERT for each row.
+
+The two differ wherever the end of a statement matters:
+
+- changes() and total_changes() count only finished statements, and a default or a trigger may call them;
+- foreign keys are checked only then. In between, a later row, a trigger or a conflict clause may mend what a row broke.
+
+The caller must check the rows themselves, because a subquery among them is evaluated only once. It must also send the
+last row alone, so that changes() tells the same afterwards.
+"""
+
+from __future__ import annotations
+
+from itertools import pairwise
+
+from ...sqltext.counters import CHANGES, TOTAL_CHANGES, counters_called
+from ...sqltext.quoting import fold, folded_name
+from ...sqltext.schema import MAIN_AND_TEMP, SchemaObject, SchemaReader
+from ...sqltext.target import StatementTarget
+from ...sqltext.tokens import tokens
+from ..quirks.declared_types import SchemaQuery
+from ..quirks.releases import OURS
+from ..sessions.session import Session
+
+
+def schema_of(session: Session) -> SchemaReader:
+    """A reader of the objects that the statements of this session can use. Its methods raise Error."""
+    schema = MAIN_AND_TEMP if session.temporary.are_there else "main"
+    return SchemaReader(lambda sql, params: session.run(SchemaQuery(sql), params).fetchall(), schema)
+
+
+def can_join(session: Session, target: StatementTarget, updates: bool = False) -> bool:
+    """Whether INSERTs into `target` can be joined. `updates`: they have ON CONFLICT DO UPDATE. Raises Error."""
+    if fold(target.schema) not in ("", "main", "temp"):
+        return False
+    schema = schema_of(session)
+    # Our own triggers only look at the new row.
+    objects = [one for one in schema.objects(table=target.name) if not one.name.startswith(OURS)]
+    if any(one.kind in ("trigger", "view") for one in objects):
+        return False
+    tables = [one for one in objects if one.kind == "table"]  # a temporary one may have the same name
+    if any(counters_called(table.sql) & {CHANGES, TOTAL_CHANGES} for table in tables):
+        return False
+    overwrites = updates or target.on_conflict == "REPLACE"
+    if not any(_may_mend_a_key(schema, table, overwrites) for table in tables):
+        return True
+    return session.run("PRAGMA foreign_keys").fetchall() == [(0,)]  # as in a dump
+
+
+def _may_mend_a_key(schema: SchemaReader, table: SchemaObject, overwrites: bool) -> bool:
+    """Whether a row may mend a foreign key that an earlier row of this table has broken."""
+    parents = {folded_name(name) for word, name in pairwise(tokens(table.sql)) if word == "REFERENCES"}
+    if fold(table.name) in parents:
+        return True
+    if overwrites or "REPLACE" in table.definition.conflict_actions:
+        return bool(parents or schema.foreign_keys_to(table.name))
+    return False
