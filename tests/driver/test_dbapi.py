@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 import threading
+from array import array
 from collections import deque
 from datetime import date, datetime
 from typing import TYPE_CHECKING, Any
@@ -237,7 +238,7 @@ def test_rows_that_do_not_fit_are_refused(connection: Connection, rows: list[tup
 
 NUMBERS = [None, 1, -(2**63), True]
 TIMES = [*NUMBERS, "text", "", date(2026, 12, 24), datetime(2026, 12, 24, 13), datetime(2026, 12, 24, 13, 1, 2, 345)]
-VALUES = [*TIMES, 1.5, b"\0\xff", b"", bytearray(b"x"), memoryview(b"y")]
+VALUES = [*TIMES, 1.5, b"\0\xff", b"", bytearray(b"x"), memoryview(b"y"), array("i", [1, 2]), array("d")]
 
 
 @pytest.mark.filterwarnings("ignore:The default date:DeprecationWarning")

@@ -52,7 +52,8 @@ def plain_types() -> frozenset[type]:
 
 def _adapters() -> Mapping[type, Any]:
     """Those of sqlite3.register_adapter. Its own ones for dates do the same as `_converted`, and are deprecated."""
-    registered = getattr(sys.modules.get("sqlite3"), "adapters", {}).copy()  # a program that has any has imported it
+    sqlite3 = sys.modules.get("sqlite3")  # a program that has any has imported it
+    registered = getattr(sqlite3, "adapters", {}).copy()  # another thread may add one
     return {kind: one for (kind, _), one in registered.items() if getattr(one, "__module__", "") != "sqlite3.dbapi2"}
 
 
@@ -77,9 +78,27 @@ def _converted(value: Any) -> Value:
         return str.__str__(value)  # str() of an Enum is its name
     if isinstance(value, (bytes, bytearray, memoryview)):
         return bytes(value)
-    kind = getattr(getattr(value, "dtype", None), "kind", "")  # of a numpy scalar, which sqlite3 may store as a blob
-    if isinstance(value, float) or kind == "f":
+    if isinstance(value, float):
         return float(value)
-    if isinstance(value, int) or kind in ("i", "u", "b"):
-        return index(value) if kind != "b" else int(value)
-    raise ProgrammingError(f"a {type(value).__name__} is not an SQL value")
+    if isinstance(value, int):
+        return index(value)
+    if hasattr(value, "dtype") and not getattr(value, "ndim", 0):
+        return _from_numpy(value)
+    try:
+        return memoryview(value).tobytes()  # any buffer is a blob, such as an array
+    except (TypeError, ValueError):
+        raise _no_value(value) from None
+
+
+def _from_numpy(scalar: Any) -> Value:
+    """The number in a scalar of numpy. sqlite3 would store its bytes as a blob, which nobody wants."""
+    kind = getattr(scalar.dtype, "kind", "")
+    if kind == "f":
+        return float(scalar)
+    if kind in ("i", "u", "b"):
+        return int(scalar)
+    raise _no_value(scalar)
+
+
+def _no_value(value: object) -> ProgrammingError:
+    return ProgrammingError(f"a {type(value).__name__} is not an SQL value")
