@@ -16,8 +16,9 @@ from typing import TypeVar
 from ..errors import RemoteProtocolError
 from . import framing
 from .framing import Frame
+from .records import I64, U32, U64, Blob, Record, Rest, Text
 from .rows import decode_columns, decode_row
-from .values import I64, U32, U64, Blob, ManyParams, Params, Record, Rest, Text, decode_text, encode_params, encode_text
+from .values import ManyParams, Params, decode_text, encode_params, encode_text
 
 AnyMessage = TypeVar("AnyMessage", bound="Message")
 AnyResponse = TypeVar("AnyResponse", bound="Response")

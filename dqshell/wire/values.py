@@ -1,4 +1,4 @@
-"""Encode and decode values, and records made of them.
+"""Encode and decode values, and the parameters of statements.
 
 Everything is little-endian and aligned to words of 8 bytes. A text ends with a NUL, a blob begins with its length. Both
 are padded to whole words, with arbitrary bytes (dqlite src/lib/serialize.h).
@@ -11,34 +11,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from struct import Struct
 from struct import error as struct_error
-from typing import TYPE_CHECKING, Any, ClassVar, TypeAlias
+from typing import TypeAlias
 
 from ..errors import LocalProtocolError, RemoteProtocolError
 
 Value = int | float | str | bytes | None
 
-# Raises LocalProtocolError for a value that the protocol cannot express.
-Encoder = Callable[[Any], bytes]
-# Takes a body, an offset in it, and the end. Returns the value there, and the offset after it. Raises
-# RemoteProtocolError.
-Decoder = Callable[[bytes, int, int], tuple[Any, int]]
-
-# The types of fields, as the type checker sees them.
-U32 = int
-U64 = int
-I64 = int
-Text = str
-Blob = bytes
 Params: TypeAlias = "Sequence[Value] | Encoded"
-Rest = bytes  # the rest of the message
-
-if TYPE_CHECKING:  # Python has these from 3.11 on
-    from typing_extensions import Self, dataclass_transform
-else:
-
-    def dataclass_transform():
-        return lambda cls: cls
-
 
 # Type codes (SQLite's own, and three of dqlite's: src/protocol.h).
 INTEGER, FLOAT, TEXT, BLOB, NULL = range(1, 6)
@@ -80,7 +59,7 @@ def decode_text(body: bytes, at: int, end: int) -> tuple[str, int]:
     nul = body.find(0, at, end)
     if nul < 0:
         raise RemoteProtocolError("a text has no end")
-    return body[at:nul].decode("utf-8", "surrogateescape"), (nul + 8) & -8
+    return body[at:nul].decode("utf-8", "surrogateescape"), (nul + 8) & -8  # & -8 rounds down to a whole word
 
 
 def encode_blob(value: bytes) -> bytes:
@@ -128,8 +107,9 @@ def encode_params(params: Params) -> bytes:
 
 
 def _encode_params(params: Sequence[Value], count_size: int) -> bytes:
+    # An import has only texts. To join them is the quickest way to find that out.
     try:
-        joined = "".join(params)  # type: ignore[arg-type]  # texts alone: what an import has
+        joined = "".join(params)  # type: ignore[arg-type]
     except TypeError:
         joined = None
     try:
@@ -159,9 +139,9 @@ def _encode_mixed(values: Sequence[Value], kinds: Sequence[type]) -> list[bytes]
 
 def _encode_texts(values: Sequence[str], joined: str) -> bytes:
     """Like `encode_text` for each value, but fast for many ordinary texts."""
-    if "\0" in joined:
+    if "\0" in joined:  # this raises the error
         return b"".join(map(encode_text, values))
-    if joined.isascii():
+    if joined.isascii():  # then the length of each text is its number of bytes
         parts = [""] * (2 * len(values))
         parts[::2] = values
         parts[1::2] = [_TEXT_PADDING[len(value) & 7] for value in values]
@@ -174,7 +154,7 @@ def _encode_texts(values: Sequence[str], joined: str) -> bytes:
 
 
 def _explained(params: Sequence[Value]) -> LocalProtocolError:
-    """The error for the first parameter that cannot be encoded."""
+    """The error for the first parameter that cannot be encoded. The quick ways to encode do not tell which it is."""
     for number, value in enumerate(params, 1):
         if type(value) not in _ENCODERS:
             return LocalProtocolError(f"parameter {number}: a {type(value).__name__} is not an SQL value")
@@ -204,12 +184,14 @@ class Encoded:
 
         `codes`: the type of each. A NULL is an empty text, and a REAL a HOLE, whose number is in `reals`.
         """
-        encoded = _encode_joined(data, separator) if 0 < len(codes) <= MAX_PARAMS else None
+        if not 0 < len(codes) <= MAX_PARAMS:
+            return None
+        encoded = _encode_joined(data, separator)
         if encoded is not None and reals:
             encoded = _with_reals(encoded, reals)
         if encoded is None:
             return None
-        self = cls.__new__(cls)
+        self = cls.__new__(cls)  # without __init__, which encodes values one by one
         self.data = _header(codes) + encoded
         self._count = len(codes)
         return self
@@ -231,9 +213,12 @@ def _encode_joined(data: bytes, separator: bytes) -> bytes | None:
 
     Python expands a tab to the next multiple of 8, with at least one space. A NUL pads a word in the same way.
     """
-    if any(byte in data for byte in (b"\0", b"\n", b"\r", b"\xff")) or (separator != b"\t" and b"\t" in data):
+    # After the end of a line, Python counts columns anew. 0xff stands in for the spaces that the texts have.
+    if any(byte in data for byte in (b"\0", b"\n", b"\r", b"\xff")):
         return None
-    to_tabs = bytes.maketrans(b" " + separator, b"\xff\t")  # protects existing spaces
+    if separator != b"\t" and b"\t" in data:
+        return None
+    to_tabs = bytes.maketrans(b" " + separator, b"\xff\t")
     return (data.translate(to_tabs) + b"\t").expandtabs(8).translate(_TO_NULS)
 
 
@@ -266,7 +251,7 @@ def decode_values(body: bytes, at: int, end: int, codes: Iterable[int]) -> tuple
     """
     values: list[Value] = []
     for code in codes:
-        if code in _TEXTS:
+        if code in _TEXTS:  # as in decode_text, without the time for a call
             nul = body.find(0, at, end)
             if nul < 0:
                 raise RemoteProtocolError("a text has no end")
@@ -289,103 +274,3 @@ def decode_values(body: bytes, at: int, end: int, codes: Iterable[int]) -> tuple
             raise RemoteProtocolError(f"there is no type {code}")
         at = behind
     return values, at
-
-
-# Records.
-
-
-def _integer(size: int, signed: bool = False) -> tuple[Encoder, Decoder]:
-    def encode(value: int) -> bytes:
-        try:
-            return value.to_bytes(size, "little", signed=signed)
-        except OverflowError:
-            raise LocalProtocolError(f"{value} does not fit into {size * 8} bits") from None
-
-    def decode(body: bytes, at: int, end: int) -> tuple[int, int]:
-        behind = at + size
-        if behind > end:
-            raise RemoteProtocolError("it ends too early")
-        return int.from_bytes(body[at:behind], "little", signed=signed), behind
-
-    return encode, decode
-
-
-_encode_count, _decode_count = _integer(8)
-
-
-def _list_of(encode_item: Encoder, decode_item: Decoder) -> tuple[Encoder, Decoder]:
-    """A u64 count, followed by the items."""
-
-    def encode(items: Sequence[Any]) -> bytes:
-        return b"".join((_encode_count(len(items)), *map(encode_item, items)))
-
-    def decode(body: bytes, at: int, end: int) -> tuple[list[Any], int]:
-        count, at = _decode_count(body, at, end)
-        items = []
-        for _ in range(count):  # a wrong count reaches the end of the body
-            item, at = decode_item(body, at, end)
-            items.append(item)
-        return items, at
-
-    return encode, decode
-
-
-_KINDS: dict[str, tuple[Encoder, Decoder]] = {
-    "U32": _integer(4),
-    "U64": _integer(8),
-    "I64": _integer(8, signed=True),
-    "Text": (encode_text, decode_text),
-    "Blob": (encode_blob, decode_blob),
-    "Params": (encode_params, decode_params),
-    "Rest": (bytes, lambda body, at, end: (body[at:end], end)),
-}
-
-
-@dataclass_transform()
-class Record:
-    """A record with fields on the wire, given in order or by name. Records are equal if all fields are.
-
-        class Server(Record):
-            id: U64
-            address: Text
-
-    The annotations are a table: their order is the order on the wire, and their types determine the encoding. A
-    subclass can itself be the type of a field.
-    """
-
-    names: ClassVar[tuple[str, ...]] = ()
-    layout: ClassVar[list[tuple[Encoder, Decoder]]] = []
-
-    def __init_subclass__(cls) -> None:
-        cls.names = tuple(cls.__annotations__)
-        cls.layout = [
-            _list_of(*_KINDS[kind[5:-1]]) if kind.startswith("list[") else _KINDS[kind]
-            for kind in cls.__annotations__.values()
-        ]
-        _KINDS[cls.__name__] = (cls.encode_fields, cls.decode_fields)
-
-    def __init__(self, *values: Any, **named: Any) -> None:
-        self.__dict__.update(zip(self.names, values, strict=False), **named)
-
-    def encode_fields(self) -> bytes:
-        """Encode all fields in order. Raises LocalProtocolError."""
-        pairs = zip(self.names, self.layout, strict=True)
-        return b"".join([encode(getattr(self, name)) for name, (encode, _) in pairs])
-
-    @classmethod
-    def decode_fields(cls, body: bytes, at: int, end: int) -> tuple[Self, int]:
-        """The record at offset `at`, and the offset after it. Raises RemoteProtocolError."""
-        values = []
-        for _, decode in cls.layout:
-            value, at = decode(body, at, end)
-            values.append(value)
-        return cls(*values), at
-
-    def __eq__(self, other: object) -> bool:
-        return type(self) is type(other) and all(getattr(self, name) == getattr(other, name) for name in self.names)
-
-    __hash__ = None  # type: ignore[assignment]
-
-    def __repr__(self) -> str:
-        fields = [f"{name}={getattr(self, name)!r}" for name in self.names]
-        return f"{type(self).__name__}({', '.join(fields)})"

@@ -13,7 +13,8 @@ from tests.wire import naive
 from tests.wire.strategies import I64, TEXT, U32, U64, VALUE
 
 if TYPE_CHECKING:
-    from dqshell.wire.values import Record, Value
+    from dqshell.wire.records import Record
+    from dqshell.wire.values import Value
 
 REQUESTS = m.Request.__subclasses__()
 RESPONSES = m.Response.__subclasses__()

@@ -12,16 +12,18 @@ Mappers look for 500 keys at a time. The statement must keep its meaning:
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from math import copysign, isfinite, isinf, isnan
 
 from ...errors import LocalProtocolError
 from ...sqltext.parameters import parameters
-from ...sqltext.quoting import quoted
-from ...sqltext.tokens import read_tokens
+from ...sqltext.quoting import quoted, text_literal
+from ...sqltext.tokens import Token, read_tokens
 from ...wire.rows import Page
 from ...wire.values import Value
 from .result_columns import result_columns
+
+Edit = tuple[int, int, str]  # replaces the SQL from one offset to another with a text
 
 _STEP = 1 << 62  # the greatest power of two that is an integer in SQL
 
@@ -31,21 +33,13 @@ def with_values(sql: str, values: Sequence[Value], ask: Callable[[str], Page] | 
 
     Raises LocalProtocolError.
     """
-    floats = [*{value for value in values if type(value) is float and value and isfinite(value)}]
-    read = ask("VALUES " + ",".join(f"({value!r})" for value in floats)) if ask and floats else []
-    exact = {value for value, (back,) in zip(floats, read, strict=False) if back == value}
+    exact = _exact_floats(values, ask)
     words = read_tokens(sql)
     first_by = next((word.begin for word in words if word.upper() == "BY"), len(sql))
-    edits = [
-        (found.start(), found.end(), f"({_expression(values[number - 1], found.start() > first_by, exact)})")
-        for found, number in parameters(sql)
-    ]
-    for at, word in enumerate(words):
-        if word.upper() in ("SELECT", "RETURNING"):
-            for column in result_columns(sql, words, at):
-                if not column.has_alias and any(each[0] in "?:@$#" for each in column.words):
-                    end = column.words[-1].end
-                    edits.append((end, end, f" AS {quoted(column.text)} "))
+    edits = list(_aliases(sql, words))
+    for found, number in parameters(sql):
+        expression = _expression(values[number - 1], may_be_column=found.start() > first_by, exact=exact)
+        edits.append((found.start(), found.end(), f"({expression})"))
     pieces: list[str] = []
     done = 0
     for begin, end, text in sorted(edits):
@@ -54,11 +48,31 @@ def with_values(sql: str, values: Sequence[Value], ask: Callable[[str], Page] | 
     return "".join(pieces) + sql[done:]
 
 
+def _exact_floats(values: Sequence[Value], ask: Callable[[str], Page] | None) -> set[float]:
+    """The floats among these values that the server reads from their decimal digits without an error."""
+    floats = list({value for value in values if type(value) is float and value and isfinite(value)})
+    if ask is None or not floats:
+        return set()
+    rows = ask("VALUES " + ",".join(f"({value!r})" for value in floats))
+    return {value for value, (read,) in zip(floats, rows, strict=False) if read == value}
+
+
+def _aliases(sql: str, words: Sequence[Token]) -> Iterator[Edit]:
+    """Give its present name to each column of a result that is named after a text with a parameter."""
+    for at, word in enumerate(words):
+        if word.upper() not in ("SELECT", "RETURNING"):
+            continue
+        for column in result_columns(sql, words, at):
+            if not column.has_alias and any(each[0] in "?:@$#" for each in column.words):
+                end = column.words[-1].end
+                yield end, end, f" AS {quoted(column.text)} "
+
+
 def _expression(value: Value, may_be_column: bool, exact: set[float]) -> str:
     if value is None:
         return "NULL"
     if type(value) is str:
-        return "'" + value.replace("'", "''") + "'"
+        return text_literal(value)
     if type(value) is bytes:
         return f"X'{value.hex()}'"
     if type(value) is float:
@@ -67,22 +81,31 @@ def _expression(value: Value, may_be_column: bool, exact: set[float]) -> str:
         raise LocalProtocolError(f"a {type(value).__name__} is not an SQL value")
     if not -(1 << 63) <= value < 1 << 63:
         raise LocalProtocolError("a parameter is an integer of more than 64 bits")
-    # SQLite drops the other side of `AND 0` when it parses that, even an aggregate.
+    # Zero is a sum everywhere: SQLite drops the other side of `AND 0` when it parses that, even an aggregate.
     return f"{value:d}+0" if may_be_column or value == 0 else f"{value:d}"
 
 
 def _computed(value: float) -> str:
-    """An expression for exactly this float. Compiling thousands of them takes seconds."""
+    """An expression for exactly this float. Compiling thousands of them takes seconds.
+
+    Each finite float is an integer of at most 53 bits times a power of two, and multiplying by those does not round.
+    """
     if isnan(value):
-        return "NULL"
-    if isinf(value) or value == 0:
-        return f"{'-' if copysign(1, value) < 0 else ''}{'9e999' if value else '0.0'}*1"
-    over, under = value.as_integer_ratio()
+        return "NULL"  # as SQLite binds it
+    sign = "-" if copysign(1, value) < 0 else ""
+    if isinf(value):
+        return f"{sign}9e999*1"
+    if value == 0:
+        return f"{sign}0.0*1"
+    numerator, denominator = value.as_integer_ratio()
     steps = ""
-    while abs(over) > _STEP:  # the bits that go are zeros
-        factor = min(over & -over, _STEP)
-        over, steps = over // factor, f"{steps}*{factor}"
-    while under > 1:
-        factor = min(under, _STEP)
-        under, steps = under // factor, f"{steps}/{factor}"
-    return f"{over}*1.0{steps}"
+    while abs(numerator) > _STEP:
+        lowest_bit = numerator & -numerator
+        factor = min(lowest_bit, _STEP)
+        numerator //= factor
+        steps += f"*{factor}"
+    while denominator > 1:
+        factor = min(denominator, _STEP)
+        denominator //= factor
+        steps += f"/{factor}"
+    return f"{numerator}*1.0{steps}"

@@ -40,25 +40,30 @@ class Fitted(dict["Value", "Value"]):
         return fitted
 
     def _fit(self, value: Value) -> Value:
-        is_boolean = self._kind == "BOOLEAN"
-        number = value
         if isinstance(value, str):
-            if is_boolean and (word := value.strip().lower()) in _BOOLEANS:
+            if self._kind == "BOOLEAN" and (word := value.strip().lower()) in _BOOLEANS:
                 return _BOOLEANS[word]
             if not value and self._has_nulls:
                 return None
-            if re.fullmatch(_NUMBER, value, re.ASCII):  # SQLite stores this as a number
-                number = float(value)
-            elif not is_boolean:
-                return value
-        if number is None or isinstance(number, int):
+        if _is_safe(value, self._kind):
             return value
-        # SQLite stores this as an integer.
-        if isinstance(number, float) and number.is_integer() and abs(number) < 1 << 63:
-            return value
-        takes = "true or false" if is_boolean else "text or an integer"
+        takes = "true or false" if self._kind == "BOOLEAN" else "text or an integer"
         shown = "a BLOB" if isinstance(value, bytes) else f"{value!r:.60}"
         raise DataError(f"{shown} in column {self._name}: {self._kind} takes {takes}")
+
+
+def _is_safe(value: Value, kind: str) -> bool:
+    """Whether servers can return this value from such a column.
+
+    These types have numeric affinity: SQLite stores a text that is a number as one, and a whole float as an integer.
+    """
+    if isinstance(value, str):
+        if not re.fullmatch(_NUMBER, value, re.ASCII):
+            return kind != "BOOLEAN"
+        value = float(value)
+    if isinstance(value, float):
+        return value.is_integer() and abs(value) < 1 << 63
+    return value is None or isinstance(value, int)
 
 
 def needs_fitting(kind: str) -> bool:
@@ -71,24 +76,25 @@ def check_default(sql: str) -> None:
 
     Raises EndangersServer.
     """
-    words = [*tokens(sql), "", "", ""]
+    words = [*tokens(sql), "", "", ""]  # so that an incomplete statement has enough of them
     if "ADD" not in words or "DEFAULT" not in words:
         return
-    name = words.index("ADD") + 1
-    kind = words[name + 1 + (words[name] == "COLUMN")]
+    name_at = words.index("ADD") + 1
+    if words[name_at] == "COLUMN":
+        name_at += 1
+    kind = words[name_at + 1]
     default = next(word for word in words[words.index("DEFAULT") + 1 :] if word not in ("(", "+", "-"))
-    value: Value = b"" if default == "X" else unquoted(default)
-    # Otherwise NULL, TRUE, CURRENT_DATE, ...
-    is_literal = default[:1] in "'\"." or default[:1].isdigit() or value == b""
-    if is_literal and needs_fitting(kind) and not _fits(value, kind):
+    if needs_fitting(kind) and not _is_safe(_value_of(default), kind):
         raise EndangersServer(
             f"a {kind} column cannot have this default: servers crash when they send it",
             advice=f"BOOLEAN takes 1, 0 or NULL, the others text, integers or NULL. {EndangersServer.advice}",
         )
 
 
-def _fits(value: Value, kind: str) -> bool:
-    try:
-        return Fitted("", kind)[value] == value
-    except DataError:
-        return False
+def _value_of(literal: str) -> Value:
+    """A value that is as safe as the default which begins with this token."""
+    if literal == "X":
+        return b""
+    if literal[:1] in "'\"." or literal[:1].isdigit():
+        return unquoted(literal)
+    return None  # NULL, TRUE, CURRENT_DATE, ...

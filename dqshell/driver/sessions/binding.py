@@ -20,16 +20,14 @@ def bound(sql: str, params: Params | Mapping[str, Value]) -> Params:
     Raises ProgrammingError if there are too few or too many.
     """
     wanted = parameter_names(sql)
-    if not isinstance(params, (list, tuple, Encoded)):
+    if not isinstance(params, (list, tuple, Encoded)):  # the usual types skip the slower test for a Mapping
         if isinstance(params, Mapping):
             return [_named(name, params) for name in wanted]
         if not (hasattr(params, "__getitem__") and hasattr(params, "__len__")):
             raise ProgrammingError(f"parameters are a sequence or a mapping, not a {type(params).__name__}")
     if len(params) != len(wanted):
-        raise ProgrammingError(
-            f"the statement has {counted(len(wanted), 'parameter')}, and {counted(len(params), 'value')} "
-            f"{plural(len(params), 'was', 'were')} given"
-        )
+        given = f"{counted(len(params), 'value')} {plural(len(params), 'was', 'were')} given"
+        raise ProgrammingError(f"the statement has {counted(len(wanted), 'parameter')}, and {given}")
     return params
 
 
@@ -37,6 +35,6 @@ def _named(name: str, values: Mapping[str, Value]) -> Value:
     if name in ("", "?"):
         raise ProgrammingError("a parameter has no name, so the values must be a sequence")
     try:
-        return values[name[1:]]
+        return values[name[1:]]  # without its sign, as in sqlite3
     except KeyError:
         raise ProgrammingError(f"the parameter {name} has no value") from None

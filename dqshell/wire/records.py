@@ -1,0 +1,131 @@
+"""Encode and decode records, such as messages, whose fields are declared by the annotations of a class."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any, ClassVar
+
+from ..errors import LocalProtocolError, RemoteProtocolError
+from .values import decode_blob, decode_params, decode_text, encode_blob, encode_params, encode_text
+
+# Raises LocalProtocolError for a value that the protocol cannot express.
+Encoder = Callable[[Any], bytes]
+# Takes a body, an offset in it, and the end. Returns the value there, and the offset after it. Raises
+# RemoteProtocolError.
+Decoder = Callable[[bytes, int, int], tuple[Any, int]]
+
+# The types of fields, as the type checker sees them.
+U32 = int
+U64 = int
+I64 = int
+Text = str
+Blob = bytes
+Rest = bytes  # the rest of the message
+
+if TYPE_CHECKING:  # Python has these from 3.11 on
+    from typing_extensions import Self, dataclass_transform
+else:
+
+    def dataclass_transform():
+        return lambda cls: cls
+
+
+def _integer(size: int, signed: bool = False) -> tuple[Encoder, Decoder]:
+    def encode(value: int) -> bytes:
+        try:
+            return value.to_bytes(size, "little", signed=signed)
+        except OverflowError:
+            raise LocalProtocolError(f"{value} does not fit into {size * 8} bits") from None
+
+    def decode(body: bytes, at: int, end: int) -> tuple[int, int]:
+        behind = at + size
+        if behind > end:
+            raise RemoteProtocolError("it ends too early")
+        return int.from_bytes(body[at:behind], "little", signed=signed), behind
+
+    return encode, decode
+
+
+_encode_count, _decode_count = _integer(8)
+
+
+def _list_of(encode_item: Encoder, decode_item: Decoder) -> tuple[Encoder, Decoder]:
+    """A u64 count, followed by the items."""
+
+    def encode(items: Sequence[Any]) -> bytes:
+        return b"".join((_encode_count(len(items)), *map(encode_item, items)))
+
+    def decode(body: bytes, at: int, end: int) -> tuple[list[Any], int]:
+        count, at = _decode_count(body, at, end)
+        items = []
+        for _ in range(count):  # a wrong count reaches the end of the body
+            item, at = decode_item(body, at, end)
+            items.append(item)
+        return items, at
+
+    return encode, decode
+
+
+_KINDS: dict[str, tuple[Encoder, Decoder]] = {
+    "U32": _integer(4),
+    "U64": _integer(8),
+    "I64": _integer(8, signed=True),
+    "Text": (encode_text, decode_text),
+    "Blob": (encode_blob, decode_blob),
+    "Params": (encode_params, decode_params),
+    "Rest": (bytes, lambda body, at, end: (body[at:end], end)),
+}
+
+
+def _coders_of(annotation: str) -> tuple[Encoder, Decoder]:
+    """Annotations are texts, because the modules that declare records import `annotations` from __future__."""
+    if annotation.startswith("list["):
+        return _list_of(*_KINDS[annotation.removeprefix("list[").removesuffix("]")])
+    return _KINDS[annotation]
+
+
+@dataclass_transform()
+class Record:
+    """A record with fields on the wire, given in order or by name. Records are equal if all fields are.
+
+        class Server(Record):
+            id: U64
+            address: Text
+
+    The annotations are a table: their order is the order on the wire, and their types determine the encoding. A
+    subclass can itself be the type of a field.
+    """
+
+    names: ClassVar[tuple[str, ...]] = ()
+    layout: ClassVar[list[tuple[Encoder, Decoder]]] = []
+
+    def __init_subclass__(cls) -> None:
+        cls.names = tuple(cls.__annotations__)
+        cls.layout = [_coders_of(kind) for kind in cls.__annotations__.values()]
+        _KINDS[cls.__name__] = (cls.encode_fields, cls.decode_fields)
+
+    def __init__(self, *values: Any, **named: Any) -> None:
+        self.__dict__.update(zip(self.names, values, strict=False), **named)
+
+    def encode_fields(self) -> bytes:
+        """Encode all fields in order. Raises LocalProtocolError."""
+        pairs = zip(self.names, self.layout, strict=True)
+        return b"".join([encode(getattr(self, name)) for name, (encode, _) in pairs])
+
+    @classmethod
+    def decode_fields(cls, body: bytes, at: int, end: int) -> tuple[Self, int]:
+        """The record at offset `at`, and the offset after it. Raises RemoteProtocolError."""
+        values = []
+        for _, decode in cls.layout:
+            value, at = decode(body, at, end)
+            values.append(value)
+        return cls(*values), at
+
+    def __eq__(self, other: object) -> bool:
+        return type(self) is type(other) and all(getattr(self, name) == getattr(other, name) for name in self.names)
+
+    __hash__ = None  # type: ignore[assignment]
+
+    def __repr__(self) -> str:
+        fields = [f"{name}={getattr(self, name)!r}" for name in self.names]
+        return f"{type(self).__name__}({', '.join(fields)})"
