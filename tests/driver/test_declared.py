@@ -420,6 +420,17 @@ def test_a_table_that_was_just_created_is_guarded(writer: Session, begin: str) -
         writer.run("INSERT INTO source VALUES ('no')")
 
 
+def test_a_write_is_guarded_after_a_violated_constraint(cluster: Sandbox, writer: Session) -> None:
+    """To explain that error, we look at the temporary schema. A transaction can then no longer set temp_store."""
+    writer.run("CREATE TABLE u(a UNIQUE)")
+    with Session(cluster.addresses, writer.database) as other:
+        other.run("BEGIN")
+        with pytest.raises(IntegrityError, match="UNIQUE"):
+            other.run("INSERT INTO u VALUES (1), (1)")
+        with pytest.raises(IntegrityError, match="BOOLEAN"):
+            other.run("INSERT INTO t(ok) VALUES ('no')")
+
+
 def test_what_a_trigger_writes_into_another_table_is_looked_at(writer: Session) -> None:
     writer.run("CREATE TABLE source(a)")
     writer.run("CREATE TRIGGER copied AFTER INSERT ON source BEGIN INSERT INTO t(ok) VALUES (NEW.a); END")

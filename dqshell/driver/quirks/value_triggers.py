@@ -10,8 +10,9 @@ gone after its end, and are created again before the next transaction, where the
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
 
-from ...errors import Busy, DatabaseError
+from ...errors import Busy, DatabaseError, ProgrammingError
 from ...sqltext.quoting import fold, quoted, text_literal
 from ...sqltext.statement import Statement
 from ..node.connection import Connection
@@ -101,7 +102,10 @@ class ValueTriggers:
         self, connection: Connection, tables: Sequence[GuardedTable], is_open: bool, reply_timeout: Patience
     ) -> None:
         try:
-            connection.exec(";".join(self._statements(connection, tables)), reply_timeout=reply_timeout)
+            if not self._has_temporary:
+                _keep_temporary_objects_in_memory(connection, reply_timeout)
+                self._has_temporary = True
+            connection.exec(";".join(self._statements(tables)), reply_timeout=reply_timeout)
         except DatabaseError as error:
             if isinstance(error, Busy) or not error.survives:
                 raise
@@ -112,17 +116,20 @@ class ValueTriggers:
             if is_open:
                 self._in_transaction.add(table.folded_name)
 
-    def _statements(self, connection: Connection, tables: Sequence[GuardedTable]) -> Iterator[str]:
-        if not self._has_temporary and identify(connection).may(CRASHES_ON_FILES):
-            # CREATE TEMP needs this setting (see refusals.spills). It cannot be changed in a transaction once there is
-            # a trigger.
-            yield "PRAGMA temp_store=MEMORY"
-        self._has_temporary = True
+    def _statements(self, tables: Sequence[GuardedTable]) -> Iterator[str]:
         for table in tables:
             if table.folded_name in self._ever_guarded:
                 yield from _drop_statements(table.folded_name)
             self._ever_guarded.add(table.folded_name)
             yield from _create_statements(table)
+
+
+def _keep_temporary_objects_in_memory(connection: Connection, reply_timeout: Patience) -> None:
+    """A later CREATE TEMP TABLE needs this setting (see refusals.spills), and cannot change it in a transaction once
+    there is a trigger. If it is too late already, the triggers must be created all the same."""
+    if identify(connection).may(CRASHES_ON_FILES):
+        with suppress(ProgrammingError):
+            connection.exec("PRAGMA temp_store=MEMORY", reply_timeout=reply_timeout)
 
 
 def _trigger_name(event: str, table: str) -> str:
