@@ -210,7 +210,7 @@ class Batches:
             batch.done = 0
             self._alone = len(batch.statements)
             if self._counters is not None:
-                self._counters.counted_twice()
+                self._counters.batch_failed(error)
             return
         batch.done = len(batch.statements)
         self._adjust_sizes(batch, monotonic() - begun)

@@ -289,3 +289,13 @@ def test_statements_that_were_run_twice_to_find_an_error_are_not_counted_twice(s
     inserts = "".join(f"INSERT INTO t VALUES ({key}, 1);\n" for key in (1, 2, 3, 4, 1))
     _, shown, errors = run_script(session, f"BEGIN;\n{inserts}COMMIT;\nSELECT total_changes();\n", keep_going=True)
     assert (shown, errors) == ("", Facts("line 8", "total_changes()"))
+
+
+def test_a_row_that_only_a_joined_insert_has_added_is_not_the_last_one(session: Session) -> None:
+    session.run("CREATE TABLE child (id INTEGER PRIMARY KEY, parent REFERENCES t)")
+    orphans = "".join(f"INSERT INTO child VALUES ({key}, 7);\n" for key in range(2, 18))
+    script = f"BEGIN;\nINSERT INTO child VALUES (1, NULL);\n{orphans}SELECT last_insert_rowid();\n"
+    _, shown, errors = run_script(
+        session, f"{script}{INSERT};\nSELECT last_insert_rowid();\nCOMMIT;\n", keep_going=True
+    )
+    assert (shown, errors) == ("41\n", Facts("line 19", "last_insert_rowid()"))

@@ -108,13 +108,17 @@ def script_on_sqlite(lines: list[str]) -> tuple[list[str], list[int]]:
     return printed, failed
 
 
-def script_on_nodes(cluster: Sandbox, database: str, lines: list[str]) -> tuple[list[str], list[int]]:
+def script_on_nodes(cluster: Sandbox, database: str, lines: list[str]) -> tuple[list[str], list[int]] | None:
+    """The same; None if last_insert_rowid() was refused, because a batch had failed on a foreign key."""
     output = console()
     with Session(cluster.addresses, database, listener=output, create=True) as session:
         interpreter = Interpreter(session, output, keep_going=True, in_script=True, commands={})
         interpreter.run_lines(BytesIO("".join(f"{sql};\n" for sql in lines).encode()))
         interpreter.finish()
-    failed = re.findall(r"^error: line (\d+)", said(output.environment.stderr), re.MULTILINE)
+    errors = said(output.environment.stderr)
+    if re.search(r"(?s)FOREIGN KEY.*last_insert_rowid\(\) would be wrong", errors):
+        return None
+    failed = re.findall(r"^error: line (\d+)", errors, re.MULTILINE)
     return said(output.environment.stdout).splitlines(), [int(number) for number in failed]
 
 
@@ -128,7 +132,7 @@ def test_statements_that_go_together_do_what_single_ones_do(
         if not script_on_sqlite(lines)[1]:  # after a batch that has failed, it is refused
             lines.append("SELECT total_changes()")
         expected = script_on_sqlite(lines)
-        assert script_on_nodes(cluster, database, lines) == expected, lines
+        assert script_on_nodes(cluster, database, lines) in (expected, None), lines
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr("dqshell.sql.batches._LEAST", 1000)
             assert script_on_nodes(cluster, database, lines) == expected, lines
@@ -156,6 +160,7 @@ def test_executemany_does_what_single_statements_do(cluster: Sandbox, database: 
     dice = Random(seed)
     succeeded = 0
     with closing(driver.connect(cluster.addresses, database, create=True)) as ours, sqlite() as theirs:
+        ours.execute("PRAGMA temp_store=MEMORY")  # old servers need it, and a transaction may be unable to set it
         for _ in range(80):
             sql = f"{dice.choice(HEADS)} (?, ?){dice.choice(['', '', '', '', *UPSERTS])}"
             case = dice.choice(TABLES), sql, random_rows(dice), dice.choice(["list", "list", "iterator", "reader"])
@@ -219,7 +224,8 @@ def random_query(dice: Random) -> str:
     for _ in range(dice.choice([0, 1, 1, 2])):
         sql += f" {dice.choice(['UNION ALL', 'UNION ALL', 'UNION', 'EXCEPT', 'INTERSECT'])} {select()}"
     order = dice.choice(ORDERS)
-    if "COLLATE" in order and "GROUP BY" in sql:  # SQLite fails on such a compound, except in a subquery
+    # When SQLite makes a subquery of such a compound, it applies these clauses of the last part to the whole.
+    if "COLLATE" in order and ("GROUP BY" in sql or "DISTINCT" in sql):
         order = ""
     return f"{sql} {order} {dice.choice(['', '', 'LIMIT 3', 'LIMIT 4 OFFSET 1'])}".strip()
 

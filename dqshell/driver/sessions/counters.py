@@ -32,10 +32,14 @@ from .temporary import TemporaryObjects
 if TYPE_CHECKING:
     from .counter_uses import CounterUses
 
+_INSERTS = ("INSERT", "REPLACE")
+
 _WITH_CONNECTION = "its value was lost with the last connection"
 _WITH_PROCESS = "its value comes from a statement that was skipped"
 _BY_TOKEN = "it also counts the commit tokens of exactly_once"
-_BY_BATCH = "it also counts statements that were rolled back and run again, to find the one that failed"
+_BY_BATCH = "it includes statements that were rolled back and run again, to find the one that failed"
+
+_FOREIGN_KEY_FAILED = 787  # SQLITE_CONSTRAINT_FOREIGNKEY
 
 _ADVICE = {
     LAST_INSERT_ROWID: "Look the row up with SELECT, and use its id. "
@@ -105,12 +109,18 @@ class Counters:
             self._end_doubt(may_be_applied=True)
         elif statement.changes_rows:
             self._count(result.rows_affected)
-            # The server tells nothing about RETURNING, or about work in bulk.
-            if result.last_insert_id:
-                self._nonzero.add(LAST_INSERT_ROWID)
-                self._lost.pop(LAST_INSERT_ROWID, None)
-            elif result.last_insert_id is None:
-                self._nonzero.update(_set_by(statement) if statement.returning else COUNTERS)
+            self._note_rowid(statement, result)
+
+    def _note_rowid(self, statement: Statement, result: Result) -> None:
+        inserts = statement.verb in _INSERTS
+        if result.last_insert_id:  # on a new connection, it is 0 until a row is inserted
+            self._nonzero.add(LAST_INSERT_ROWID)
+            self._lost.pop(LAST_INSERT_ROWID, None)
+        elif result.last_insert_id is None and (inserts or not statement.returning):
+            # The server tells nothing about RETURNING, or about a batch, in which an INSERT may follow this statement.
+            self._nonzero.add(LAST_INSERT_ROWID)
+        if inserts and result.rows_affected != 0:
+            self._disturbed.pop(LAST_INSERT_ROWID, None)
 
     def failed(self, error: Error) -> None:
         statement, self._running = self._running, None
@@ -154,9 +164,12 @@ class Counters:
             with suppress(ProgrammingError):  # then it was not run there, either
                 self._lose(_set_by(Statement(sql)), _WITH_PROCESS)
 
-    def counted_twice(self) -> None:
-        """Statements that were sent together are run again. A rollback has not taken them out of total_changes()."""
+    def batch_failed(self, error: Error) -> None:
+        """Statements that were sent together were rolled back, and are run again. A rollback restores no counter."""
         self._disturbed[TOTAL_CHANGES] = _BY_BATCH
+        # A joined INSERT adds all its rows before it checks foreign keys, where a single one may stop before its row.
+        if error.code == _FOREIGN_KEY_FAILED:
+            self._disturbed[LAST_INSERT_ROWID] = _BY_BATCH
 
     def are_needed_by(self, sql: str) -> bool:
         """Whether this SQL reads a value that a new process would not have."""
@@ -220,7 +233,7 @@ class Counters:
 
 def _set_by(statement: Statement) -> Collection[str]:
     """The counters that a statement may set."""
-    if statement.verb in ("INSERT", "REPLACE"):
+    if statement.verb in _INSERTS:
         return COUNTERS
     return (CHANGES, TOTAL_CHANGES) if statement.changes_rows else ()
 
