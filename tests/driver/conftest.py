@@ -9,6 +9,7 @@ import pytest
 from dqshell.driver import Connection, Search
 from dqshell.driver.quirks.declared_types import DeclaredTypes
 from dqshell.driver.sessions import state
+from dqshell.driver.sessions.counters import Counters
 from tests.certificates import Pair, make
 from tests.limits import LIMIT
 
@@ -45,6 +46,7 @@ def trusting(monkeypatch: pytest.MonkeyPatch) -> None:
     """Sessions send statements without a question, however long a busy machine lets their connections rest."""
     monkeypatch.setattr(state, "_IDLE", LIMIT)
     monkeypatch.setattr(DeclaredTypes, "prepare", lambda _self, _connection, _statement, behind, _is_open: behind)
+    monkeypatch.setattr(Counters, "prepare", lambda _self, _connection, _statement, behind: behind)
 
 
 @pytest.fixture

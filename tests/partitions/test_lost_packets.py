@@ -14,6 +14,7 @@ import pytest
 from dqshell.driver import Limits, Network, Session, connect
 from dqshell.driver.quirks.declared_types import DeclaredTypes
 from dqshell.driver.sessions import state
+from dqshell.driver.sessions.counters import Counters
 from dqshell.errors import Busy, ConnectionDropped, ExitCode, NotApplied, Outcome, ReadCutOff, TimedOut, TransactionLost
 from tests.cli.program import COUNTING, Running, dqshell
 from tests.driver.nodes import Notices
@@ -58,6 +59,7 @@ def trusting(monkeypatch: pytest.MonkeyPatch) -> None:
     """Sessions send statements without a question first, however long it takes to begin a fault."""
     monkeypatch.setattr(state, "_IDLE", SOON)
     monkeypatch.setattr(DeclaredTypes, "prepare", lambda _self, _connection, _statement, behind, _is_open: behind)
+    monkeypatch.setattr(Counters, "prepare", lambda _self, _connection, _statement, behind: behind)
 
 
 def undelivered() -> int:
