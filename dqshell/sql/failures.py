@@ -96,6 +96,8 @@ class Failures:
             return position.following
         if error.stays:  # a part of this item would be applied twice
             return 0
+        if position.began == position.number and executor.session.counters.are_needed_by(error.statement or ""):
+            return 0  # a new process would refuse the very statement at which it resumes
         first = max(position.began, position.first)
         # To resume at 1 is simply to run the input again. After an unknown outcome, the hint offers a choice.
         return first if first > 1 or error.exit_code is ExitCode.UNKNOWN else 0

@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any
 
 from ...cluster.target import Target
-from ...errors import InterfaceError
+from ...errors import InterfaceError, Refused
 from ...output.output_file import OutputFile
 from ...render.settings import Settings
 from ..framework.call import run_at_prompt
@@ -252,9 +252,14 @@ def _changes(shell: Shell, flag: str) -> None:
     """Print how many rows were changed, after each statement."""
     options = shell.options
     options.changes = on_off(flag)
-    if options.changes and options.is_behind:
+    if not (options.changes and options.is_behind):
+        return
+    try:
         [(changed, total)] = shell.session.run("SELECT changes(), total_changes()").fetchall()
-        options.count(int(changed), int(total))  # type: ignore[arg-type]
+    except Refused:
+        shell.console.notice("the counts begin at 0, because the server no longer has the right ones")
+        changed = total = 0
+    options.count(int(changed), int(total))  # type: ignore[arg-type]
 
 
 @_data("log FILE|off", offline=True, sets=True)

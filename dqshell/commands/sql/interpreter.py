@@ -280,6 +280,8 @@ class Interpreter:
             self._executor.run_together(batch, place)
         elif not self.was_run() or is_setting(item.text):  # the rest of a resumed script needs its settings
             self.execute(item.text, behind=behind)
+        else:
+            self.session.counters.skipped(item.text)
         return True
 
     def _end_item(self, place: Place) -> bool:

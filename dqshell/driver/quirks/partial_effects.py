@@ -16,24 +16,28 @@ from ...wording import counted, plural
 from ..node.connection import Connection
 from .releases import OURS
 
-_SCHEMA = f"""(SELECT * FROM sqlite_schema
-    UNION ALL SELECT * FROM sqlite_temp_schema WHERE name NOT GLOB '{OURS}*')"""
+_ALL_OBJECTS = f"(SELECT * FROM sqlite_schema UNION ALL SELECT * FROM sqlite_temp_schema WHERE name NOT GLOB '{OURS}*')"
 # One query settles nearly all cases: the schema is read only if it has a trigger, and FAIL is mentioned somewhere.
-_LOOK = f"""SELECT changes(), EXISTS (SELECT 1 FROM {_SCHEMA} WHERE type = 'trigger'),
-    EXISTS (SELECT 1 FROM {_SCHEMA} WHERE instr(upper(sql), 'FAIL'))"""
+_LOOK = """SELECT changes(), EXISTS (SELECT 1 FROM {objects} WHERE type = 'trigger'),
+    EXISTS (SELECT 1 FROM {objects} WHERE instr(upper(sql), 'FAIL'))"""
 _FOREIGN_KEY = 787  # checked at the end of a statement, and undoes all of it, also under FAIL
 
 
 def with_remains(
-    error: DatabaseError, statement: Statement, connection: Connection, in_transaction: bool
+    error: DatabaseError, statement: Statement, connection: Connection, in_transaction: bool, has_temporary: bool
 ) -> DatabaseError:
-    """The error with what remains of `statement`, which must be the last one that was run on the connection."""
+    """The error with what remains of `statement`, which must be the last one that was run on the connection.
+
+    Temporary objects are read only if the connection `has_temporary` ones. Otherwise that would create their schema,
+    after which a transaction cannot set temp_store, as CREATE TEMP needs on old servers.
+    """
     if error.code == _FOREIGN_KEY:
         return error
+    objects = _ALL_OBJECTS if has_temporary else "sqlite_schema"
     try:
-        changed, has_triggers, mentions_fail = connection.query(_LOOK).fetchall()[0]
+        changed, has_triggers, mentions_fail = connection.query(_LOOK.format(objects=objects)).fetchall()[0]
         needs_schema = has_triggers and (mentions_fail or statement.mentions("fail"))
-        is_in_doubt = needs_schema and _may_have_run_triggers_under_fail(statement, connection)
+        is_in_doubt = needs_schema and _may_have_run_triggers_under_fail(statement, connection, has_temporary)
     except DatabaseError as failure:
         error = error.amended(detail=f"then {failure.message}")
         # A lost transaction leaves nothing.
@@ -67,12 +71,13 @@ def is_open(connection: Connection) -> bool:
     return False
 
 
-def _may_have_run_triggers_under_fail(statement: Statement, connection: Connection) -> bool:
+def _may_have_run_triggers_under_fail(statement: Statement, connection: Connection, has_temporary: bool) -> bool:
     """Whether triggers that contain FAIL, or run under it, may have been involved."""
     from ...sqltext.definition import conflict_actions
     from ...sqltext.schema import MAIN_AND_TEMP, SchemaReader
 
-    schema = SchemaReader(lambda sql, params: connection.query(sql, params).fetchall(), MAIN_AND_TEMP)
+    schemas = MAIN_AND_TEMP if has_temporary else "main"
+    schema = SchemaReader(lambda sql, params: connection.query(sql, params).fetchall(), schemas)
     found = schema.objects("table", "trigger", mentioning=("TRIGGER", "FAIL", "REFERENCES", "REPLACE"))
     triggers = [one for one in found if one.kind == "trigger" and not one.name.startswith(OURS)]
     tables = [one.definition for one in found if one.kind == "table"]

@@ -39,7 +39,7 @@ from ...sqltext.statement import Statement
 from ...system.interrupts import sleep
 from ..node.crashes import may_ask_another
 from ..node.limits import Limits
-from .state import RUN_AGAIN, Transaction
+from .transaction import RUN_AGAIN, Transaction
 
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.005, 0.1  # seconds between two attempts
 

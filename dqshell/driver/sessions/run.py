@@ -77,7 +77,7 @@ class Run:
         try:
             try:
                 result = self._on_a_leader(self._checked(params))
-                self._after_success()
+                self._after_success(result)
                 return result
             except Error as error:
                 self._after_failure(error)
@@ -166,8 +166,9 @@ class Run:
 
     # The end of the statement.
 
-    def _after_success(self) -> None:
+    def _after_success(self, result: Result) -> None:
         state, statement = self._state, self._statement
+        state.counters.succeeded(statement, result)
         if statement.reads:
             return
         if not state.transaction.is_open and state.link.connection is not None:
@@ -177,6 +178,7 @@ class Run:
 
     def _after_failure(self, error: Error) -> None:
         """Protect the statements that follow, if they rely on this one."""
+        self._state.counters.failed(error)
         if self._statement.makes_temporary and (not error.survives or isinstance(error, TimedOut)):
             self._state.temporary.failed(self._statement)
         if not isinstance(error, ProgrammingError):

@@ -191,6 +191,7 @@ class Sender:
             connection.exec("PRAGMA temp_store=MEMORY")
         is_open = state.transaction.is_open
         self._behind = state.declared.prepare(connection, statement, self._behind, is_open)
+        self._behind = state.counters.prepare(connection, statement, self._behind)
         if not statement.reads:
             values = () if isinstance(params, BulkWork) else params
             following = (each.text for each in self._creation.behind)
@@ -218,6 +219,7 @@ class Sender:
             state.drop("the database was deleted", quietly=True)  # the node keeps it as long as a connection is open
             return result
         if self._once is not None and self._once.concerns(statement, transaction):
+            state.counters.before_token(statement)
             self.phase = Phase.HARMLESS  # `once` knows by itself that a COMMIT is in doubt
             send = partial(self._send, connection, params, Phase.HARMLESS)
             return self._once.run(connection, statement, params, transaction, send, commit)

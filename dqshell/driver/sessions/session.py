@@ -27,7 +27,8 @@ from .background import Keeper
 from .creation import Creation, is_new
 from .run import Run
 from .sending import BulkWork
-from .state import State, TemporaryObjects
+from .state import State
+from .temporary import TemporaryObjects
 
 if TYPE_CHECKING:
     from .exactly_once.journal import Journal
@@ -98,6 +99,7 @@ class Session:
         self.keeper = Keeper(state)
         self.creation = Creation(database, state, None if readonly and create else create, databases)
         self.transaction, self.temporary, self.reads = state.transaction, state.temporary, state.reads
+        self.counters = state.counters
         self._process = getpid()
         self._run: Run | None = None  # the latest
         self._once: ExactlyOnce | None = None
@@ -193,6 +195,7 @@ class Session:
             self._state.drop("the session was closed", quietly=True)
             self.transaction.ended(connected=False)
             self.temporary.forget()
+            self.counters.forget()
 
     def _check_process(self) -> None:
         """In a forked child, leave the connection and the commit tokens to the parent."""

@@ -24,7 +24,8 @@ from ..quirks import partial_effects
 from ..routing.reply import Result
 from .outcome import judge
 from .sending import Phase, Sender
-from .state import RUN_AGAIN, State
+from .state import State
+from .transaction import RUN_AGAIN
 
 if TYPE_CHECKING:
     from .exactly_once.writes import ExactlyOnce
@@ -68,7 +69,8 @@ class Settlement:
         # was rolled back, and so with the one that `once` puts around a single statement.
         may_stay = state.transaction.is_open if was_open else self._once is None
         if may_stay and isinstance(verdict, IntegrityError) and statement.changes_rows and not is_taken_back:
-            verdict = partial_effects.with_remains(verdict, statement, state.ready(), was_open)
+            has_temporary = state.temporary.are_there
+            verdict = partial_effects.with_remains(verdict, statement, state.ready(), was_open, has_temporary)
             state.drop_if_closed(error)
         return verdict
 
