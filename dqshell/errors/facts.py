@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import Enum, IntEnum
+from typing import NamedTuple
 
 from ..wording import joined
 
@@ -75,8 +75,7 @@ NOTHING_OF_TRANSACTION_APPLIED = (
 )
 
 
-@dataclass(frozen=True)
-class Partial:
+class Partial(NamedTuple):
     """How far work of several steps had come when an error stopped it. Each part is a phrase, or "".
 
     done     what is applied, and stays: "1,200 rows imported into t"

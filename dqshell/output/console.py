@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import json
 import os
 import stat
 from collections.abc import Container, Mapping, Sequence
-from dataclasses import KW_ONLY, dataclass
 from threading import current_thread, main_thread
 from time import monotonic, strftime
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from ..config.settings import Preferences
 from ..driver import Listener, ServerInfo, Session
@@ -20,7 +18,7 @@ from ..render.values import sanitize
 from ..system.environment import Environment, OutputFailed
 from ..system.interrupts import look, note
 from .recent import RecentStatement
-from .report import Place, explain, explain_as_json, without_keys
+from .report import Place, explain, explain_as_json, json_line, without_keys
 from .wrapping import between_words, fitted
 
 if TYPE_CHECKING:
@@ -40,11 +38,9 @@ class SeenEnough(Exception):
     """The reader of a result needs no more of it."""
 
 
-@dataclass(eq=False)
-class Verbosity:
+class Verbosity(NamedTuple):
     """How much to write to stderr, and in which form."""
 
-    _: KW_ONLY
     quiet: bool = False
     verbose: bool = False
     as_json: bool = False
@@ -163,7 +159,7 @@ class Console(Listener):
         JSON keeps booleans, nulls and lists. Other modes show yes, no, nothing, and lists as text.
         """
         if self.settings.mode in ("json", "jsonl"):
-            objects = [json.dumps(dict(zip(columns, row, strict=True))) for row in rows]
+            objects = [json_line(dict(zip(columns, row, strict=True))) for row in rows]
             if self.settings.mode == "json":
                 self.write("[" + ",\n".join(objects) + "]\n")
             else:
@@ -245,7 +241,7 @@ class Console(Listener):
         """Write a line to stderr if it must be `shown`, and to the log in any case."""
         self._log_line(f"{level}: {message}")
         if shown and self._verbosity.as_json:
-            self.say(json.dumps({"level": level, "message": message}))
+            self.say(json_line({"level": level, "message": message}))
         elif shown:
             self.say(f"{level}: {message}")
 

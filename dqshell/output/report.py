@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import json
 import re
-from dataclasses import dataclass
+from collections.abc import Mapping
+from typing import NamedTuple
 
 from ..errors import Error, Outcome, TransactionLost, Unavailable
 
@@ -16,8 +16,7 @@ _PRIVATE_KEY = (
 )
 
 
-@dataclass(eq=False)
-class Place:
+class Place(NamedTuple):
     """The position of a statement or command in the input."""
 
     file: str | None  # the script's path; "" for standard input, None if there is no script and lines have no meaning
@@ -85,6 +84,13 @@ def _how_to_resume(error: Error, place: Place) -> str:
     return f"To resume there, run the same input with --resume-from {place.resume}."
 
 
+def json_line(fields: Mapping[str, object]) -> str:
+    """An object as JSON, on one line."""
+    import json  # slow to import, and most runs do without it
+
+    return json.dumps(fields)
+
+
 def explain_as_json(error: Error, place: Place | None = None) -> str:
     """An object with fixed keys. Unknown values are null, as is the outcome if there was no statement."""
     has_no_statement = error.statement is None and error.outcome is Outcome.NOT_APPLIED
@@ -94,7 +100,7 @@ def explain_as_json(error: Error, place: Place | None = None) -> str:
     sql = None if error.statement is None else shortened(error.statement, 1000)
     place = place or Place(file=None, line=0, number=0)
     line = None if place.file is None else place.line
-    return json.dumps(
+    return json_line(
         {
             "level": "error",
             "message": error.message,

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, replace
 
 from ..errors import Abandoned, Effect, Error, ExitCode, Interrupted, Outcome, Partial, reason_of
 from ..output.console import Console
@@ -15,7 +14,6 @@ from .executor import Executor
 _RESUMABLE = (ExitCode.NO_LEADER, ExitCode.NOT_APPLIED, ExitCode.UNKNOWN, ExitCode.INTERRUPTED)
 
 
-@dataclass(eq=False)
 class Position:
     """How far the input has come. Statements and dot-commands are numbered from 1 on, through all nested scripts.
 
@@ -26,11 +24,12 @@ class Position:
     if_interrupted  makes the error for an interrupt, if the current item is a dot-command that knows how far it is
     """
 
-    first: int
-    number: int = 0
-    began: int = 0
-    place: Place | None = None
-    if_interrupted: Callable[[], Interrupted] | None = None
+    def __init__(self, first: int) -> None:
+        self.first = first
+        self.number = 0
+        self.began = 0
+        self.place: Place | None = None
+        self.if_interrupted: Callable[[], Interrupted] | None = None
 
     @property
     def following(self) -> int:
@@ -66,7 +65,7 @@ class Failures:
             is_command = self._position.if_interrupted is not None
             # A dot-command that is partly done must be finished first. Its error says how.
             if place is not None and error.exit_code in _RESUMABLE and not (is_command and error.stays):
-                place = replace(place, resume=self._resume_at(error, place))
+                place = place._replace(resume=self._resume_at(error, place))
             error = for_a_script(error, self._position.following, is_command)
         is_interrupt = isinstance(error, (Interrupted, Abandoned))
         if is_interrupt:
@@ -122,7 +121,7 @@ class Failures:
         is_known = in_statement or ran is not None
         is_finished = at_end and error.outcome is Outcome.APPLIED
         if place is not None and is_known and not is_finished:
-            place = replace(place, resume=self._resume_at(error, place))
+            place = place._replace(resume=self._resume_at(error, place))
         if done := self._done_before():
             error = error.amended(partial=done, advice="Their results may be missing in the output, too.")
         return self.report(error, place)

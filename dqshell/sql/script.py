@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from ..sqltext.patterns import CLOSED_STRING, NO_CODE
 from ..sqltext.quoting import text_literal
@@ -27,8 +26,7 @@ _MARKS = (".", "\\", "#")
 _MARKED = re.compile(r"\n[ \t]*[.\\#][^\n]*")
 
 
-@dataclass(eq=False)
-class DotCommand:
+class DotCommand(NamedTuple):
     """A line that begins with a dot, or psql's backslash, outside of a statement. `line` counts from 1."""
 
     text: str

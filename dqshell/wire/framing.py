@@ -6,7 +6,6 @@ whole words (dqlite src/message.h). A connection begins with the client's HANDSH
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from struct import Struct
 
 from ..errors import LocalProtocolError, RemoteProtocolError
@@ -30,13 +29,13 @@ _HEADER = Struct("<IBBxx")
 _decode_header = _HEADER.unpack_from
 
 
-@dataclass(eq=False)
 class Frame:
     """One message: its type, its schema and its body, a whole number of words."""
 
-    type: int
-    schema: int
-    body: bytes
+    def __init__(self, type: int, schema: int, body: bytes) -> None:
+        self.type = type
+        self.schema = schema
+        self.body = body
 
     def __repr__(self) -> str:
         return f"Frame({self.type}, {self.schema}, {self.body!r})"

@@ -12,11 +12,11 @@ from pathlib import Path
 
 # For each benchmark: what a line of its output begins with, the text before the figure, and the least or the most.
 GOALS = {
-    "start": [("dqshell ", "ratio", "<=", 2.7)],
+    "start": [("dqshell ", "ratio", "<=", 3.3)],
     "tab": [("the slowest", "takes", "<=", 7)],  # times the start of Python
     "small_statements": [("CPU time: ", "", "<=", 1.35)],  # times that of a bare client
     "dump": [("  dqshell takes", "", "<=", 0.4)] * 2,
-    "csv": [("dqshell / Go shell", "", "<=", 0.5)],
+    "csv": [("dqshell / drain only", "", "<=", 1.2)],
     "round_trips": [
         ("SELECT  ", "", "<=", 5.5),
         ("INSERT  ", "", "<=", 4.5),

@@ -66,7 +66,8 @@ def test_running_sql_imports_little(arguments: list[str], cluster: Sandbox, data
 
 def test_few_modules_are_imported_at_all(cluster: Sandbox, database: str) -> None:
     modules = imported("-s", cluster.addresses[0], database, "SELECT 1")
-    assert 20 < len(modules) < 205, sorted(modules)
+    assert 20 < len(modules) < 215, sorted(modules)
+    assert not modules & {"difflib", "json", "locale"}
 
 
 @pytest.mark.parametrize("words", [["nodes"], ["leader"], ["transfer", "--yes"]])

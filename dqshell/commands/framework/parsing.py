@@ -65,10 +65,9 @@ class Command(click.Command):
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Parse the words, and note the order of the options. Raises InterfaceError in place of click's errors."""
-        words = list(args)  # click empties its list
         name = ctx.command_path.rstrip()
         try:
-            rest = super().parse_args(ctx, args)
+            rest = super().parse_args(ctx, _with_long_flags(self.params, args, ctx.allow_interspersed_args))
         except click.NoSuchOption as error:
             raise self._unknown_option(error.option_name, name) from None
         except click.BadOptionUsage as error:
@@ -79,7 +78,7 @@ class Command(click.Command):
         except click.UsageError:
             usage = f"{name} [OPTIONS] {self.arguments}".rstrip()
             raise InterfaceError(f"usage: {usage}", advice=f"{name} --help explains it.") from None
-        typed = list(_options_in_order(self.params, words, ctx.allow_interspersed_args))
+        typed = list(_options_in_order(self.params, args, ctx.allow_interspersed_args))
         ctx.meta[ORDER] = [option.name for option, _ in typed]
         ctx.meta[OVERRIDDEN] = list(_override_notices(self.options, typed))
         return rest
@@ -128,6 +127,30 @@ class Command(click.Command):
             raise
 
 
+def _with_long_flags(params: Sequence[click.Parameter], words: Sequence[str], allow_interspersed: bool) -> list[str]:
+    """A copy of the words with --servers for -s, and so on, as far as it is certain which of them are options.
+
+    For each short flag, click first makes an error about an unknown long one. That imports two slow modules.
+    """
+    by_flag = _by_flag(params)
+    words = list(words)
+    index = 0
+    while index < len(words) - 1:  # the last word may lack its value, and then the error must show it as it was typed
+        option = by_flag.get(words[index])
+        if option is not None and not _may_lack_value(option):
+            words[index] = option.opts[-1]
+            index += 2 if takes_value(option) else 1
+        elif allow_interspersed and not _looks_like_option(words[index]):
+            index += 1
+        else:
+            break
+    return words
+
+
+def _by_flag(params: Sequence[click.Parameter]) -> dict[str, click.Option]:
+    return {flag: param for param in params if isinstance(param, click.Option) for flag in param.opts}
+
+
 def _options_in_order(
     params: Sequence[click.Parameter], words: Sequence[str], allow_interspersed: bool
 ) -> Iterator[tuple[click.Option, str | None]]:
@@ -136,7 +159,7 @@ def _options_in_order(
     Click tells only the final value of each option. That is not enough to run `-e A --read B -e C` in this order, or to
     notice that `-f csv -f json` drops a value. Mistakes are skipped here, because click reports them.
     """
-    by_flag = {flag: param for param in params if isinstance(param, click.Option) for flag in param.opts}
+    by_flag = _by_flag(params)
     rest = deque(words)
     while rest:
         word = rest.popleft()

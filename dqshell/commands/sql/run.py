@@ -49,10 +49,10 @@ def _is_prompt(call: Call, statements: Sequence[str]) -> bool:
     return call.environment.stdin_is_terminal and not (statements or call.values["execute"] or call.values["read"])
 
 
-@click.command(cls=parsing.Command)
+# The options exist already, because they were needed to find the command. To make them again would slow the start.
+@click.command(cls=parsing.Command, params=[*parsing.options_of(sql_options)])
 @click.argument("database", type=Kind("DATABASE"), required=False)
 @click.argument("sql", type=Kind("SQL"), nargs=-1)
-@sql_options
 def sql(call: Call, *words: str) -> int:
     """Run SQL: at a prompt, from arguments, from files, or from stdin.
 

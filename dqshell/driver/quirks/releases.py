@@ -14,8 +14,6 @@ the release down to one of KINDS:
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from ...errors import DatabaseError, NodeUnreachable
 from ...wire.framing import FILES
 from ...wire.messages import Dump, Failure, Leader, QuerySql
@@ -26,15 +24,15 @@ OURS = "dqshell_declared_"
 """The prefix of the temporary triggers that the driver creates itself (see value_triggers.py)."""
 
 
-@dataclass(eq=False)
 class Releases:
     """The releases from `first` to `last`. "" means from the beginning, or to this day.
 
     This stands for something that they do, or for a kind of servers that cannot be told apart.
     """
 
-    first: str
-    last: str
+    def __init__(self, first: str, last: str) -> None:
+        self.first = first
+        self.last = last
 
     def __str__(self) -> str:
         if self.first == self.last:

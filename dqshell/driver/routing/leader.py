@@ -7,7 +7,6 @@ search ends only with a connection to a node that says that it leads itself.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
 from time import monotonic
 
 from ...errors import DatabaseError, Error, NoLeader
@@ -27,15 +26,15 @@ _SILENCE = 1.0  # seconds; then other members than the named ones are asked. A m
 _LONGEST_PAUSE = 0.05  # seconds; failover should take hardly longer than the election
 
 
-@dataclass(eq=False)
 class _Candidate:
     """One node of the search: when to ask it again, and its last answer."""
 
-    address: str
-    asking: bool = False  # a thread is waiting for its answer
-    due: float = 0.0  # when to ask it next, by the monotonic clock
-    pause: float = _FIRST_PAUSE  # seconds between its next answer and the attempt after that
-    verdict: Verdict | None = None
+    def __init__(self, address: str) -> None:
+        self.address = address
+        self.asking = False  # a thread is waiting for its answer
+        self.due = 0.0  # when to ask it next, by the monotonic clock
+        self.pause = _FIRST_PAUSE  # seconds between its next answer and the attempt after that
+        self.verdict: Verdict | None = None
 
     def postpone(self) -> None:
         """Wait longer before the next attempt, up to a limit and with jitter, so that clients do not ask in step."""

@@ -16,7 +16,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from contextlib import closing
-from difflib import get_close_matches
 from typing import TYPE_CHECKING, Protocol
 
 from ...errors import ProgrammingError, Refused
@@ -179,6 +178,8 @@ class Creation:
         if not names:
             return ""
         known = f"Databases known here: {listed(names, _SHOWN)}."
+        from difflib import get_close_matches  # only a mistake needs it
+
         close = get_close_matches(self._database, names, 1)
         return f"Did you mean {close[0]!r}? {known}" if close else known
 
