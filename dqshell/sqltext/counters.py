@@ -14,5 +14,5 @@ def counters_called(sql: str) -> set[str]:
     if CHANGES not in lowered and LAST_INSERT_ROWID not in lowered:  # only saves the time for reading the tokens
         return set()
     words = [word for word in tokens(sql) if word != "*"]  # SQLite takes changes(*) for changes()
-    names = {folded_name(word) for at, word in enumerate(words) if words[at + 1 : at + 3] == ["(", ")"]}
+    names = {folded_name(word) for place, word in enumerate(words) if words[place + 1 : place + 3] == ["(", ")"]}
     return names.intersection(COUNTERS)

@@ -52,12 +52,12 @@ class Definition:
     @cached_property
     def functions_in_defaults(self) -> frozenset[str]:
         """The folded names of the functions that the defaults of its columns call."""
-        found: set[str] = set()
+        functions: set[str] = set()
         for part in self.parts:
             default = after_keyword("DEFAULT", part)
             if default[:1] == ["("]:  # a call is allowed only in parentheses
-                found |= called_functions(in_parentheses(default))
-        return frozenset(found)
+                functions |= called_functions(in_parentheses(default))
+        return frozenset(functions)
 
     @cached_property
     def parts(self) -> list[list[Token]]:
@@ -92,15 +92,15 @@ def conflict_actions(sql: str) -> frozenset[str]:
 
     They stand in ON CONFLICT FAIL, INSERT OR FAIL, UPDATE OR FAIL and RAISE(FAIL, ...). REPLACE INTO counts, too.
     """
-    found = set()
+    actions = set()
     before = ("", "")
     for word in tokens(sql):
         if word in _CONFLICT_ACTIONS and before in _BEFORE_AN_ACTION:
-            found.add(word)
+            actions.add(word)
         before = (before[1], word)
         if before == ("REPLACE", "INTO"):
-            found.add("REPLACE")
-    return frozenset(found)
+            actions.add("REPLACE")
+    return frozenset(actions)
 
 
 def after_keyword(keyword: str, part: Sequence[Token]) -> Sequence[Token]:

@@ -39,12 +39,13 @@ class ParameterRow(NamedTuple):
 
 
 def insert_head(statement: Statement) -> InsertHead | None:
-    """None if the statement is no INSERT or REPLACE. The rows are not read, so their size does not matter."""
+    """Read an INSERT or REPLACE up to its rows, whose size does not matter. Returns None for other statements."""
     if statement.verb not in ("INSERT", "REPLACE") or statement.target is None:
         return None
     code = (span for span in spans(statement.sql, statement.target.end) if not span[2])
     nothing = (len(statement.sql), "", False)
     begin, word, _ = next(code, nothing)
+    # The table may have an alias: INSERT INTO t AS alias.
     if word.upper() == "AS":
         next(code, nothing)
         begin, word, _ = next(code, nothing)
@@ -59,7 +60,10 @@ def insert_head(statement: Statement) -> InsertHead | None:
 
 
 def parameter_row(statement: Statement) -> ParameterRow | None:
-    """None unless the statement is such an INSERT, without other parameters. Only ON CONFLICT may follow the row."""
+    """Split an INSERT around its only row, if that consists of question marks, and only ON CONFLICT follows.
+
+    Returns None for any other statement, also for one that has more parameters.
+    """
     sql = statement.sql
     head = insert_head(statement)
     if head is None or head.source != "VALUES" or next(tokens(sql)) == "WITH":

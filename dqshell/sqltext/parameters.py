@@ -22,14 +22,16 @@ _PARAMETER = rf"""(?xs)
 
 
 def parameter_names(sql: str) -> Sequence[str]:
-    """The parameters of a statement in the order of their numbers, with their signs: "?" for one without a name, "" for
-    a number that is not used."""
-    if not _may_have_some(sql):
+    """List the parameters of a statement in the order of their numbers, with their signs.
+
+    One without a name is "?", and a number that is not used is "".
+    """
+    if not _may_have_parameters(sql):
         return ()
-    return _few_names(sql) if len(sql) < _CACHED else _names(sql)
+    return _cached_names(sql) if len(sql) < _CACHED else _names(sql)
 
 
-def _may_have_some(sql: str) -> bool:
+def _may_have_parameters(sql: str) -> bool:
     """A quick test, because most statements have no parameters."""
     if not ("?" in sql or ":" in sql or "@" in sql or "$" in sql or "#" in sql):
         return False
@@ -38,7 +40,10 @@ def _may_have_some(sql: str) -> bool:
 
 
 def parameters(sql: str) -> Iterator[tuple[re.Match[str], int]]:
-    """Each place of a parameter, with its number."""
+    """Find each place of a parameter, with its number.
+
+    As in SQLite, "?" and a new name get the number after the highest so far, and "?7" has its own.
+    """
     known: dict[str, int] = {}
     highest = 0
     for match in re.compile(_PARAMETER).finditer(sql):
@@ -58,12 +63,12 @@ def parameters(sql: str) -> Iterator[tuple[re.Match[str], int]]:
 
 
 def _names(sql: str) -> Sequence[str]:
-    found: list[str] = []
+    names: list[str] = []
     for match, number in parameters(sql):
-        found += [""] * (number - len(found))
-        if found[number - 1] in ("", "?"):
-            found[number - 1] = match[1]
-    return found
+        names += [""] * (number - len(names))
+        if names[number - 1] in ("", "?"):
+            names[number - 1] = match[1]
+    return names
 
 
-_few_names = lru_cache(maxsize=64)(_names)
+_cached_names = lru_cache(maxsize=64)(_names)

@@ -71,22 +71,22 @@ class SchemaObject(NamedTuple):
 
 
 class Column(NamedTuple):
-    """A column. `default` is SQL. `key_position`: its place in the primary key, counted from 1; or 0."""
+    """A column of a table or view."""
 
     name: str
     type: str
     is_not_null: bool
-    default: str | None
-    key_position: int
+    default: str | None  # as SQL
+    key_position: int  # its place in the primary key, counted from 1; or 0
     is_generated: bool
 
 
 class Table(NamedTuple):
-    """A table or view. `columns` are those of SELECT *. `has_key_index`: an index enforces its primary key."""
+    """A table or view, with its columns."""
 
     name: str
-    columns: list[Column]
-    has_key_index: bool
+    columns: list[Column]  # those of SELECT *
+    has_key_index: bool  # an index enforces its primary key
     is_without_rowid: bool
     is_view: bool
 
@@ -189,8 +189,9 @@ class SchemaReader:
 
     def find(self, name: str, *kinds: str) -> SchemaObject | None:
         """The object with this name, if it is of one of these kinds. A trigger may have the name of a table."""
-        found = self._objects(f"{_is_one_of(kinds)} AND s.name = ? COLLATE NOCASE", [name])
-        return max(found, key=lambda one: one.schema == "temp", default=None)
+        matches = self._objects(f"{_is_one_of(kinds)} AND s.name = ? COLLATE NOCASE", [name])
+        # A temporary object hides one of the same name in main.
+        return max(matches, key=lambda entry: entry.schema == "temp", default=None)
 
     def triggers(self, table: str) -> list[SchemaObject]:
         return self.objects("trigger", table=table)
@@ -237,7 +238,7 @@ class SchemaReader:
             FROM ({tables}) AS s, pragma_table_xinfo({arguments}) AS c""",
             [],
         )
-        return [_table(name, [row[1:] for row in same]) for name, same in groupby(rows, lambda row: row[0])]
+        return [_table(name, [row[1:] for row in table_rows]) for name, table_rows in groupby(rows, lambda row: row[0])]
 
     def indexes(self, table: str | None = None) -> list[Index]:
         """The indexes of a table, or of all. Those of constraints come first, and then the oldest."""
@@ -249,11 +250,11 @@ class SchemaReader:
             WHERE {condition} AND c."key" ORDER BY s.name, i.origin = 'c', i.seq DESC, c.seqno""",
             params,
         )
-        found = []
-        for (owner, name, origin, is_unique, is_partial), same in groupby(rows, lambda row: tuple(row[:5])):
-            columns = [(column, collation) for *_, column, collation in same]
-            found.append(Index(owner, name, origin, bool(is_unique), bool(is_partial), columns))
-        return found
+        indexes = []
+        for (owner, name, origin, is_unique, is_partial), index_rows in groupby(rows, lambda row: tuple(row[:5])):
+            columns = [(column, collation) for *_, column, collation in index_rows]
+            indexes.append(Index(owner, name, origin, bool(is_unique), bool(is_partial), columns))
+        return indexes
 
     def foreign_keys(self, table: str | None = None) -> list[ForeignKey]:
         """The foreign keys that a table has, or all. SQLite lists those of a table from the last to the first."""
@@ -289,13 +290,13 @@ class SchemaReader:
             WHERE {_mentions(["REFERENCES"])} AND {condition}""",
             params,
         )
-        found = []
-        for (table, _, parent, is_implicit, *actions), same in groupby(rows, lambda row: tuple(row[:6])):
-            pairs = [row[6:] for row in same]
+        keys = []
+        for (table, _, parent, is_implicit, *actions), key_rows in groupby(rows, lambda row: tuple(row[:6])):
+            pairs = [row[6:] for row in key_rows]
             columns = tuple(column for column, _ in pairs)
             parent_columns = tuple(column for _, column in pairs if column is not None)
-            found.append(ForeignKey(table, columns, parent, parent_columns, bool(is_implicit), *actions))
-        return found
+            keys.append(ForeignKey(table, columns, parent, parent_columns, bool(is_implicit), *actions))
+        return keys
 
 
 def _is_one_of(kinds: Sequence[str]) -> str:
@@ -321,6 +322,6 @@ def _column(name: str, declared: str, is_not_null: int, default: str | None, key
 
 
 def _table(name: str, rows: Sequence[Sequence[Any]]) -> Table:
-    """Each row has three facts about the table, and then one column."""
+    """Build a Table from rows that each have three facts about the table, and then one column."""
     has_key_index, is_without_rowid, is_view = map(bool, rows[0][:3])
     return Table(name, [_column(*row[3:]) for row in rows], has_key_index, is_without_rowid, is_view)

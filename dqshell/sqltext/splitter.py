@@ -87,16 +87,17 @@ class UnreadableScript(InterfaceError):
 
 @dataclass(eq=False, slots=True)
 class SplitStatement:
-    """A statement as it was written, from its first token up to its semicolon, which is not included. `line`: where it
-    begins, counted from 1."""
+    """A statement as it was written, from its first token up to its semicolon, which is not included."""
 
     text: str
-    line: int
+    line: int  # where it begins, counted from 1
 
 
 def skip_plain_text(sql: str) -> int:
-    """A position before which no statement ends. As a rule, it is that of the first semicolon outside of quotes and
-    comments, or the size of the text."""
+    """Find a position before which no statement ends.
+
+    As a rule, it is that of the first semicolon outside of quotes and comments, or the size of the text.
+    """
     return _run(sql, 0).end()
 
 
@@ -125,7 +126,7 @@ class Splitter:
         self._carry = ""  # the last characters, if their meaning depends on the next ones
         self._reset()
         # About the piece that is being scanned. Positions are within it.
-        self._found: list[SplitStatement] = []
+        self._completed: list[SplitStatement] = []
         self._begin = 0  # where the current statement begins; 0 if that was in an earlier piece
         self._seen = 0  # `line` has counted the newlines up to here
 
@@ -160,7 +161,9 @@ class Splitter:
         self._counted = len(self._parts)
         if self._depth > 0:
             return "parenthesis"
-        return "trigger" if self._state in (_BODY, _SEMICOLON, _END) else "statement"
+        if self._state in (_BODY, _SEMICOLON, _END):
+            return "trigger"
+        return "statement"
 
     def feed(self, text: str) -> list[SplitStatement]:
         """The statements that this piece completes. Empty ones are left out."""
@@ -178,8 +181,8 @@ class Splitter:
         if self.begun:
             self._parts.append(text[self._begin : end])
             self._code.append(max(code_begin - self._begin, 0))
-        found, self._found = self._found, []
-        return found
+        completed, self._completed = self._completed, []
+        return completed
 
     def _scan(self, text: str, position: int) -> None:
         """Skip all that cannot change the state, read the next token, and so on to the end of the piece."""
@@ -211,14 +214,14 @@ class Splitter:
         while whole := match_whole(text, position):
             self.line += text.count("\n", self._seen, position)
             self._seen = position
-            self._found.append(SplitStatement(whole[1], self.line))
+            self._completed.append(SplitStatement(whole[1], self.line))
             position = whole.end()
         return position
 
     def _end_statement(self, text: str, semicolon: int) -> None:
         if self.begun:
             self._parts.append(text[self._begin : semicolon])
-            self._found.append(SplitStatement("".join(self._parts), self.begun))
+            self._completed.append(SplitStatement("".join(self._parts), self.begun))
         self._reset()
 
     def _read_token(self, text: str, position: int) -> int:
@@ -257,8 +260,10 @@ class Splitter:
         return end
 
     def finish(self) -> SplitStatement | None:
-        """End the input. Returns the last statement if it lacks only its semicolon. Raises IncompleteStatement if more
-        is missing."""
+        """End the input, and return the last statement if it lacks only its semicolon.
+
+        Raises IncompleteStatement if more is missing.
+        """
         self.feed("\n")  # resolves the last characters
         inside = _OPEN.get(self._closer, "")
         if not inside and self._state in (_BODY, _SEMICOLON):

@@ -46,7 +46,7 @@ class Statement:
     """
 
     def __init__(self, sql: str) -> None:
-        self.sql = sql = _the_only_one(sql)
+        self.sql = sql = _only_statement(sql)
         self.control = self.savepoint = self.pragma_schema = ""
         self.pragma: tuple[str, str | None] | None = None
         self.reads = self.yields_rows = self.changes_rows = self.returning = False
@@ -115,7 +115,7 @@ class Statement:
 
     def _explain(self, words: Iterator[str]) -> None:
         self.reads = True
-        if _explained(words) == "PRAGMA":
+        if _verb_after_explain(words) == "PRAGMA":
             self._pragma(words)  # some act even when they are only compiled
         self.yields_rows = True
 
@@ -148,7 +148,7 @@ class Statement:
             self.savepoint = folded_name(rest[-1])
 
 
-def _the_only_one(sql: str) -> str:
+def _only_statement(sql: str) -> str:
     """The statement in `sql`, up to its semicolon.
 
     Several are refused, because servers run only the first, and drop or half-apply the rest.
@@ -163,10 +163,10 @@ def _the_only_one(sql: str) -> str:
     if end == len(sql) or (sql[end] == ";" and not next(tokens(sql, end), "")):
         return sql[:end]
     begin = _first_token(sql)
-    found = Splitter().feed(sql[begin:])
-    if not found:
+    completed = Splitter().feed(sql[begin:])
+    if not completed:
         return sql
-    end = begin + len(found[0].text)
+    end = begin + len(completed[0].text)
     if next(tokens(sql, end), ""):
         raise ProgrammingError("more than one statement where one was expected; nothing was run", statement=sql)
     return sql[:end]
@@ -178,8 +178,8 @@ def statements(script: str) -> Iterator[Statement]:
 
     splitter = Splitter()
     # The newline makes the splitter decide on the last characters, which it would otherwise hold back.
-    for found in splitter.feed(script[_first_token(script) :] + "\n"):
-        yield Statement(found.text)
+    for statement in splitter.feed(script[_first_token(script) :] + "\n"):
+        yield Statement(statement.text)
     if splitter.unfinished is not None:
         yield Statement(splitter.unfinished.text.removesuffix("\n"))
 
@@ -189,7 +189,7 @@ def _first_token(sql: str) -> int:
     return next((begin for begin, text, is_comment in spans(sql) if not is_comment and text != ";"), len(sql))
 
 
-def _explained(words: Iterator[str]) -> str:
+def _verb_after_explain(words: Iterator[str]) -> str:
     """The first keyword after EXPLAIN [QUERY PLAN]."""
     word = next(words, "")
     if word == "QUERY":

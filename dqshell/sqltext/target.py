@@ -49,7 +49,9 @@ class StatementTarget(NamedTuple):
     @property
     def sql(self) -> str:
         """Its name for another statement."""
-        return f"{quoted(self.schema)}.{quoted(self.name)}" if self.schema else quoted(self.name)
+        if self.schema:
+            return f"{quoted(self.schema)}.{quoted(self.name)}"
+        return quoted(self.name)
 
 
 def target_of(sql: str, verb: str) -> StatementTarget | None:

@@ -22,9 +22,9 @@ _TOKEN = rf"""(?xsa)
 _NOT_BEFORE_A_CALL = frozenset(". AS EXISTS INTO JOIN REFERENCES TABLE USING VIEW".split())
 
 
-def tokens(sql: str, at: int = 0) -> Iterator[str]:
-    """The tokens of a statement from `at` on, words in capitals, without blanks, comments and semicolons."""
-    for token in re.compile(_TOKEN).finditer(sql, at):
+def tokens(sql: str, begin: int = 0) -> Iterator[str]:
+    """The tokens of a statement from `begin` on, words in capitals, without blanks, comments and semicolons."""
+    for token in re.compile(_TOKEN).finditer(sql, begin):
         text = token.group()
         if token.lastgroup == "word":
             yield text.upper() if text.isascii() else text
@@ -45,16 +45,16 @@ def spans(sql: str, begin: int = 0) -> Iterator[tuple[int, str, bool]]:
 
 
 class Token(str):
-    """A token from `begin` to `end`. `depth`: how many parentheses are around it. `is_apart`: there is a blank or a
-    comment before it."""
+    """The text of a token, with its place in the statement."""
 
-    begin = end = depth = 0
-    is_apart = False
+    begin = end = 0  # offsets in the statement
+    depth = 0  # how many parentheses are around it
+    is_apart = False  # whether there is a blank or a comment before it
 
 
 def read_tokens(sql: str) -> list[Token]:
     """All tokens without the comments."""
-    found = []
+    words = []
     end = depth = 0
     for begin, text, is_comment in spans(sql):
         if not is_comment:
@@ -67,8 +67,8 @@ def read_tokens(sql: str) -> list[Token]:
             token.end = end = begin + len(text)
             if text == "(":
                 depth += 1
-            found.append(token)
-    return found
+            words.append(token)
+    return words
 
 
 def outside_parentheses(words: Iterator[str]) -> Iterator[str]:
@@ -91,7 +91,7 @@ def called_functions(words: Iterable[str]) -> frozenset[str]:
     upper = ["", "", *(word.upper() for word in words)]  # so that two words stand before each
     if upper[2:4] == ["CREATE", "INDEX"] or upper[2:4] == ["CREATE", "UNIQUE"]:
         upper = ["TABLE" if word == "ON" else word for word in upper]  # an index has no join
-    found = set()
+    functions = set()
     opened = []  # the positions of the parentheses that are open
     for place, word in enumerate(upper):
         if word == "(":
@@ -99,8 +99,8 @@ def called_functions(words: Iterable[str]) -> frozenset[str]:
         elif word == ")" and opened:
             begin = opened.pop()
             if _is_call(upper[max(begin - 3, 0) : begin], upper[place + 1 : place + 4]):
-                found.add(folded_name(upper[begin - 1]))
-    return frozenset(found)
+                functions.add(folded_name(upper[begin - 1]))
+    return frozenset(functions)
 
 
 def _is_call(before: list[str], after: list[str]) -> bool:

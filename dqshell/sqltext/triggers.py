@@ -21,7 +21,7 @@ class Trigger:
     def __init__(self, sql: str) -> None:
         words = [word for word in read_tokens(sql) if word.depth == 0]
         keywords = [word.upper() for word in words]
-        event_at = next(at for at, word in enumerate(keywords) if word in _EVENTS)
+        event_at = next(place for place, word in enumerate(keywords) if word in _EVENTS)
         self.event = keywords[event_at]
         self.is_after = keywords[event_at - 1] == "AFTER"
         # BEGIN is no reserved word, so a table or column may have that name.

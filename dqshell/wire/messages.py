@@ -144,13 +144,12 @@ class Dump(Request):  # asks for the files of a database. Answered with Files
 
 
 class Failure(Response):
-    """An error. `code` is an extended SQLite code, one of dqlite's own (1001 and up), or one of Raft's. `tail`: bytes
-    that could not be interpreted."""
+    """An error that the server reports."""
 
     type = framing.FAILURE
-    code: U64
+    code: U64  # an extended SQLite code, one of dqlite's own (1001 and up), or one of Raft's
     message: Text
-    tail: Rest = b""
+    tail: Rest = b""  # bytes that could not be interpreted
 
 
 class Server(Response):
@@ -268,10 +267,10 @@ def _decode(form: type[AnyMessage] | None, frame: Frame) -> AnyMessage:
         raise RemoteProtocolError(f"there is no message of type {frame.type}")
     end = len(frame.body)
     try:
-        message, at = form.decode_fields(frame.body, 0, end)
-        behind = (at + 7) & -8
-        if behind < end:
-            raise RemoteProtocolError(f"{end - behind} bytes too many")
+        message, offset = form.decode_fields(frame.body, 0, end)
+        padded_end = (offset + 7) & -8
+        if padded_end < end:
+            raise RemoteProtocolError(f"{end - padded_end} bytes too many")
     except RemoteProtocolError as error:
         raise RemoteProtocolError(f"malformed {form.__name__}: {error}") from None
     return message
@@ -299,22 +298,25 @@ def _behind_files(body: bytes) -> Failure | None:
         failure, _ = Failure.decode_fields(body, 8, len(body))
     except RemoteProtocolError:
         return None
-    return failure if 0 < failure.code < 1 << 31 and failure.message and not failure.tail else None
+    is_error_code = 0 < failure.code < 1 << 31  # a positive C int
+    if is_error_code and failure.message and not failure.tail:
+        return failure
+    return None
 
 
 def _behind_rows(body: bytes) -> Failure | None:
     """The failure after a result set, if `body` has that form."""
     end = len(body)
     try:
-        columns, at = decode_columns(body, end)
+        columns, offset = decode_columns(body, end)
         while True:
-            code = int.from_bytes(body[at : at + 8], "little")
-            # a code is a C int. The header of a row can look like one, but then no row fills the body exactly: the real
+            code = int.from_bytes(body[offset : offset + 8], "little")
+            # A code is a C int. The header of a row can look like one, but then no row fills the body exactly: the real
             # code follows, and contains a NUL.
             if code < 1 << 32:
-                message, behind = decode_text(body, at + 8, end)
+                message, behind = decode_text(body, offset + 8, end)
                 if behind == end:
                     return Failure(code, message)
-            _, at = decode_row(body, at, end, len(columns))
+            _, offset = decode_row(body, offset, end, len(columns))
     except RemoteProtocolError:
         return None

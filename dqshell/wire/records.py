@@ -37,11 +37,11 @@ def _integer(size: int, signed: bool = False) -> tuple[Encoder, Decoder]:
         except OverflowError:
             raise LocalProtocolError(f"{value} does not fit into {size * 8} bits") from None
 
-    def decode(body: bytes, at: int, end: int) -> tuple[int, int]:
-        behind = at + size
+    def decode(body: bytes, offset: int, end: int) -> tuple[int, int]:
+        behind = offset + size
         if behind > end:
             raise RemoteProtocolError("it ends too early")
-        return int.from_bytes(body[at:behind], "little", signed=signed), behind
+        return int.from_bytes(body[offset:behind], "little", signed=signed), behind
 
     return encode, decode
 
@@ -55,13 +55,13 @@ def _list_of(encode_item: Encoder, decode_item: Decoder) -> tuple[Encoder, Decod
     def encode(items: Sequence[Any]) -> bytes:
         return b"".join((_encode_count(len(items)), *map(encode_item, items)))
 
-    def decode(body: bytes, at: int, end: int) -> tuple[list[Any], int]:
-        count, at = _decode_count(body, at, end)
+    def decode(body: bytes, offset: int, end: int) -> tuple[list[Any], int]:
+        count, offset = _decode_count(body, offset, end)
         items = []
         for _ in range(count):  # a wrong count reaches the end of the body
-            item, at = decode_item(body, at, end)
+            item, offset = decode_item(body, offset, end)
             items.append(item)
-        return items, at
+        return items, offset
 
     return encode, decode
 
@@ -73,12 +73,15 @@ _KINDS: dict[str, tuple[Encoder, Decoder]] = {
     "Text": (encode_text, decode_text),
     "Blob": (encode_blob, decode_blob),
     "Params": (encode_params, decode_params),
-    "Rest": (bytes, lambda body, at, end: (body[at:end], end)),
+    "Rest": (bytes, lambda body, offset, end: (body[offset:end], end)),
 }
 
 
 def _coders_of(annotation: str) -> tuple[Encoder, Decoder]:
-    """Annotations are texts, because the modules that declare records import `annotations` from __future__."""
+    """Find the encoder and decoder for the type of a field.
+
+    Annotations are texts, because the modules that declare records import `annotations` from __future__.
+    """
     if annotation.startswith("list["):
         return _list_of(*_KINDS[annotation.removeprefix("list[").removesuffix("]")])
     return _KINDS[annotation]
@@ -113,13 +116,13 @@ class Record:
         return b"".join([encode(getattr(self, name)) for name, (encode, _) in pairs])
 
     @classmethod
-    def decode_fields(cls, body: bytes, at: int, end: int) -> tuple[Self, int]:
-        """The record at offset `at`, and the offset after it. Raises RemoteProtocolError."""
+    def decode_fields(cls, body: bytes, offset: int, end: int) -> tuple[Self, int]:
+        """The record at `offset`, and the offset after it. Raises RemoteProtocolError."""
         values = []
         for _, decode in cls.layout:
-            value, at = decode(body, at, end)
+            value, offset = decode(body, offset, end)
             values.append(value)
-        return cls(*values), at
+        return cls(*values), offset
 
     def __eq__(self, other: object) -> bool:
         return type(self) is type(other) and all(getattr(self, name) == getattr(other, name) for name in self.names)

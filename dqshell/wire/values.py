@@ -54,12 +54,12 @@ def _encode_surrogates(value: str) -> bytes:
         raise LocalProtocolError("the text has a lone surrogate, which is not a character") from None
 
 
-def decode_text(body: bytes, at: int, end: int) -> tuple[str, int]:
-    """The text at offset `at`, and the offset after its padding. Raises RemoteProtocolError if it has no NUL."""
-    nul = body.find(0, at, end)
+def decode_text(body: bytes, offset: int, end: int) -> tuple[str, int]:
+    """The text at `offset`, and the offset after its padding. Raises RemoteProtocolError if it has no NUL."""
+    nul = body.find(0, offset, end)
     if nul < 0:
         raise RemoteProtocolError("a text has no end")
-    return body[at:nul].decode("utf-8", "surrogateescape"), (nul + 8) & -8  # & -8 rounds down to a whole word
+    return body[offset:nul].decode("utf-8", "surrogateescape"), (nul + 8) & -8  # & -8 rounds down to a whole word
 
 
 def encode_blob(value: bytes) -> bytes:
@@ -67,10 +67,10 @@ def encode_blob(value: bytes) -> bytes:
     return b"".join((len(value).to_bytes(8, "little"), value, bytes(-len(value) % 8)))
 
 
-def decode_blob(body: bytes, at: int, end: int) -> tuple[bytes, int]:
-    """The blob at offset `at`, and the offset after its padding. Raises RemoteProtocolError if it is incomplete."""
-    start = at + 8
-    stop = start + int.from_bytes(body[at:start], "little")
+def decode_blob(body: bytes, offset: int, end: int) -> tuple[bytes, int]:
+    """The blob at `offset`, and the offset after its padding. Raises RemoteProtocolError if it is incomplete."""
+    start = offset + 8
+    stop = start + int.from_bytes(body[offset:start], "little")
     behind = (stop + 7) & -8
     if start > end or behind > end:
         raise RemoteProtocolError("a blob is longer than its message")
@@ -121,7 +121,7 @@ def _encode_params(params: Sequence[Value], count_size: int) -> bytes:
             codes = bytes([_CODES[kind] for kind in kinds])
             cells = _encode_mixed(params, kinds)
     except (KeyError, LocalProtocolError, struct_error):
-        raise _explained(params) from None
+        raise _encoding_error(params) from None
     return b"".join((_header(codes, count_size), *cells))
 
 
@@ -146,14 +146,14 @@ def _encode_texts(values: Sequence[str], joined: str) -> bytes:
         parts[::2] = values
         parts[1::2] = [_TEXT_PADDING[len(value) & 7] for value in values]
         return "".join(parts).encode()
-    found = _encode_surrogates("\0".join(values)).split(b"\0")
-    encoded = [b""] * (2 * len(found))
-    encoded[::2] = found
-    encoded[1::2] = [_PADDING[len(data) & 7] for data in found]
+    texts = _encode_surrogates("\0".join(values)).split(b"\0")
+    encoded = [b""] * (2 * len(texts))
+    encoded[::2] = texts
+    encoded[1::2] = [_PADDING[len(data) & 7] for data in texts]
     return b"".join(encoded)
 
 
-def _explained(params: Sequence[Value]) -> LocalProtocolError:
+def _encoding_error(params: Sequence[Value]) -> LocalProtocolError:
     """The error for the first parameter that cannot be encoded. The quick ways to encode do not tell which it is."""
     for number, value in enumerate(params, 1):
         if type(value) not in _ENCODERS:
@@ -233,44 +233,44 @@ def _with_reals(texts: bytes, reals: Sequence[float]) -> bytes | None:
     return b"".join(parts)
 
 
-def decode_params(body: bytes, at: int, end: int) -> tuple[tuple[Value, ...], int]:
+def decode_params(body: bytes, offset: int, end: int) -> tuple[tuple[Value, ...], int]:
     """The inverse of `encode_params`. Also returns the offset after the parameters. Raises RemoteProtocolError."""
-    if at == end:
-        return (), at
-    codes = body[at + 1 : at + 1 + body[at]]
-    if len(codes) < body[at]:
+    if offset == end:
+        return (), offset
+    codes = body[offset + 1 : offset + 1 + body[offset]]
+    if len(codes) < body[offset]:
         raise RemoteProtocolError("parameters are cut off")
-    values, at = decode_values(body, (at + len(codes) + 8) & -8, end, codes)
-    return tuple(values), at
+    values, offset = decode_values(body, (offset + len(codes) + 8) & -8, end, codes)
+    return tuple(values), offset
 
 
-def decode_values(body: bytes, at: int, end: int, codes: Iterable[int]) -> tuple[list[Value], int]:
-    """Decode values of these types from offset `at` on. Also returns the offset after them. Raises RemoteProtocolError.
+def decode_values(body: bytes, offset: int, end: int, codes: Iterable[int]) -> tuple[list[Value], int]:
+    """Decode values of these types from `offset` on. Also returns the offset after them. Raises RemoteProtocolError.
 
     A Unix time or a boolean is the integer that was sent, an ISO 8601 time its text.
     """
     values: list[Value] = []
     for code in codes:
         if code in _TEXTS:  # as in decode_text, without the time for a call
-            nul = body.find(0, at, end)
+            nul = body.find(0, offset, end)
             if nul < 0:
                 raise RemoteProtocolError("a text has no end")
-            values.append(body[at:nul].decode("utf-8", "surrogateescape"))
-            at = (nul + 8) & -8
+            values.append(body[offset:nul].decode("utf-8", "surrogateescape"))
+            offset = (nul + 8) & -8
             continue
-        behind = at + 8
+        behind = offset + 8
         if behind > end:
             raise RemoteProtocolError("a value is cut off")
         if code in _INTEGERS:
-            values.append(_decode_integer(body, at)[0])
+            values.append(_decode_integer(body, offset)[0])
         elif code == FLOAT:
-            values.append(_decode_float(body, at)[0])
+            values.append(_decode_float(body, offset)[0])
         elif code == NULL:
             values.append(None)
         elif code == BLOB:
-            value, behind = decode_blob(body, at, end)
+            value, behind = decode_blob(body, offset, end)
             values.append(value)
         else:
             raise RemoteProtocolError(f"there is no type {code}")
-        at = behind
-    return values, at
+        offset = behind
+    return values, offset
