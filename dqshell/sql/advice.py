@@ -28,17 +28,20 @@ _ENFORCED = (
 
 
 def with_advice(error: Error, session: Session, console: Console, script: str) -> Error:
-    """The error with a hint at what is probably wrong. `script`: its beginning, or "" if the user types."""
+    """Return the error with a hint at what is probably wrong.
+
+    `script` is the beginning of the script in which it occurred, or "" if the user types.
+    """
     # The most specific cause goes first.
-    advice = _other_dialect(error, script) or _foreign_keys(error, session, bool(script))
-    advice = advice or _wrong_name(error, session, console) or error.advice
+    advice = _dialect_advice(error, script) or _foreign_key_advice(error, session, bool(script))
+    advice = advice or _name_advice(error, session, console) or error.advice
     # USAGE means a wrong command line, such as a missing --param. Anything else in the input is a failure.
     if error.exit_code is ExitCode.USAGE and not isinstance(error, NoValue):
         return error.amended(advice=advice, exit_code=ExitCode.FAILED)
     return error.amended(advice=advice)
 
 
-def _other_dialect(error: Error, script: str) -> str:
+def _dialect_advice(error: Error, script: str) -> str:
     if not (script and (isinstance(error, ProgrammingError) or type(error) is InterfaceError)):
         return ""
     from .other_dialects import advice_for
@@ -46,7 +49,7 @@ def _other_dialect(error: Error, script: str) -> str:
     return advice_for(script) or ""
 
 
-def _wrong_name(error: Error, session: Session, console: Console) -> str:
+def _name_advice(error: Error, session: Session, console: Console) -> str:
     """The advice if the name of the database, a table or a column is mistyped."""
     if not isinstance(error, ProgrammingError):
         return ""
@@ -62,7 +65,7 @@ def _wrong_name(error: Error, session: Session, console: Console) -> str:
     return ""
 
 
-def _foreign_keys(error: Error, session: Session, in_script: bool) -> str:
+def _foreign_key_advice(error: Error, session: Session, in_script: bool) -> str:
     """The advice if enforced foreign keys are the cause, as in a dump in which a table precedes its parent."""
     if not in_script:
         return ""
@@ -71,11 +74,17 @@ def _foreign_keys(error: Error, session: Session, in_script: bool) -> str:
     if is_missing and (children := ask_aside(session, _CHILDREN, [parent])):
         return f"{children[0][0]} refers to {parent}, which does not exist yet. {_ENFORCED}"
     is_dump = session.transaction.is_open and isinstance(error, (IntegrityError, ProgrammingError))
-    return _ENFORCED if is_dump and error.reason.lower().startswith("foreign key") else ""
+    if is_dump and error.reason.lower().startswith("foreign key"):
+        return _ENFORCED
+    return ""
 
 
 def for_a_script(error: Error, following: int, is_command: bool) -> Error:
-    """The error with advice that a script's owner can follow. `is_command`: it says how to finish its dot-command."""
+    """Return the error with advice that a script's owner can follow.
+
+    `following` is the number of the next item. `is_command` means that the error already says how to finish its
+    dot-command.
+    """
     if error.stays and is_command:
         return error.amended(advice=f"{error.advice} Then run the rest with --resume-from {following}.".lstrip())
     if error.advice == TransactionLost.advice:  # which asks for a ROLLBACK at the prompt

@@ -55,34 +55,28 @@ _NOT_JOINED = frozenset(("CONFLICT", "UNION", "EXCEPT", "INTERSECT", "IN"))
 
 
 class CombinedStatements(SplitStatement):
-    """Statements that run together. Its `text` and `line` are those of the first one.
-
-    `texts` have the same effect: INSERTs into one table become one with many rows where that means the same, which
-    takes half the time. `done`: how many statements are finished. After a failure, that is 0, or 1 if there is nothing
-    to roll back to.
-    """
+    """Statements that run together. Its `text` and `line` are those of the first one."""
 
     def __init__(self, statements: Sequence[SplitStatement], texts: Sequence[str], kinds: set[str]) -> None:
         first = statements[0]
         super().__init__(first.text, first.line)
         self.statements = statements
+        # The SQL that is sent, with the same effect. INSERTs into one table become one with many rows where that means
+        # the same, which takes half the time.
         self.texts = texts
         self.kinds = kinds
+        # How many statements are finished. After a failure, that is 0, or 1 if there is nothing to roll back to.
         self.done = 1
 
 
 class _Kind:
-    """Statements that differ only in their values.
-
-    `most`: how many a batch may have; it follows the time that batches take. `can_join`: whether several INSERTs can
-    become one; None until so many were `seen` that this is asked.
-    """
+    """Statements that differ only in their values."""
 
     def __init__(self, target: StatementTarget | None, most: int) -> None:
         self.target = target
-        self.most = most
-        self.seen = 0
-        self.can_join: bool | None = None
+        self.most = most  # how many a batch may have; it follows the time that batches take
+        self.seen = 0  # INSERTs of this kind that could have been joined so far
+        self.can_join: bool | None = None  # whether several INSERTs can become one; None until that is asked
 
 
 _ALONE = _Kind(None, most=0)
@@ -122,8 +116,8 @@ class Batches:
             return None
         if not self._kinds or self._is_harmless is False:
             return None
-        found, groups, keys = self._collect(items, begin)
-        if len(found) < _LEAST:
+        statements, groups, keys = self._collect(items, begin)
+        if len(statements) < _LEAST:
             return None
         try:
             with session.own_reads():
@@ -131,13 +125,13 @@ class Batches:
         except Error:  # the next statement causes and reports the same error
             texts = []
         if not texts:
-            self._alone = len(found) - 1
+            self._alone = len(statements) - 1
             return None
-        return CombinedStatements(found, texts, keys & self._kinds.keys())
+        return CombinedStatements(statements, texts, keys & self._kinds.keys())
 
     def _collect(self, items: Sequence[Item], begin: int) -> tuple[list[SplitStatement], list[Group], set[str]]:
         """As many statements of known kinds as fit into a batch; the same in groups; and the keys of their kinds."""
-        found: list[SplitStatement] = []
+        statements: list[SplitStatement] = []
         groups: list[Group] = []
         keys: set[str] = set()
         head = ""
@@ -157,13 +151,13 @@ class Batches:
                 rows = []
                 groups.append((head, rows))
             size += len(text)
-            if len(found) >= most or size > _SIZE:
+            if len(statements) >= most or size > _SIZE:
                 break
-            found.append(item)
+            statements.append(item)
             rows.append(text[len(head) :])
         if not rows:  # the statement that did not fit has begun a group
             del groups[-1:]
-        return found, groups, keys
+        return statements, groups, keys
 
     def _texts(self, groups: list[Group], session: Session) -> list[str]:
         """The SQL to send for these statements; none if they must run one by one. Raises Error."""
@@ -173,7 +167,7 @@ class Batches:
             return []
         if self._is_harmless is None:
             suspects = schema_of(session).objects(mentioning=["ROLLBACK", *COUNTERS])
-            self._is_harmless = not any(_is_hazard(one.sql) for one in suspects)
+            self._is_harmless = not any(_is_hazard(suspect.sql) for suspect in suspects)
         if not self._is_harmless:
             return []
         # The last statement stays as it is, so that changes() counts only its rows afterwards.
@@ -227,8 +221,8 @@ class Batches:
 
 def _head(sql: str) -> str:
     """An INSERT up to its values, or ""."""
-    found = _up_to_values(sql)
-    return found[0] if found else ""
+    match = _up_to_values(sql)
+    return match[0] if match else ""
 
 
 def _form(sql: str) -> str:

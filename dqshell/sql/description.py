@@ -22,13 +22,13 @@ _VERBS_IN_TRIGGERS = CHANGING_VERBS | {"SELECT", "VALUES", "WITH"}
 
 
 class Relation:
-    """A table or view. `schema`: main or temp. `kind`: "table", "view" or "virtual table"."""
+    """A table or view that can be described."""
 
-    def __init__(self, found: SchemaObject) -> None:
-        self.schema = found.schema
-        self.name = found.name
-        self.sql = found.sql
-        self.kind = "virtual table" if found.is_virtual else found.kind
+    def __init__(self, entry: SchemaObject) -> None:
+        self.schema = entry.schema  # "main" or "temp"
+        self.name = entry.name
+        self.sql = entry.sql
+        self.kind = "virtual table" if entry.is_virtual else entry.kind  # or "table", or "view"
 
 
 def relations(session: Session, pattern: str) -> list[Relation]:
@@ -37,23 +37,26 @@ def relations(session: Session, pattern: str) -> list[Relation]:
     Raises ProgrammingError if there are none, with a similar name.
     """
     where = MAIN_AND_TEMP if session.temporary.are_there else "main"
-    known = sorted(schema_of(session, where).objects("table", "view"), key=lambda one: (one.name, one.schema))
+    known = sorted(schema_of(session, where).objects("table", "view"), key=lambda entry: (entry.name, entry.schema))
     known.append(SchemaObject("table", "sqlite_schema", "sqlite_schema", 1, ""))  # it does not list itself
     if set("*?") & set(pattern):
+        # A bracket stands for itself here, but fnmatch would take it for the beginning of a set.
         wildcards = fold(pattern).replace("[", "[[]")
-        found = [one for one in known if one.sql and fnmatchcase(fold(one.name), wildcards)]
+        matches = [entry for entry in known if entry.sql and fnmatchcase(fold(entry.name), wildcards)]
     else:
-        found = [one for one in known if fold(one.name) == fold(pattern)]
-    if found:
-        return [Relation(one) for one in found]
-    names = {fold(one.name): one.name for one in known}
+        matches = [entry for entry in known if fold(entry.name) == fold(pattern)]
+    if matches:
+        return [Relation(entry) for entry in matches]
+    names = {fold(entry.name): entry.name for entry in known}
     near = get_close_matches(fold(pattern), names, 1)
-    advice = f"Did you mean {names[near[0]]}?" if near else None
+    advice = None
+    if near:
+        advice = f"Did you mean {names[near[0]]}?"
     raise ProgrammingError(f"no such table: {pattern}", advice=advice)
 
 
 class Description:
-    """`columns`: a row of COLUMNS for each. `facts`: titles with lines."""
+    """The description of one table or view, as read from the server."""
 
     def __init__(self, session: Session, relation: Relation) -> None:
         schema = schema_of(session, relation.schema)
@@ -71,26 +74,30 @@ class Description:
                 raise
             table = None
             broken.append(error.message)  # a view of something that does not exist
-        belongings = sorted(schema.objects("index", "trigger", table=relation.name), key=lambda one: one.name)
+        belongings = sorted(schema.objects("index", "trigger", table=relation.name), key=lambda entry: entry.name)
         # Reversed, the keys of a table are in the order of their declaration.
         own_keys = schema.foreign_keys(relation.name)[::-1]
         referring = schema.foreign_keys_to(relation.name)[::-1]
         referring.sort(key=lambda key: key.table)
-        self.columns = [_column(table, column, definition) for column in table.columns] if table else []
+        # A row with the fields of COLUMNS for each column.
+        self.columns = []
+        if table:
+            self.columns = [_column_row(table, column, definition) for column in table.columns]
         facts = {
             "Broken": broken,
-            "Indexes": list(_indexes(table, schema.indexes(relation.name), belongings)),
-            "Check constraints": [check for part in definition.parts for check in _checks(part)],
-            "Foreign keys": [_foreign_key(key) for key in own_keys],
-            "Referenced by": [f"{identifier(key.table)} {_foreign_key(key)}" for key in referring],
-            "Triggers": [_event(one.sql) for one in belongings if one.kind == "trigger"],
+            "Indexes": list(_index_lines(table, schema.indexes(relation.name), belongings)),
+            "Check constraints": [check for part in definition.parts for check in _check_lines(part)],
+            "Foreign keys": [_foreign_key_line(key) for key in own_keys],
+            "Referenced by": [f"{identifier(key.table)} {_foreign_key_line(key)}" for key in referring],
+            "Triggers": [_trigger_head(entry.sql) for entry in belongings if entry.kind == "trigger"],
             "Options": _text(definition.options).splitlines(),
             "Definition": verbatim,
         }
+        # The sections below the columns: their lines by their titles.
         self.facts = {title: lines for title, lines in facts.items() if lines}
 
 
-def _column(table: Table, column: Column, definition: Definition) -> tuple[str, str, str, str]:
+def _column_row(table: Table, column: Column, definition: Definition) -> tuple[str, str, str, str]:
     words = definition.column(fold(column.name))
     declared = column.type
     if collation := after_keyword("COLLATE", words):
@@ -103,10 +110,10 @@ def _column(table: Table, column: Column, definition: Definition) -> tuple[str, 
     return column.name, declared, nullable, default
 
 
-def _indexes(table: Table | None, indexes: Sequence[Index], objects: Sequence[SchemaObject]) -> Iterator[str]:
+def _index_lines(table: Table | None, indexes: Sequence[Index], objects: Sequence[SchemaObject]) -> Iterator[str]:
     if table is not None and table.primary_key:
-        yield f"PRIMARY KEY {_list(table.primary_key)}"
-    statements = {one.name: one.sql for one in objects if one.kind == "index"}
+        yield f"PRIMARY KEY {_name_list(table.primary_key)}"
+    statements = {entry.name: entry.sql for entry in objects if entry.kind == "index"}
     for index in indexes:
         if sql := statements.get(index.name):  # it also has expressions, the order, and the condition
             words = read_tokens(sql)
@@ -114,20 +121,20 @@ def _indexes(table: Table | None, indexes: Sequence[Index], objects: Sequence[Sc
             unique = "UNIQUE " if index.is_unique else ""
             yield f"{identifier(index.name)} {unique}{indexed}"
         elif index.origin == "u":
-            yield f"UNIQUE {_list(str(name) for name, _ in index.columns)}"
+            yield f"UNIQUE {_name_list(str(name) for name, _ in index.columns)}"
 
 
-def _foreign_key(key: ForeignKey) -> str:
-    text = f"FOREIGN KEY {_list(key.columns)} REFERENCES {identifier(key.parent)}"
+def _foreign_key_line(key: ForeignKey) -> str:
+    text = f"FOREIGN KEY {_name_list(key.columns)} REFERENCES {identifier(key.parent)}"
     if not key.is_implicit:
-        text += _list(key.parent_columns)
+        text += _name_list(key.parent_columns)
     for event, action in ("UPDATE", key.on_update), ("DELETE", key.on_delete):
         if action != "NO ACTION":
             text += f" ON {event} {action}"
     return text
 
 
-def _event(sql: str) -> str:
+def _trigger_head(sql: str) -> str:
     """A trigger from its name up to its statements."""
     target = target_of(sql, "CREATE")
     assert target is not None  # SQLite has parsed it
@@ -139,13 +146,14 @@ def _event(sql: str) -> str:
     return _text(words)
 
 
-def _checks(part: Sequence[Token]) -> Iterator[str]:
+def _check_lines(part: Sequence[Token]) -> Iterator[str]:
     for place, word in enumerate(part):
         if word.upper() != "CHECK":
             continue
         check = f"CHECK {_text(in_parentheses(part[place + 1 :]))}"
-        has_name = place > 1 and part[place - 2].upper() == "CONSTRAINT"
-        yield f"{part[place - 1]} {check}" if has_name else check
+        if place > 1 and part[place - 2].upper() == "CONSTRAINT":  # its name stands in between
+            check = f"{part[place - 1]} {check}"
+        yield check
 
 
 def _text(words: Iterable[Token]) -> str:
@@ -153,5 +161,5 @@ def _text(words: Iterable[Token]) -> str:
     return "".join(f" {token}" if token.is_apart else token for token in words).strip()
 
 
-def _list(names: Iterable[str]) -> str:
+def _name_list(names: Iterable[str]) -> str:
     return f"({', '.join(map(identifier, names))})"

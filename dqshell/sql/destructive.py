@@ -33,7 +33,7 @@ def ask_about(statement: Statement, session: Session, console: Console) -> None:
     effect = {"DELETE": "empties", "UPDATE": "changes every row of"}.get(statement.verb, f"drops the {target.kind}")
     question = f"this {effect} {target.name!r}"
     if target.kind == "table":
-        rows = _size(session, target)
+        rows = _rows_in_words(session, target)
         if not rows:
             return  # there is nothing to lose, or the statement will fail
         question += f", {rows}"
@@ -49,12 +49,12 @@ def affected(statement: Statement) -> StatementTarget | None:
     return None
 
 
-def _size(session: Session, table: StatementTarget) -> str:
+def _rows_in_words(session: Session, table: StatementTarget) -> str:
     """The number of rows in words; "" if there are none, or there is no such table."""
-    found = ask(session, f"SELECT count(*) FROM (SELECT 1 FROM {table.sql} LIMIT {_COUNTED + 1})")
-    if not found or not found[0][0]:
+    rows = ask(session, f"SELECT count(*) FROM (SELECT 1 FROM {table.sql} LIMIT {_COUNTED + 1})")
+    if not rows or not rows[0][0]:
         return ""
-    count = int(found[0][0])
+    count = int(rows[0][0])
     if count > _COUNTED:
         return f"more than {_COUNTED:,} rows"
     return counted(count, "row")

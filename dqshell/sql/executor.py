@@ -71,7 +71,7 @@ class Executor:
         self._in_script = in_script
         self._parameters: Parameters | None = None
         self._pipeline = Pipeline()
-        self._was_quick = False  # whether the last answer was
+        self._was_quick = False  # whether the last answer came within _QUICK
         self._batches: Batches | None = None  # created after the first change of rows in a script's transaction
         if one_transaction:
             from .one_transaction import OneTransaction
@@ -95,7 +95,7 @@ class Executor:
         may be sent in advance.
         """
         sent = self._pipeline.take(sql)
-        statement = sent or _parsed(sql)
+        statement = sent or _parse(sql)
         along: Sequence[Statement] = ()
         if sent is None and params is None and behind and self._may_send_ahead():
             along = self._pipeline.fill(statement, behind)
@@ -104,6 +104,7 @@ class Executor:
         if self.options.echo:
             self._console.line(f"{sql};")
         if params is None:
+            # A query that was sent in advance has no parameters.
             params = self._stored_values(sql) if sent is None else ()
         if self.options.plans:
             self._show_plan(statement, params)
@@ -221,6 +222,7 @@ class Executor:
         run = partial(self.one_transaction.run, place=place) if self.one_transaction else self.session.run
         self._batches.run(batch, run, self.session.transaction)
         self.options.is_behind = True
+        # Only the last ones are recorded, because `recent` would forget the others at once.
         for statement in batch.statements[: batch.done][-KEPT:]:
             self.ran = Statement(statement.text)
             done = RecentStatement(self.ran)
@@ -302,7 +304,7 @@ def _finish_after_error(renderer: Renderer) -> None:
         note()  # it takes effect after the report
 
 
-def _parsed(sql: str) -> Statement:
+def _parse(sql: str) -> Statement:
     """Parse a statement, and refuse one that cannot be sent. Raises Error."""
     if sql.startswith("."):
         raise InterfaceError("a dot-command must be on its own line")

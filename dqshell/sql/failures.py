@@ -100,7 +100,9 @@ class Failures:
             return 0  # a new process would refuse the very statement at which it resumes
         first = max(position.began, position.first)
         # To resume at 1 is simply to run the input again. After an unknown outcome, the hint offers a choice.
-        return first if first > 1 or error.exit_code is ExitCode.UNKNOWN else 0
+        if first > 1 or error.exit_code is ExitCode.UNKNOWN:
+            return first
+        return 0
 
     def output_failed(self, failure: OutputFailed, *, in_statement: bool = False, at_end: bool = False) -> bool:
         """Stop the input because its results cannot be written, and say how far it has come. Returns False.
@@ -133,4 +135,6 @@ class Failures:
         if last < 1 or self._executor.one_transaction is not None:
             return None
         done = "statement 1" if last == 1 else f"statements 1 to {last}"
-        return Partial(f"{done}, except what has failed" if self.count else done)
+        if self.count:
+            done += ", except what has failed"
+        return Partial(done)

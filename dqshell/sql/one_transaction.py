@@ -19,31 +19,31 @@ _MOST = 16 << 20  # characters of SQL that are kept for a second attempt
 
 
 class OneTransaction:
-    """Begins before the first statement other than a PRAGMA (most have no effect in a transaction), and ends with the
-    input.
+    """The transaction that --transaction puts around all input.
 
-    BEGIN and COMMIT in the input are skipped, so several dumps can be run together. ROLLBACK is refused. Savepoints
-    work as usual.
+    It begins before the first statement other than a PRAGMA (most have no effect in a transaction), and ends with the
+    input. BEGIN and COMMIT in the input are skipped, so several dumps can be run together. ROLLBACK is refused.
+    Savepoints work as usual.
 
     With commit tokens, a transaction that was lost, and certainly not applied, is run again once from the stored input.
-    Not after rows were shown, which may be wrong now, and not if the input is large. `failed_at`: the place of the
-    statement that failed then, if it is not the current one.
+    That is not done after rows were shown, which may be wrong now, nor if the input is large.
     """
 
     def __init__(self, session: Callable[[], Session], console: Console) -> None:
         self._session = session  # it may be another one until the transaction begins
         self._console = console
         self._begun = False
-        self._commits = False
-        self._told = False
+        self._has_tried_commit = False
+        self._has_noted_skip = False
+        # The input so far, for a second attempt; None if there can be none.
         self._kept: list[Run] | None = [] if session().exactly_once else None
-        self._size = 0
-        self.failed_at: Place | None = None
+        self._size = 0  # characters of SQL so far
+        self.failed_at: Place | None = None  # of an earlier statement that failed in the second attempt
 
     @property
     def is_committed(self) -> bool:
         transaction = self._session().transaction
-        return self._commits and not (transaction.is_open or transaction.is_lost)
+        return self._has_tried_commit and not (transaction.is_open or transaction.is_lost)
 
     def begin(self) -> None:
         """Begin the transaction for something that is not run by `run`."""
@@ -60,9 +60,9 @@ class OneTransaction:
         if statement.control == ROLLBACK:
             raise InterfaceError("ROLLBACK is refused in a script with --transaction")
         if statement.control in (BEGIN, COMMIT):
-            if not self._told:
+            if not self._has_noted_skip:
                 self._console.notice("BEGIN and COMMIT are skipped: --transaction runs all input in one transaction")
-            self._told = True
+            self._has_noted_skip = True
             return True
         name, value = statement.pragma or ("", None)
         turns_off = name == "foreign_keys" and not turns_on(value or "on")
@@ -71,6 +71,7 @@ class OneTransaction:
                 "PRAGMA foreign_keys=OFF has no effect inside the one transaction that --transaction makes",
                 advice="Put it at the beginning, before the transaction starts.",
             )
+        # Of the PRAGMAs, only those that write to the database belong in the transaction.
         if statement.verb and (not name or (name in WRITING_PRAGMAS and not statement.reads)):
             self._begin()
         return False
@@ -99,6 +100,7 @@ class OneTransaction:
             self._session().run(ROLLBACK)
         self._session().temporary.forget()  # they are created again, too
         self._session().counters.forget()
+        # The loop sets `failed_at`, so that it names the statement if that raises an error.
         for statement, params, self.failed_at in kept:
             try:
                 self._session().run(statement, params)
@@ -113,7 +115,7 @@ class OneTransaction:
         if not self._begun:
             return
         if ok:
-            self._commits = True
+            self._has_tried_commit = True
             self.run(Statement(COMMIT), ())
         elif self._session().transaction.is_open:
             self._session().run(ROLLBACK)

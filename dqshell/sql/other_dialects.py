@@ -57,7 +57,7 @@ class Origin:
         self._has_begun = False  # whether there was anything but comments, or very many of them
         self._size = 0
         self._product = ""  # according to the comments at the beginning
-        self._is_ours = False
+        self._is_for_sqlite = False
 
     def check(self, piece: bytes, items: Sequence[object]) -> None:
         """Check a piece of the script, and the items that it completes or begins, before they are run.
@@ -71,19 +71,19 @@ class Origin:
         is_first = not self._has_begun
         if is_first:
             text = self._read_header(text)
-            self._is_ours = any(re.match(_SQLITE, statement.text) for statement in statements)
-        if self._is_ours:
+            self._is_for_sqlite = any(re.match(_SQLITE, statement.text) for statement in statements)
+        if self._is_for_sqlite:
             return
         if self._product and re.search(_CODE[self._product], text, re.MULTILINE | re.IGNORECASE):
             line = statements[0].line if statements else 1
-            raise _foreign(self._product, line, is_first)
+            raise _foreign_script_error(self._product, line, is_first)
         for statement in statements:
             if (is_first and _is_of_mysql(statement.text)) or _has_escapes(statement.text):
-                raise _foreign("MySQL", statement.line, is_first)
+                raise _foreign_script_error("MySQL", statement.line, is_first)
 
     def _needs_a_look(self, piece: bytes) -> bool:
         """A quick test, which nearly all pieces of a script for SQLite fail. It notes if the script has begun."""
-        if self._is_ours:
+        if self._is_for_sqlite:
             return False
         if self._product:
             return True
@@ -97,7 +97,7 @@ class Origin:
     def _read_header(self, text: str) -> str:
         """Look for a product in the comments at the beginning. Returns the text after them."""
         end = re.match(_LEADING, text).end()  # type: ignore[union-attr]  # always matches
-        self._product = self._product or _found(_HEADERS, text[:end])
+        self._product = self._product or _product_with_signs(_HEADERS, text[:end])
         self._size += end
         self._has_begun = end < len(text) or self._size > _LONGEST
         return text[end:]
@@ -119,19 +119,22 @@ def _has_escapes(sql: str) -> bool:
     return re.search(r"[(,]\s*0x\w\w", without_texts) is not None  # a blob for MySQL, an integer for SQLite
 
 
-def _foreign(product: str, line: int, is_first: bool) -> UnreadableScript:
-    what = "this script is" if is_first else "the rest of this script is"
-    return UnreadableScript(f"{what} for {product}, and was not run: SQLite would misread it", line, _ADVICE[product])
+def _foreign_script_error(product: str, line: int, is_first: bool) -> UnreadableScript:
+    subject = "this script is" if is_first else "the rest of this script is"
+    return UnreadableScript(
+        f"{subject} for {product}, and was not run: SQLite would misread it", line, _ADVICE[product]
+    )
 
 
-def _found(signs: dict[str, str], text: str) -> str:
+def _product_with_signs(signs: dict[str, str], text: str) -> str:
     """The first product whose signs are in the text, or ""."""
-    return next((one for one in signs if re.search(signs[one], text, re.MULTILINE | re.IGNORECASE)), "")
+    return next((product for product in signs if re.search(signs[product], text, re.MULTILINE | re.IGNORECASE)), "")
 
 
 def advice_for(script: str) -> str | None:
     """Advice for a failed script that begins like this; None if it may be for SQLite."""
-    product = _found(_HEADERS, re.match(_LEADING, script)[0]) or _found(_SIGNS, script)  # type: ignore[index]
+    header = re.match(_LEADING, script)[0]  # type: ignore[index]  # always matches
+    product = _product_with_signs(_HEADERS, header) or _product_with_signs(_SIGNS, script)
     if product:
         return f"This is a script for {product}, which has a different SQL. {_ADVICE[product]}"
     return None

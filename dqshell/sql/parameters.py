@@ -51,6 +51,7 @@ class Parameters:
         known, value = literal(text)
         if not known:
             try:
+                # The newline ends a comment, which would swallow the parenthesis.
                 rows = session.run(f"SELECT ({text}\n)").fetchall()
                 value = rows[0][0] if rows else None
             except ProgrammingError:
@@ -73,12 +74,12 @@ class Parameters:
 
     def of(self, sql: str) -> Sequence[Value]:
         """The values for a statement. Raises NoValue if one is missing. Only statements about rows need any."""
-        numbered = _numbered(sql)
-        found = {name: self._key_of(name) for name in numbered if name}  # a number may have no parameter
-        self._used.update(found.values())
-        if not all(found.values()) and _is_about_rows(sql):
-            raise self._no_value([name for name, key in found.items() if not key], sql)
-        return [self._values.get(found.get(name, "")) for name in numbered]
+        numbered = _numbered_names(sql)
+        keys = {name: self._key_of(name) for name in numbered if name}  # a number may have no parameter
+        self._used.update(keys.values())
+        if not all(keys.values()) and _is_about_rows(sql):
+            raise self._no_value([name for name, key in keys.items() if not key], sql)
+        return [self._values.get(keys.get(name, "")) for name in numbered]
 
     def _key_of(self, name: str) -> str:
         """The name under which the value of a parameter is stored, with or without its sign; "" if it has none."""
@@ -90,7 +91,7 @@ class Parameters:
         A dot-command may set more values, so what follows it is not checked.
         """
         statements = list(_statements(texts))
-        self._used.update(key for sql in statements for name in _numbered(sql) for key in (name, name[1:]))
+        self._used.update(key for sql in statements for name in _numbered_names(sql) for key in (name, name[1:]))
         for sql in statements:
             self.of(sql)
 
@@ -131,7 +132,7 @@ def _statements(texts: Iterable[str]) -> Iterator[str]:
             yield item.text
 
 
-def _numbered(sql: str) -> list[str]:
+def _numbered_names(sql: str) -> list[str]:
     """The parameters of a statement, with numbers for those without a name."""
     return [f"?{number}" if name == "?" else name for number, name in enumerate(parameter_names(sql), 1)]
 
@@ -139,7 +140,9 @@ def _numbered(sql: str) -> list[str]:
 def _with_sign(name: str) -> str:
     if name[0] in _SIGNS:
         return name
-    return f"?{name}" if name.isdecimal() else f":{name}"
+    if name.isdecimal():
+        return f"?{name}"
+    return f":{name}"
 
 
 def argument(text: str) -> Value:
@@ -154,12 +157,16 @@ def argument(text: str) -> Value:
 
 
 def literal(text: str) -> tuple[bool, Value]:
-    """Whether a text is an SQL literal, and its value. A number with leading zeros is not one, because it may be a
-    code. A number that SQLite cannot store remains a text."""
+    """Return whether a text is an SQL literal, and its value.
+
+    A number with leading zeros is not one, because it may be a code. A number that SQLite cannot store remains a text.
+    """
     word = text.strip()
     if number := _NUMBER.fullmatch(word):
         value = _number(word, is_real=any(number.groups()))
-        return True, text if value is None else value
+        if value is None:
+            return True, text
+        return True, value
     if _TEXT.fullmatch(word):
         return True, word[1:-1].replace("''", "'")
     if blob := _BLOB.fullmatch(word):
@@ -170,7 +177,8 @@ def literal(text: str) -> tuple[bool, Value]:
 def _number(word: str, is_real: bool) -> int | float | None:
     """The value of a numeric literal; None if it is too large for SQLite."""
     if is_real:
-        return None if isinf(float(word)) else float(word)
+        real = float(word)
+        return None if isinf(real) else real
     # The length comes first, because Python refuses to convert thousands of digits.
     if len(word) < 21 and -(2**63) <= int(word) < 2**63:
         return int(word)
@@ -185,4 +193,6 @@ def _as_literal(value: Value) -> str:
         return f"X'{value.hex().upper()}'"
     if isinstance(value, float):
         return real_text(value)
-    return "NULL" if value is None else str(value)
+    if value is None:
+        return "NULL"
+    return str(value)

@@ -15,17 +15,18 @@ _LARGE = 100_000  # rows; while an old server scans them, it answers nobody, and
 def tree(rows: Sequence[Sequence[Value]]) -> Iterator[str]:
     """The lines of a plan, drawn as in sqlite3."""
     yield "QUERY PLAN"
-    yield from _below(0, "", rows)
+    yield from _subtree_lines(0, "", rows)
 
 
-def _below(parent: Value, before: str, rows: Sequence[Sequence[Value]]) -> Iterator[str]:
+def _subtree_lines(parent: Value, indent: str, rows: Sequence[Sequence[Value]]) -> Iterator[str]:
+    """Draw the steps below `parent`. Each row of a plan has an id, that of its parent, an unused column, and a text."""
     children = [row for row in rows if row[1] == parent]
     for place, (id, _, _, detail) in enumerate(children):
         is_last = place == len(children) - 1
         branch, below_branch = ("`--", "   ") if is_last else ("|--", "|  ")
-        yield f"{before}{branch}{detail!s}"
+        yield f"{indent}{branch}{detail!s}"
         if id != parent:
-            yield from _below(id, before + below_branch, rows)
+            yield from _subtree_lines(id, indent + below_branch, rows)
 
 
 def explained(session: Session, sql: str, params: Sequence[Value]) -> Iterator[str]:
@@ -46,7 +47,7 @@ def _rows_scanned(session: Session, line: str) -> int:
     scan = re.match(r"\W*SCAN (?:TABLE )?(\S+)$", line)  # the line is longer if the scan uses an index
     if scan is None:
         return 0
-    found = ask(session, f"SELECT max(rowid) FROM {quoted(scan[1])}")  # fails for an alias, a view or WITHOUT ROWID
-    if found and isinstance(found[0][0], int):
-        return found[0][0]
+    rows = ask(session, f"SELECT max(rowid) FROM {quoted(scan[1])}")  # fails for an alias, a view or WITHOUT ROWID
+    if rows and isinstance(rows[0][0], int):
+        return rows[0][0]
     return 0

@@ -26,11 +26,11 @@ Identity = str
 
 @dataclass(frozen=True)
 class ReferringRows:
-    """So many `rows` use this foreign key to refer to the row itself, or else to rows that refer to it."""
+    """The rows that lead to the searched row through one foreign key."""
 
     key: ForeignKey
-    is_direct: bool
-    rows: int
+    is_direct: bool  # they refer to the row itself, and not to a row that refers to it
+    rows: int  # their number
 
 
 def references(session: Session, table: str, key: Sequence[str]) -> list[ReferringRows]:
@@ -67,7 +67,7 @@ class _Search:
         table = self._tables.get(fold(name.removeprefix("main.")))
         if table is None:
             raise ProgrammingError(f"there is no table {name}")
-        sql = f"SELECT {_identity(table, 'start')} FROM {_named(table, 'start')} WHERE {_condition(table, key)}"
+        sql = f"SELECT {_identity(table, 'start')} FROM {_table_as(table, 'start')} WHERE {_condition(table, key)}"
         first = [str(row) for (row,) in self._session.run(sql).fetchall()]
         if not first:
             raise ProgrammingError(f"{table.name} has no row with {' '.join(key)}")
@@ -121,16 +121,16 @@ class _ChildFinder:
         count = 0
         children: list[Identity] = []
         for begin in range(0, len(parents), _AT_ONCE):
-            some = parents[begin : begin + _AT_ONCE]
+            chunk = parents[begin : begin + _AT_ONCE]
             self._queries += 1
-            if self._queries == _MOST_SCANS and self._would_scan(some):
+            if self._queries == _MOST_SCANS and self._would_scan(chunk):
                 self._fetched = self._fetch_all()
             if self._fetched is not None:
-                children += [child for parent in some for child in self._fetched.get(parent, ())]
+                children += [child for parent in chunk for child in self._fetched.get(parent, ())]
             elif self._is_followed:
-                children += [child for (child,) in self._rows(self._query(_identity(self._child, "child"), some))]
+                children += [child for (child,) in self._rows(self._query(_identity(self._child, "child"), chunk))]
             else:
-                count += sum(number for (number,) in self._rows(self._query("count(*)", some)))
+                count += sum(number for (number,) in self._rows(self._query("count(*)", chunk)))
         count += len(children)
         if not self._is_followed:  # `_fetched` has only placeholders for them
             return count, []
@@ -140,9 +140,10 @@ class _ChildFinder:
         values = ",".join(f"({parent})" for parent in parents)
         identity = ", ".join(f"parent.{quoted(name)}" for name in _identifying_columns(self._parent))
         is_one_of_them = f"({identity}) IN (VALUES {values})"
-        keys = f"SELECT {', '.join(self._parent_columns)} FROM {_named(self._parent, 'parent')} WHERE {is_one_of_them}"
+        parent_table = _table_as(self._parent, "parent")
+        keys = f"SELECT {', '.join(self._parent_columns)} FROM {parent_table} WHERE {is_one_of_them}"
         refers = f"({', '.join(self._child_columns)}) IN ({keys})"
-        return f"SELECT {selected} FROM {_named(self._child, 'child')} WHERE {refers}"
+        return f"SELECT {selected} FROM {_table_as(self._child, 'child')} WHERE {refers}"
 
     def _would_scan(self, parents: Sequence[Identity]) -> bool:
         """Only the server can tell, because types and collations also decide whether an index is used."""
@@ -156,19 +157,19 @@ class _ChildFinder:
         refers = " AND ".join(f"{child} = {parent} AND {parent} = +{child}" for child, parent in pairs)
         parent_identity = _identity(self._parent, "parent")
         child_identity = _identity(self._child, "child") if self._is_followed else "'' AS _"
-        tables = f"{_named(self._child, 'child')} CROSS JOIN {_named(self._parent, 'parent')}"
-        found = defaultdict(list)
+        tables = f"{_table_as(self._child, 'child')} CROSS JOIN {_table_as(self._parent, 'parent')}"
+        children = defaultdict(list)
         sql = f"SELECT {parent_identity}, {child_identity} FROM {tables} ON {refers}"
         for parent, child in self._rows(sql):
-            found[parent].append(child)
-        return found
+            children[parent].append(child)
+        return children
 
     def _rows(self, sql: str) -> Iterator[Any]:
         for page in self._session.run(sql).pages:
             yield from page
 
 
-def _named(table: Table, alias: str) -> str:
+def _table_as(table: Table, alias: str) -> str:
     return f"main.{quoted(table.name)} AS {alias}"
 
 
@@ -198,7 +199,10 @@ def _condition(table: Table, words: Sequence[str]) -> str:
 
 
 def _equals(column: str, word: str) -> str:
-    """A word has no type. It is a text; or else a number or a blob, if it is spelled like one."""
+    """The condition that a column has the value which the user has typed.
+
+    A word has no type. It is a text; or else a number or a blob, if it is spelled like one.
+    """
     is_literal = re.fullmatch(r"-?[0-9]+(\.[0-9]+)?|[xX]'([0-9a-fA-F]{2})*'", word)
     as_text = f"{column} = {text_literal(word)}"
     if is_literal:

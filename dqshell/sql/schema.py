@@ -15,7 +15,7 @@ from .reading import ask
 from .script import is_complete
 
 _WIDTH = 80  # characters, regardless of the terminal
-_LONG = 79  # characters
+_LONG = 79  # characters from which a CREATE statement gets a line for each column
 _NEXT_LINE = "\n  "
 _IS_NOT_INTERNAL = "name NOT LIKE 'sqlite\\_%' ESCAPE '\\'"
 
@@ -49,6 +49,7 @@ def _in_columns(session: Session, sql: str, pattern: str) -> Iterator[str]:
     columns = max(_WIDTH // (width + 2), 1)
     lines = ceil(len(names) / columns)
     for line in range(lines):
+        # The names run down the columns, so a line has every n-th of them.
         yield "  ".join(f"{name:<{width}}" for name in names[line::lines])
 
 
@@ -71,25 +72,27 @@ def create_statements(session: Session, pattern: str | None = None, *, own: bool
     sql = f"SELECT type, name, tbl_name, rootpage, sql FROM sqlite_schema WHERE {' AND '.join(conditions)}"
     rows: list[Any] = session.run(f"{sql} ORDER BY rowid", params).fetchall()
     for row in rows:
-        found = SchemaObject(*row)
-        yield closed(str(found.sql) + _signature(session, found)) + ";"
+        entry = SchemaObject(*row)
+        yield closed(str(entry.sql) + _signature(session, entry)) + ";"
 
 
 def indented(sql: str) -> str:
-    """Lay out a long CREATE statement with one column per line. Views, triggers and statements with comments stay as
-    they are."""
+    """Lay out a long CREATE statement with one column per line.
+
+    Views, triggers and statements with comments stay as they are.
+    """
     target = target_of(sql, "CREATE")
     has_comments = any(is_comment for _, _, is_comment in spans(sql))
     if has_comments or (target is not None and target.kind in ("view", "trigger")):
         return sql
     words = read_tokens(sql.removesuffix(";"))
-    short = _laid_out(words, breaks_lines=False)
+    short = _lay_out(words, breaks_lines=False)
     if len(short) < _LONG:
         return f"{short};"
-    return f"{_laid_out(words, breaks_lines=True)};"
+    return f"{_lay_out(words, breaks_lines=True)};"
 
 
-def _laid_out(words: Sequence[Token], breaks_lines: bool) -> str:
+def _lay_out(words: Sequence[Token], breaks_lines: bool) -> str:
     """The tokens without blanks next to parentheses. `breaks_lines`: each column gets a line."""
     text = ""
     for token in words:
@@ -103,12 +106,14 @@ def _laid_out(words: Sequence[Token], breaks_lines: bool) -> str:
     return text
 
 
-def _signature(session: Session, found: SchemaObject) -> str:
+def _signature(session: Session, entry: SchemaObject) -> str:
     """A comment with the columns of a view or virtual table, whose SQL does not list them."""
-    if found.kind != "view" and not found.is_virtual:
+    if entry.kind != "view" and not entry.is_virtual:
         return ""
-    columns = ",".join(identifier(column.name) for column in schema_if_readable(session).columns(found.name))
-    return f"\n/* {identifier(found.name)}({columns}) */" if columns else ""
+    columns = ",".join(identifier(column.name) for column in schema_if_readable(session).columns(entry.name))
+    if not columns:
+        return ""
+    return f"\n/* {identifier(entry.name)}({columns}) */"
 
 
 def closed(sql: str) -> str:

@@ -24,7 +24,7 @@ Item: TypeAlias = "SplitStatement | DotCommand"
 MAX_STATEMENT = 128 << 20  # bytes; servers have handled half of it, slowly
 
 _MARKS = (".", "\\", "#")
-_MARKED = re.compile(r"\n[ \t]*[.\\#][^\n]*")
+_MARKED_LINE = re.compile(r"\n[ \t]*[.\\#][^\n]*")
 
 
 @dataclass(eq=False)
@@ -36,12 +36,12 @@ class DotCommand:
 
 
 class Script:
-    """One stream of input."""
+    """Turns one stream of input into items: statements and dot-commands."""
 
     def __init__(self) -> None:
         self._splitter = Splitter()
         self._is_new = True
-        self._within = False  # whether the last piece ended inside a line
+        self._is_within_line = False  # whether the last piece ended inside a line
         self._pending = 0  # characters since the last statement ended
 
     @property
@@ -93,8 +93,8 @@ class Script:
 
         Raises UnreadableScript if something is too long.
         """
-        first_line = text.find("\n") if self._within else 0  # the rest of a line is no command
-        self._within = not text.endswith("\n")
+        first_line = text.find("\n") if self._is_within_line else 0  # the rest of a line is no command
+        self._is_within_line = not text.endswith("\n")
         begin = 0
         for place, end in _commands(text, first_line):
             yield from self._split(text[begin:place])
@@ -114,17 +114,17 @@ class Script:
 
     def _split(self, text: str) -> Iterator[SplitStatement]:
         was_begun = self._splitter.begun
-        found = self._splitter.feed(text)
+        statements = self._splitter.feed(text)
         if _UNISTR in text:
-            for statement in found:
+            for statement in statements:
                 statement.text = without_unistr(statement.text)
-        elif was_begun and found:  # an earlier piece of the first statement may have a call
-            found[0].text = without_unistr(found[0].text)
-        if self._splitter.begun and not found:
+        elif was_begun and statements:  # an earlier piece of the first statement may have a call
+            statements[0].text = without_unistr(statements[0].text)
+        if self._splitter.begun and not statements:
             self._pending += len(text)
         else:
             self._pending = 0
-        yield from found
+        yield from statements
         if self._pending > MAX_STATEMENT:
             raise UnreadableScript(
                 f"a statement of more than {MAX_STATEMENT >> 20} MiB is not sent",
@@ -140,7 +140,9 @@ class Script:
             line = data.rfind(b"\n", 0, error.start) + 1
             if line:
                 yield from self.feed_bytes(data[:line])
-            column = "" if self._within else f" at column {error.start - line + 1}"
+            column = ""
+            if not self._is_within_line:  # otherwise the line may have begun in an earlier piece
+                column = f" at column {error.start - line + 1}"
             raise UnreadableScript(
                 f"not valid UTF-8 (byte 0x{data[error.start]:02x}{column})",
                 self._splitter.line,
@@ -161,13 +163,15 @@ class Script:
 
 
 def _commands(text: str, begin: int) -> Iterator[tuple[int, int]]:
-    """The beginning and end of lines that may be dot-commands. `begin`: the start of a line, or the newline before
-    it."""
+    """Find the beginning and end of each line that may be a dot-command.
+
+    `begin` is the start of a line, or the newline before it; -1 if no line starts in this text.
+    """
     if not begin and _is_command(text):
         begin = text.find("\n")
         yield 0, begin if begin >= 0 else len(text)
     if begin >= 0:
-        yield from ((command.start() + 1, command.end()) for command in _MARKED.finditer(text, begin))
+        yield from ((command.start() + 1, command.end()) for command in _MARKED_LINE.finditer(text, begin))
 
 
 def _is_command(line: str) -> bool:

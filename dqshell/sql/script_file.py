@@ -21,7 +21,7 @@ PIECE = 1 << 20  # bytes of a line that are processed together
 _READ = 1 << 16  # bytes that are read at once
 _LARGEST_OF_MACS = 1 << 27  # bytes
 
-_MARKS = (  # longer ones first, because one begins like another
+_BYTE_ORDER_MARKS = (  # longer ones first, because one begins like another
     (BOM_UTF32_LE, "utf-32"),
     (BOM_UTF32_BE, "utf-32"),
     (BOM_UTF16_LE, "utf-16"),
@@ -50,7 +50,7 @@ def open_script(path: str) -> BinaryIO:
 
 
 def readable(lines: BinaryIO | Iterable[bytes], name: str) -> Iterator[bytes]:
-    """The `pieces`. Raises InterfaceError if the file cannot be read."""
+    """Yield the `pieces` of a script. Raises InterfaceError if the file cannot be read."""
     try:
         yield from pieces(lines)
     except OSError as error:
@@ -104,13 +104,13 @@ def in_utf8(read: Callable[[], bytes]) -> Iterator[bytes]:
     data: Iterator[bytes] = chain((head,), iter(read, b"")) if head else iter(())
     encoding = wide_encoding(head)
     if encoding:
-        data = _decoded(data, encoding)
+        data = _recode_to_utf8(data, encoding)
     return _with_newlines(data)
 
 
 def wide_encoding(head: bytes) -> str:
     """The encoding if it is UTF-16 or UTF-32, according to a byte order mark or a pattern of zeros; otherwise ""."""
-    for mark, encoding in _MARKS:
+    for mark, encoding in _BYTE_ORDER_MARKS:
         if head.startswith(mark):
             return encoding  # this variant removes the mark
     # SQL is mostly ASCII, so in UTF-16 nearly each character has a zero byte, and always on the same side.
@@ -121,7 +121,7 @@ def wide_encoding(head: bytes) -> str:
     return ""
 
 
-def _decoded(data: Iterable[bytes], encoding: str) -> Iterator[bytes]:
+def _recode_to_utf8(data: Iterable[bytes], encoding: str) -> Iterator[bytes]:
     decode = getincrementaldecoder(encoding)("surrogatepass").decode
     for piece in data:
         if text := decode(piece):
@@ -159,6 +159,7 @@ def _with_newlines(data: Iterator[bytes]) -> Iterator[bytes]:
 
 
 def _with_newline(token: re.Match[bytes]) -> bytes:
+    """Replace the carriage returns in a match of _RETURN, unless it is a string or a quoted name."""
     text = token[0]
     if text[:1] in b"'\"`[":
         return text

@@ -28,7 +28,7 @@ _PAGES = """SELECT count(*), total(pagetype = 'leaf'), total(pagetype = 'interna
 
 @dataclass(frozen=True)
 class TableSize:
-    """A table, or an index of `table`."""
+    """The size of a table, or of an index of `table`."""
 
     name: str
     type: str
@@ -39,14 +39,13 @@ class TableSize:
 
 @dataclass(frozen=True)
 class Sizes:
-    """A database with so many `pages`, of which some are `free`. `parts`: the largest first. `gain`: an estimate of the
-    pages that VACUUM would give back."""
+    """The size of a database, and of its parts."""
 
-    pages: int
-    free: int
-    page_size: int
-    parts: list[TableSize]
-    gain: int
+    pages: int  # all of them, including the free ones
+    free: int  # pages
+    page_size: int  # bytes
+    parts: list[TableSize]  # the largest first
+    gain: int  # an estimate of the pages that VACUUM would give back
 
 
 def can_measure(ask: Ask) -> bool:
@@ -65,8 +64,8 @@ def plan(ask: Ask) -> list[SnapshotQuery]:
     names = [name for name, *_ in ask(_OBJECTS)]
     queries = [SnapshotQuery(_FILE, 3), SnapshotQuery(_OBJECTS, 4)]
     for begin in range(0, len(names), _AT_ONCE):
-        some = names[begin : begin + _AT_ONCE]
-        queries.append(SnapshotQuery(" UNION ALL ".join(_PAGES.format(_names(name)) for name in some), 6))
+        chunk = names[begin : begin + _AT_ONCE]
+        queries.append(SnapshotQuery(" UNION ALL ".join(_PAGES.format(_dbstat_names(name)) for name in chunk), 6))
     return queries
 
 
@@ -87,7 +86,7 @@ def sizes_from(results: Sequence[list[Any]]) -> Sizes:
     return Sizes(pages, free, page_size, sorted(parts, key=lambda part: (-part.pages, part.name)), gain)
 
 
-def _names(name: str) -> str:
+def _dbstat_names(name: str) -> str:
     """What dbstat calls the object, in SQL. Older versions have another name for the schema."""
     if name == "sqlite_schema":
         return "'sqlite_schema', 'sqlite_master'"
