@@ -56,8 +56,8 @@ class Connection(Exchange, ABC):
         self.reply_timeout: Patience | None = None
         self.dial: Dial = dial
         self.find_loss: Callable[[str, Awaited], str] | None = None  # see routing/packet_loss.py
-        self._prepared: set[int] = set()
-        self._kept: dict[str, messages.Stmt] = {}
+        self._prepared: set[int] = set()  # the ids of statements that are not finalized
+        self._kept: dict[str, messages.Stmt] = {}  # the prepared statements of `exec_again`, by their SQL
         self._decoder = RowDecoder()
         self._database: str | None = None
         self._query = ""  # the statement whose rows are awaited
@@ -196,8 +196,8 @@ class Connection(Exchange, ABC):
             self._awaiting = True
         else:
             request = messages.encode_sql(messages.QuerySql, sql, params)
-            for each in behind:
-                request += messages.encode_sql(messages.QuerySql, each)
+            for following in behind:
+                request += messages.encode_sql(messages.QuerySql, following)
             self._send(request, reply_timeout, has_queries=True)
             self._ahead.extend(behind)
         return self._rows(sql, reply_timeout)
@@ -416,6 +416,7 @@ class Connection(Exchange, ABC):
         return page, complete
 
     def _inquiry(self) -> Inquiry | None:
+        """A function that asks on other connections whether the network has lost the answer; see silence.py."""
         is_made = self._is_dumping or not self._reader.at_boundary
         if self.find_loss is None or not (is_made or self._query):
             return None
@@ -426,20 +427,21 @@ class Connection(Exchange, ABC):
     def _check(
         self, expected: type[messages.AnyResponse], frame: Frame, kind: str, statement: str | None
     ) -> messages.AnyResponse:
+        """Decode the `expected` response. Raises the error for a failure, or for any other response."""
         response = self._decode(frame)
         if isinstance(response, expected):
             return response
         if not isinstance(response, messages.Failure):
-            what = f"{type(response).__name__} where {expected.__name__} was expected"
+            answer = f"{type(response).__name__} where {expected.__name__} was expected"
         elif response.tail:  # its code may really be a number of columns
             text = f"code {response.code}, {response.message[:100]!a}, and {len(response.tail)} bytes more"
-            what = f"a failure that cannot be read: {text}"
+            answer = f"a failure that cannot be read: {text}"
         else:
             error = from_failure(response.code, response.message, request=kind, node=self.address, statement=statement)
             if not error.survives:
                 self.close()
             raise error
-        raise self._broken(RemoteProtocolError(f"answered with {what}"))
+        raise self._broken(RemoteProtocolError(f"answered with {answer}"))
 
     def _decode(self, frame: Frame) -> messages.Response:
         try:
@@ -449,7 +451,7 @@ class Connection(Exchange, ABC):
 
 
 class Unsent:
-    """Around requests of our own before a statement. If the connection fails, the statement itself was not sent.
+    """A context for requests of our own before a statement. If the connection fails, the statement was not sent.
 
     Raises NotSent, or TimedOut at the statement's time limit. Other errors pass unchanged.
     """

@@ -25,7 +25,7 @@ def is_from_handler(error: BaseException) -> bool:
     while step is not None and step.tb_next is not None:
         caller, step = step.tb_frame, step.tb_next
         for value in step.tb_frame.f_locals.values():
-            if value is caller or (type(value) is tuple and any(each is caller for each in value)):  # also *args
+            if value is caller or (type(value) is tuple and any(item is caller for item in value)):  # also *args
                 return True
     return False
 
@@ -45,43 +45,48 @@ def with_outcome(raised: BaseException, verdict: Error) -> BaseException:
     """
     if isinstance(raised, Cancelled):
         return verdict
-    both = raised
+    combined = raised
     if isinstance(raised, (Exception, KeyboardInterrupt)):
         with suppress(TypeError):  # its class can have no such subclass
-            both = _as_both(raised, verdict)
-    if both is raised:
+            combined = _combine(raised, verdict)
+    if combined is raised:
         _add_facts(raised, raised, verdict)
     note = f"outcome of the statement: {verdict.outcome.value}"
-    vars(both)["__notes__"] = [*getattr(raised, "__notes__", ()), note]
-    return both
+    vars(combined)["__notes__"] = [*getattr(raised, "__notes__", ()), note]
+    return combined
 
 
 def without_statement(error: Error) -> BaseException:
     """The interrupt that `error` reports, without the outcome of a statement that the program does not know about."""
     plain = Interrupted("interrupted")
     raised = getattr(error, "_raised", None)
-    return plain if raised is None else _as_both(raised, plain).with_traceback(error.__traceback__)
+    if raised is None:
+        return plain
+    return _combine(raised, plain).with_traceback(error.__traceback__)
 
 
-def _as_both(raised: BaseException, verdict: Error) -> BaseException:
+def _combine(raised: BaseException, verdict: Error) -> BaseException:
     """A copy of `raised` that is also an instance of the verdict's class. Raises TypeError."""
-    theirs = type(raised)
-    bases = (type(verdict),) if isinstance(verdict, theirs) else (theirs, type(verdict))
+    raised_class = type(raised)
+    bases: tuple[type, ...] = (raised_class, type(verdict))
+    if isinstance(verdict, raised_class):  # Python refuses a base class that stands before its own subclass
+        bases = (type(verdict),)
     members: dict[str, Any] = {
-        "__module__": theirs.__module__,
+        "__module__": raised_class.__module__,
         "_raised": raised,
         "__str__": lambda self: str(raised) or self.message,
         "__reduce__": lambda _: (with_outcome, (raised, verdict)),  # for the pools of multiprocessing
     }
     if isinstance(raised, OSError):  # these are not among its vars
         members |= {"errno": raised.errno, "strerror": raised.strerror}
-    maker = type if isinstance(raised, Exception) else _NoException
-    kind: Any = maker(theirs.__name__, bases, members)
-    both: BaseException = kind.__new__(kind)
-    both.args = raised.args
-    vars(both).update(vars(raised))
-    _add_facts(both, raised, verdict)
-    return both.with_traceback(raised.__traceback__)
+    # KeyboardInterrupt must still pass through `except Exception`.
+    metaclass = type if isinstance(raised, Exception) else _NoException
+    combined_class: Any = metaclass(raised_class.__name__, bases, members)
+    combined: BaseException = combined_class.__new__(combined_class)
+    combined.args = raised.args
+    vars(combined).update(vars(raised))
+    _add_facts(combined, raised, verdict)
+    return combined.with_traceback(raised.__traceback__)
 
 
 def _add_facts(exception: BaseException, raised: BaseException, verdict: Error) -> None:

@@ -107,7 +107,7 @@ def returning_expressions(sql: str, columns: Mapping[str, str]) -> str:
     # Other columns must stay as they are: here, +price would return the REAL 2.0 as the integer that is stored for it.
     typed = {fold(name): name for name, kind in columns.items() if needs_fitting(kind.upper())}
     words = read_tokens(sql)
-    returning = next(at for at, word in enumerate(words) if word.depth == 0 and word.upper() == "RETURNING")
+    returning = next(place for place, word in enumerate(words) if word.depth == 0 and word.upper() == "RETURNING")
     pieces: list[str] = []
     done = 0
     for item in result_columns(sql, words, returning):

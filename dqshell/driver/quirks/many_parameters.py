@@ -35,11 +35,12 @@ def with_values(sql: str, values: Sequence[Value], ask: Callable[[str], Page] | 
     """
     exact = _exact_floats(values, ask)
     words = read_tokens(sql)
+    # After ORDER BY or GROUP BY, an integer may be taken for the number of a column.
     first_by = next((word.begin for word in words if word.upper() == "BY"), len(sql))
     edits = list(_aliases(sql, words))
-    for found, number in parameters(sql):
-        expression = _expression(values[number - 1], may_be_column=found.start() > first_by, exact=exact)
-        edits.append((found.start(), found.end(), f"({expression})"))
+    for match, number in parameters(sql):
+        expression = _expression(values[number - 1], may_be_column=match.start() > first_by, exact=exact)
+        edits.append((match.start(), match.end(), f"({expression})"))
     pieces: list[str] = []
     done = 0
     for begin, end, text in sorted(edits):
@@ -59,11 +60,11 @@ def _exact_floats(values: Sequence[Value], ask: Callable[[str], Page] | None) ->
 
 def _aliases(sql: str, words: Sequence[Token]) -> Iterator[Edit]:
     """Give its present name to each column of a result that is named after a text with a parameter."""
-    for at, word in enumerate(words):
+    for place, word in enumerate(words):
         if word.upper() not in ("SELECT", "RETURNING"):
             continue
-        for column in result_columns(sql, words, at):
-            if not column.has_alias and any(each[0] in "?:@$#" for each in column.words):
+        for column in result_columns(sql, words, place):
+            if not column.has_alias and any(token[0] in "?:@$#" for token in column.words):
                 end = column.words[-1].end
                 yield end, end, f" AS {quoted(column.text)} "
 
@@ -76,16 +77,20 @@ def _expression(value: Value, may_be_column: bool, exact: set[float]) -> str:
     if type(value) is bytes:
         return f"X'{value.hex()}'"
     if type(value) is float:
-        return repr(value) if value in exact else _computed(value)
+        if value in exact:
+            return repr(value)
+        return _exact_float_expression(value)
     if not isinstance(value, int):
         raise LocalProtocolError(f"a {type(value).__name__} is not an SQL value")
     if not -(1 << 63) <= value < 1 << 63:
         raise LocalProtocolError("a parameter is an integer of more than 64 bits")
     # Zero is a sum everywhere: SQLite drops the other side of `AND 0` when it parses that, even an aggregate.
-    return f"{value:d}+0" if may_be_column or value == 0 else f"{value:d}"
+    if may_be_column or value == 0:
+        return f"{value:d}+0"
+    return f"{value:d}"
 
 
-def _computed(value: float) -> str:
+def _exact_float_expression(value: float) -> str:
     """An expression for exactly this float. Compiling thousands of them takes seconds.
 
     Each finite float is an integer of at most 53 bits times a power of two, and multiplying by those does not round.

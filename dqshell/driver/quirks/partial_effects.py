@@ -41,7 +41,9 @@ def with_remains(
     except DatabaseError as failure:
         error = error.amended(detail=f"then {failure.message}")
         # A lost transaction leaves nothing.
-        return error if in_transaction else error.amended(Effect.PART_IN_DOUBT)
+        if in_transaction:
+            return error
+        return error.amended(Effect.PART_IN_DOUBT)
     # Inside a transaction, nothing is applied before its end, so the outcome stays "not applied".
     if changed:
         # This is a detail, because a Partial would be replaced by that of a larger work, such as executemany.
@@ -78,9 +80,9 @@ def _may_have_run_triggers_under_fail(statement: Statement, connection: Connecti
 
     schemas = MAIN_AND_TEMP if has_temporary else "main"
     schema = SchemaReader(lambda sql, params: connection.query(sql, params).fetchall(), schemas)
-    found = schema.objects("table", "trigger", mentioning=("TRIGGER", "FAIL", "REFERENCES", "REPLACE"))
-    triggers = [one for one in found if one.kind == "trigger" and not one.name.startswith(OURS)]
-    tables = [one.definition for one in found if one.kind == "table"]
+    objects = schema.objects("table", "trigger", mentioning=("TRIGGER", "FAIL", "REFERENCES", "REPLACE"))
+    triggers = [entry for entry in objects if entry.kind == "trigger" and not entry.name.startswith(OURS)]
+    tables = [entry.definition for entry in objects if entry.kind == "table"]
     own_actions = conflict_actions(statement.sql)
     table_actions = {action for table in tables for action in table.conflict_actions}
     trigger_actions = {action for trigger in triggers for action in trigger.definition.conflict_actions}

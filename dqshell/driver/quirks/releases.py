@@ -41,18 +41,20 @@ class Releases:
             return self.first
         if not self.first:
             return f"up to {self.last}"
-        return f"{self.first} to {self.last}" if self.last else f"from {self.first} on"
+        if not self.last:
+            return f"from {self.first} on"
+        return f"{self.first} to {self.last}"
 
     def may(self, do: Releases) -> bool:
         """Whether one of these servers does what those releases do."""
         return not (_is_before(self.last, do.first) or _is_before(do.last, self.first))
 
 
-def _is_before(one: str, other: str) -> bool:
+def _is_before(version: str, other: str) -> bool:
     """Compare two versions. An open end of a range is neither before nor after any."""
-    if not one or not other:
+    if not version or not other:
         return False
-    return [*map(int, one.split("."))] < [*map(int, other.split("."))]
+    return [*map(int, version.split("."))] < [*map(int, other.split("."))]
 
 
 COUNTS_IN_A_BYTE = Releases("", "1.11.1")

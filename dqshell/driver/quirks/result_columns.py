@@ -52,7 +52,9 @@ class ResultColumn:
         """Its words without the alias."""
         if not self.has_alias:
             return self.words
-        return self.words[:-2] if self.words[-2].upper() == "AS" else self.words[:-1]
+        if self.words[-2].upper() == "AS":
+            return self.words[:-2]
+        return self.words[:-1]
 
     @property
     def name(self) -> str:
@@ -69,15 +71,15 @@ def is_column_name(words: Sequence[Token]) -> bool:
     return all(word == "." for word in words[1::2]) and bool(_is_name(words[-1]))
 
 
-def result_columns(sql: str, words: Sequence[Token], at: int) -> Iterator[ResultColumn]:
-    """The items after the SELECT or RETURNING `words[at]`. `words` are the tokens of `sql`."""
-    depth = words[at].depth
-    first = at + 1
+def result_columns(sql: str, words: Sequence[Token], keyword_place: int) -> Iterator[ResultColumn]:
+    """The items after the SELECT or RETURNING at `keyword_place`. `words` are the tokens of `sql`."""
+    depth = words[keyword_place].depth
+    first = keyword_place + 1
     if first < len(words) and words[first].upper() in ("DISTINCT", "ALL"):
         first += 1
     for end in range(first, len(words)):
         word = words[end]
-        is_last = word.depth < depth or (word.depth == depth and _ends(words, end))
+        is_last = word.depth < depth or (word.depth == depth and _ends_the_items(words, end))
         if is_last or (word == "," and word.depth == depth):
             if first < end:
                 yield ResultColumn(words[first:end], sql[words[first].begin : word.begin].rstrip(_BLANKS))
@@ -88,12 +90,12 @@ def result_columns(sql: str, words: Sequence[Token], at: int) -> Iterator[Result
         yield ResultColumn(words[first:], sql[words[first].begin :].rstrip(_BLANKS))
 
 
-def _ends(words: Sequence[Token], at: int) -> bool:
+def _ends_the_items(words: Sequence[Token], place: int) -> bool:
     """Whether this word begins the clause after the items."""
-    word = words[at].upper()
+    word = words[place].upper()
     if word == "WINDOW":  # which is also a name
-        return at + 2 < len(words) and words[at + 2].upper() == "AS"
-    return word in _ENDS and words[at - 1].upper() != "DISTINCT"  # IS DISTINCT FROM
+        return place + 2 < len(words) and words[place + 2].upper() == "AS"
+    return word in _ENDS and words[place - 1].upper() != "DISTINCT"  # IS DISTINCT FROM
 
 
 def long_names(query: str) -> list[str] | None:
@@ -110,10 +112,10 @@ def long_names(query: str) -> list[str] | None:
 @lru_cache(maxsize=32)
 def _long_names(query: str) -> list[str] | None:
     words = read_tokens(query)
-    at = next((at for at, word in enumerate(words) if word.depth == 0 and word.upper() == "SELECT"), None)
-    if at is None:
+    select = next((place for place, word in enumerate(words) if word.depth == 0 and word.upper() == "SELECT"), None)
+    if select is None:
         return None
-    columns = list(result_columns(query, words, at))
+    columns = list(result_columns(query, words, select))
     if any(column.words[-1] == "*" for column in columns):
         return None
     names = [column.name for column in columns]

@@ -61,12 +61,12 @@ def next_unvacuumed_version(row: Sequence[object]) -> int:
 
 
 class Shape(NamedTuple):
-    """What the leader tells about a database. `is_blank`: nothing was ever written to it."""
+    """What the leader tells about a database, as far as it decides whether DUMP is safe."""
 
     pages: int
     page_size: int
     auto_vacuum: bool
-    is_blank: bool
+    is_blank: bool  # nothing was ever written to it
     was_never_vacuumed: bool
     schema_version: int
 

@@ -130,10 +130,10 @@ class TypedColumns:
 
 
 class GuardedTable:
-    """A table with its typed columns. `name` is spelled as in the schema. `is_reached`: a trigger may write to it."""
+    """A table with typed columns, whose writes must be checked."""
 
     def __init__(self, name: str, is_reached: bool) -> None:
-        self.name = name
-        self.is_reached = is_reached
+        self.name = name  # as the schema spells it
+        self.is_reached = is_reached  # whether a trigger may write to it
         self.folded_name = fold(name)
         self.columns: list[Column] = []

@@ -27,8 +27,7 @@ class ValueTriggers:
     """The triggers of one connection. All methods that take the connection raise DatabaseError."""
 
     def __init__(self, has_temporary: bool) -> None:
-        """`has_temporary`: the connection already has a schema for temporary objects."""
-        self._has_temporary = has_temporary
+        self._has_temporary = has_temporary  # whether the connection has a schema for temporary objects
         # Tables are known by their folded names.
         self._ever_guarded: set[str] = set()  # tables that may have triggers: a rollback brings dropped ones back
         self._checked: dict[str, GuardedTable] = {}  # those that certainly have, with the columns that are checked

@@ -98,7 +98,7 @@ class Link:
         self.is_told = False  # whether an error has named the cause
         self.was_dropped = False  # whether the network was the cause
         self._quiet = False
-        self._latest: Search | None = None
+        self._latest_search: Search | None = None
 
     @property
     def addresses(self) -> list[str]:
@@ -181,7 +181,8 @@ class Link:
         try:
             with self.network.connect(address, _LOOK) as connection:
                 named = connection.leader().address
-                return address, named, connection.cluster() if named else []
+                members = connection.cluster() if named else []
+                return address, named, members
         except Error:
             return address, "", []
 
@@ -192,10 +193,10 @@ class Link:
         return self._leader_besides(self.address or "")
 
     def _leader_besides(self, current: str) -> str | None:
-        search = Search(self._last(current), self.network, members=self.members)
+        search = Search(self._addresses_ending_with(current), self.network, members=self.members)
         try:
-            with search.run(_LOOK) as found:
-                return None if found.address == current else found.address
+            with search.run(_LOOK) as leader:
+                return None if leader.address == current else leader.address
         except NoLeader:
             return None
 
@@ -239,7 +240,7 @@ class Link:
         """Find out what kind of server leads. Meanwhile, the voters are asked to confirm it for the first read."""
         assert connection.server is not None
         self.voters = Voters(connection.server, members, self.network)
-        self.vote = self.voters.ask(search=self._latest) if is_for_reading else None
+        self.vote = self.voters.ask(search=self._latest_search) if is_for_reading else None
         self.kind = identify(connection)
         if self.kind.may(HANGS_ON_CUT_RESULTS):
             is_deposed = partial(self._leader_besides, connection.address)
@@ -268,6 +269,7 @@ class Link:
             raise NoLeader(f"{node} leads, but cannot be used: {error.message}", advice=advice) from None
 
     def _joined(self, address: str, members: list[ServerInfo], notice: str) -> None:
+        """Take note of the cluster whose leader has just been reached."""
         if notice:
             self.listener.notice(notice)
         self.members = members
@@ -291,6 +293,7 @@ class Link:
         return message
 
     def _search(self, spent: float) -> Connection:
+        """Find the leader and connect to it. `spent` is how many seconds of `limits.wait` are used up already."""
         begun = monotonic() - spent
         searches: list[Search] = []
 
@@ -298,7 +301,7 @@ class Link:
             progress = self._search_goes_on
             new = Search(addresses, self.network, members=self.members, progress=progress, questions=QUESTIONS)
             searches.append(new)
-            self._latest = new
+            self._latest_search = new
             return new
 
         remembered = self.network.remembered
@@ -306,16 +309,16 @@ class Link:
         try:
             if others:
                 wait, tell = self.limits.wait - spent, self.listener.notice
-                if found := search_with_others(search, self._servers, others, wait, tell):
-                    return found
-            nodes = search(self._last(self.before))
+                if connection := search_with_others(search, self._servers, others, wait, tell):
+                    return connection
+            nodes = search(self._addresses_ending_with(self.before))
             return nodes.run(self.limits.wait, patient=bool(self.members), spent=monotonic() - begun)
         finally:
-            said = [str(verdict) for each in searches for verdict in each.verdicts]
-            self.listener.detail(f"looked for the leader: {'; '.join(said)}")
+            verdicts = [str(verdict) for attempt in searches for verdict in attempt.verdicts]
+            self.listener.detail(f"looked for the leader: {'; '.join(verdicts)}")
             self.listener.waiting("")
 
-    def _last(self, leader: str) -> list[str]:
+    def _addresses_ending_with(self, leader: str) -> list[str]:
         """All nodes, with this one last, because it may wrongly believe that it leads."""
         return sorted(self.addresses, key=lambda address: address == leader)
 
@@ -343,6 +346,7 @@ class Link:
         self.settings[key] = setting
 
     def _restore_settings(self, connection: Connection) -> None:
+        """Repeat the kept PRAGMAs on a new connection, and forget those that this server does not take."""
         for key, setting in list(self.settings.items()):
             try:
                 check_statement(setting, self.kind)  # the new server may have another version

@@ -16,7 +16,10 @@ _ACTING = ("CASCADE", "SET NULL", "SET DEFAULT")  # the other actions make the s
 
 
 class Cascades:
-    """`query` runs SQL with parameters, and returns its rows. Names are folded. All methods raise DatabaseError."""
+    """Finds the tables that lose or change rows through the actions of their foreign keys.
+
+    `query` runs SQL with parameters, and returns its rows. Names are folded. All methods raise DatabaseError.
+    """
 
     def __init__(self, query: Callable[[str, Params], Sequence[Sequence[Any]]]) -> None:
         self._query = query
@@ -24,7 +27,7 @@ class Cascades:
 
     def of_drop(self, table: str) -> list[str]:
         """The other tables in which something happens if this one is dropped."""
-        return self._reached(table, f"main.{quoted(table)}")
+        return self._tables_reached(table, f"main.{quoted(table)}")
 
     def of_delete(self, delete: Statement, params: Params) -> list[str]:
         """The other tables in which something happens if this DELETE, which has no RETURNING, is run."""
@@ -33,7 +36,7 @@ class Cascades:
         verb = next(word for word in words if word.upper() == "DELETE")
         with_clause = delete.sql[words[0].begin : verb.begin]
         rows = delete.sql[delete.target.begin : words[-1].end]  # a final comment would swallow what we add
-        return self._reached(fold(delete.target.name), rows, params, with_clause)
+        return self._tables_reached(fold(delete.target.name), rows, params, with_clause)
 
     def is_like(self, copy: str, table: str) -> bool:
         """Whether `copy` has at least half of the columns of `table`, and is not one of its children."""
@@ -45,12 +48,12 @@ class Cascades:
         return 2 * len(columns & self._columns(copy)) >= len(columns)
 
     def _columns(self, table: str) -> set[str]:
-        found = SchemaReader(self._query, MAIN_AND_TEMP).columns(table)  # a copy may be temporary
-        return {fold(column.name) for column in found if not column.is_generated}
+        columns = SchemaReader(self._query, MAIN_AND_TEMP).columns(table)  # a copy may be temporary
+        return {fold(column.name) for column in columns if not column.is_generated}
 
-    def _reached(self, table: str, rows: str, params: Params = (), with_clause: str = "") -> list[str]:
+    def _tables_reached(self, table: str, rows: str, params: Params = (), with_clause: str = "") -> list[str]:
         """The other tables that refer to some rows of `table`, with an action. `rows`: SQL to follow FROM."""
-        found = set()
+        reached = set()
         for key in self._schema.foreign_keys_to(table):
             if fold(key.table) == table or key.on_delete not in _ACTING or not key.fits_parent:
                 continue
@@ -60,10 +63,10 @@ class Cascades:
             sql = f"SELECT 1 FROM (SELECT {referred} FROM {rows}) WHERE ({referred}) IN ({children}) LIMIT 1"
             try:
                 if self._query(with_clause + sql, params):
-                    found.add(key.table)
+                    reached.add(key.table)
             except ProgrammingError:  # the table is missing, or the statement is wrong; the server will say so
                 continue
-        return sorted(found)
+        return sorted(reached)
 
 
 def _referring_columns(keys: Sequence[ForeignKey], table: str) -> set[str]:

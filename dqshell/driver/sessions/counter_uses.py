@@ -47,8 +47,8 @@ class CounterUses:
     """Knows the objects of a schema that may call a counter. The constructor raises what the reader raises."""
 
     def __init__(self, schema: SchemaReader) -> None:
-        callers = [one for one in schema.objects(mentioning=COUNTERS) if counters_called(one.sql)]
-        self._objects = [one for one in callers if one.kind == "table"]
+        callers = [entry for entry in schema.objects(mentioning=COUNTERS) if counters_called(entry.sql)]
+        self._objects = [entry for entry in callers if entry.kind == "table"]
         if callers:  # any view or trigger may lead to one of them
             self._objects += schema.objects("view", "trigger")
 
@@ -58,27 +58,30 @@ class CounterUses:
         if not self._objects or not evaluates_expressions(statement):
             return uses
         names = {folded_name(word) for word in tokens(statement.sql) if not word.startswith("'")}
-        for one in self._objects:
-            if fold(one.table) in names and one not in within:
-                for counter in self._through(one, statement, (*within, one)):
-                    uses.setdefault(counter, _described(one))
+        for entry in self._objects:
+            if fold(entry.table) in names and entry not in within:
+                for counter in self._through(entry, statement, (*within, entry)):
+                    uses.setdefault(counter, _describe_caller(entry))
         return uses
 
-    def _through(self, one: SchemaObject, statement: Statement, within: tuple[SchemaObject, ...]) -> set[str]:
+    def _through(self, entry: SchemaObject, statement: Statement, within: tuple[SchemaObject, ...]) -> set[str]:
         """The counters that a statement reads through an object whose table it names."""
-        if one.kind == "view":
-            return set(self.of(Statement(_query_of(one)), within))
-        if not statement.changes_rows or statement.target is None or not statement.target.is_named(fold(one.table)):
+        if entry.kind == "view":
+            return set(self.of(Statement(_query_of(entry)), within))
+        if not statement.changes_rows or statement.target is None or not statement.target.is_named(fold(entry.table)):
             return set()
-        if one.kind == "table":
-            return _through_defaults(one, statement)
-        trigger = Trigger(one.sql)
+        if entry.kind == "table":
+            return _through_defaults(entry, statement)
+        trigger = Trigger(entry.sql)
         if trigger.event not in _events(statement):
             return set()
         return self._through_trigger(trigger, within)
 
     def _through_trigger(self, trigger: Trigger, within: tuple[SchemaObject, ...]) -> set[str]:
-        """Most triggers read only values that they or their statement have just set. These are not lost."""
+        """The counters that a trigger reads from earlier statements.
+
+        Most triggers read only values that they or their statement have just set. These are not lost.
+        """
         read: set[str] = set()
         just_set = set()
         if trigger.is_after and trigger.event == "INSERT":
@@ -119,7 +122,7 @@ def _query_of(view: SchemaObject) -> str:
     return view.sql[after_name.end :]
 
 
-def _described(one: SchemaObject) -> str:
-    if one.kind == "table":
-        return f"a default of {one.name}"
-    return f"the {one.kind} {one.name}"
+def _describe_caller(caller: SchemaObject) -> str:
+    if caller.kind == "table":
+        return f"a default of {caller.name}"
+    return f"the {caller.kind} {caller.name}"

@@ -235,10 +235,15 @@ def _set_by(statement: Statement) -> Collection[str]:
     """The counters that a statement may set."""
     if statement.verb in _INSERTS:
         return COUNTERS
-    return (CHANGES, TOTAL_CHANGES) if statement.changes_rows else ()
+    if statement.changes_rows:
+        return CHANGES, TOTAL_CHANGES
+    return ()
 
 
 def _refusal(counter: str, reason: str, caller: str) -> Refused:
-    """This is no NotApplied, which says that running it again is safe: a new process would read 0 without an error."""
+    """The error for a statement that would read a wrong counter.
+
+    It is no NotApplied, which says that running it again is safe: a new process would read 0 without an error.
+    """
     function = f"{counter}(), which {caller} calls," if caller else f"{counter}()"
     return Refused(f"{function} would be wrong here: {reason}", advice=_ADVICE[counter])

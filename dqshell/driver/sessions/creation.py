@@ -37,6 +37,8 @@ if TYPE_CHECKING:
 
 
 class Input(Protocol):
+    """A statement or dot-command of a script."""
+
     @property
     def text(self) -> str: ...
 
@@ -77,11 +79,11 @@ class Creation:
             return True
         self._other = ""
         if not self._known.has(self._database, members):
-            found = find(self._database, leader, members, self._link.network, self._link.kind)
-            if found:
-                self._known.add(found, members)
-            if found != self._database:
-                self._other = found
+            opened = find(self._database, leader, members, self._link.network, self._link.kind)
+            if opened:
+                self._known.add(opened, members)
+            if opened != self._database:
+                self._other = opened
                 return False
         self.is_settled = self._allowed is None
         return True
@@ -131,7 +133,7 @@ class Creation:
 
     def _create(self, connection: Connection, statement: Statement) -> None:
         """Create the database for this statement, or for one behind it. Raises ProgrammingError, Refused."""
-        reason = _obstacle(statement, (each.text for each in self.behind))
+        reason = _obstacle(statement, (item.text for item in self.behind))
         if reason is not None:
             advice = self._names() or f"{_NO_LIST} A CREATE statement would create this one."
             if reason and creates(statement):
@@ -180,7 +182,9 @@ class Creation:
             return ""
         known = f"Databases known here: {listed(names, _SHOWN)}."
         close = get_close_matches(self._database, names, 1)
-        return f"Did you mean {close[0]!r}? {known}" if close else known
+        if close:
+            return f"Did you mean {close[0]!r}? {known}"
+        return known
 
 
 def _drops_if_exists(statement: Statement) -> bool:

@@ -56,7 +56,7 @@ def ignored_pragma(on: bool) -> str:
 
 
 class ForeignKeys:
-    """Checks the statements of one session. `is_deferring`: PRAGMA defer_foreign_keys waits for its transaction."""
+    """Checks the statements of one session for rows that foreign keys would delete by surprise."""
 
     def __init__(self, link: Link) -> None:
         self._link = link
@@ -65,11 +65,12 @@ class ForeignKeys:
         self._declared: set[str] = set()  # tables that the session has created with a list of columns, or as temporary
         self._should_be_off = False  # the open transaction has ignored PRAGMA foreign_keys=OFF
         self._dropped: dict[str, list[str]] = {}  # tables that it has copied and dropped, with those that lost rows
-        self.is_deferring = False
+        self.is_deferring = False  # whether PRAGMA defer_foreign_keys waits for its transaction
 
     def are_enforced(self, connection: Connection) -> bool:
-        """Raises DatabaseError."""
+        """Whether this connection enforces foreign keys. Raises DatabaseError."""
         if self._link.is_bare:
+            # No database is open that could be asked, so the kept settings tell.
             pragmas = [setting.pragma for setting in self._link.settings.values() if setting.pragma]
             values = [value for name, value in pragmas if name == "foreign_keys" and value]
             return not values or turns_on(values[-1])
@@ -167,7 +168,9 @@ class ForeignKeys:
         if not table:
             return ""
         # Rows that a table has lost do not matter if that table goes, too.
-        self._dropped = {name: [one for one in lost if fold(one) != table] for name, lost in self._dropped.items()}
+        self._dropped = {
+            name: [child for child in lost if fold(child) != table] for name, lost in self._dropped.items()
+        }
         if not self.are_enforced(connection):
             return ""
         cascades = self._cascades(connection)

@@ -51,14 +51,17 @@ class IdleTransaction:
             return None
         if link.limits.idle is not None:
             return link.limits.idle or None
-        return USUAL_LIMIT if transaction.only_reads and link.kind.may(DIES_OF_READERS) else None
+        if transaction.only_reads and link.kind.may(DIES_OF_READERS):
+            return USUAL_LIMIT
+        return None
 
     def is_due(self) -> bool:
         """Whether `act` has something to do: warn after a third of the limit, or end the transaction."""
         limit = self.limit
         if limit is None:
             return False
-        return monotonic() - self._since >= (limit if self._is_warned else limit / 3)
+        due_after = limit if self._is_warned else limit / 3
+        return monotonic() - self._since >= due_after
 
     def act(self) -> None:
         """Do what is due. The connection may have a result that was read on, and that the program is still fetching."""

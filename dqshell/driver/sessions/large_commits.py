@@ -238,7 +238,7 @@ class LargeCommits:
         set_mark(connection, RestartMark.COMMITTING)
 
     def _send(self, connection: Connection, send: Callable[[], _T]) -> _T:
-        """The step 3."""
+        """Do the step 3: send the commit, and after a failure decide what becomes of the mark."""
         try:
             return send()
         except BaseException as error:
@@ -291,8 +291,10 @@ class LargeCommits:
             set_mark(another, mark)
 
     def finish(self, connection: Connection) -> None:
-        """After a transaction has ended well: the step 4, and the end of the mark. A failure of these is not the
-        statement's."""
+        """Do the step 4 and remove the mark, after a transaction has ended well.
+
+        If that fails, it is no failure of the statement.
+        """
         if not self._was_measured:
             self._known = self._known._replace(changes=self._known.changes + self._changed)
         self._changed, self._was_measured, self._sent_before = 0, False, connection.bytes_sent

@@ -76,7 +76,7 @@ class Run:
         result = None
         try:
             try:
-                result = self._on_a_leader(self._checked(params))
+                result = self._on_a_leader(self._check_and_bind(params))
                 self._after_success(result)
                 return result
             except Error as error:
@@ -100,7 +100,7 @@ class Run:
 
     # Attempts.
 
-    def _checked(self, params: Params | Mapping[str, Value] | BulkWork) -> Params | BulkWork:
+    def _check_and_bind(self, params: Params | Mapping[str, Value] | BulkWork) -> Params | BulkWork:
         """Check the parameters and the connection before anything is sent. Returns the values in their order."""
         state, statement = self._state, self._statement
         connection = state.link.connection

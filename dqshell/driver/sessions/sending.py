@@ -95,7 +95,7 @@ class Sender:
         self._keeper = keeper
         self._creation = creation
         self._once = once
-        self._behind: Sequence[str] = [each.sql for each in behind] if behind else ()
+        self._behind: Sequence[str] = [query.sql for query in behind] if behind else ()
         self._is_repeated = is_repeated
         self._meanwhile = meanwhile
         self._has_values_in_text = False
@@ -194,7 +194,7 @@ class Sender:
         self._behind = state.counters.prepare(connection, statement, self._behind)
         if not statement.reads:
             values = () if isinstance(params, BulkWork) else params
-            following = (each.text for each in self._creation.behind)
+            following = (item.text for item in self._creation.behind)
             self._notice = state.foreign_keys.prepare(connection, statement, values, is_open, following)
         return None
 
@@ -273,7 +273,7 @@ class Sender:
             result = self._query(connection, params, limit, is_confirmed)
         else:
             answer = self._execute(connection, params, limit, before, then_commit)
-            result = self._executed(connection, answer)
+            result = self._note_success(connection, answer)
         if statement.is_local and statement.pragma is not None:
             state.link.keep(statement, statement.pragma[0], state.transaction.is_open)
         return result
@@ -296,7 +296,7 @@ class Sender:
             return connection.exec_again(statement.sql, params, self._meanwhile, limit)
         return execute(before + statement.sql, params)
 
-    def _executed(self, connection: Connection, answer: messages.Result) -> Result:
+    def _note_success(self, connection: Connection, answer: messages.Result) -> Result:
         """Take note of a statement without rows that has succeeded."""
         state, statement = self._state, self.statement
         state.transaction.succeeded(statement)

@@ -74,6 +74,7 @@ class Session:
     ) -> None:
         if database is not None and not unsafe:
             check_database(database)
+        # Makes a session with the same settings, for `elsewhere`.
         self._like_this = partial(
             Session,
             limits=limits,
@@ -97,6 +98,7 @@ class Session:
         link = Link(servers, database, self.limits, self.network, listener or Listener(), same_cluster_only)
         self._state = state = State(link, unsafe=unsafe, readonly=readonly)
         self.keeper = Keeper(state)
+        # A read-only session must not create a database, whatever `create` says.
         self.creation = Creation(database, state, None if readonly and create else create, databases)
         self.transaction, self.temporary, self.reads = state.transaction, state.temporary, state.reads
         self.counters = state.counters
@@ -172,7 +174,9 @@ class Session:
     @property
     def known_databases(self) -> list[str]:
         """Names of databases of this cluster that were found earlier or are configured."""
-        return self.databases.names(self.members) if self.databases is not None else []
+        if self.databases is None:
+            return []
+        return self.databases.names(self.members)
 
     def is_missing(self) -> bool:
         """Connect, and return whether the database does not exist. Raises as `connect` does."""
@@ -355,11 +359,15 @@ class Session:
 
         [(version,)] = self.run("PRAGMA schema_version").fetchall()
         queries = plan()
-        return FrozenReader.make(self._state.link, queries, version) if queries else None
+        if not queries:
+            return None
+        return FrozenReader.make(self._state.link, queries, version)
 
     def in_flight(self) -> Error:
         """The outcome of the running statement if nobody waits for its answer any longer."""
-        return interrupted("") if self._run is None else self._run.settlement.if_abandoned()
+        if self._run is None:
+            return interrupted("")
+        return self._run.settlement.if_abandoned()
 
     def delete_database(self) -> Result:
         """Delete the database and everything in it, permanently.

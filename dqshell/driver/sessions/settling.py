@@ -185,8 +185,10 @@ class Settlement:
         """The outcome after an unexpected exception, for example an answer that does not fit into memory."""
         phase = self._sender.phase if self._sender.may_have_left else Phase.UNSENT
         verdict = self.after_interrupt(phase)
-        what = unforeseen(error).message
+        reason = unforeseen(error).message
         if verdict.outcome is Outcome.UNKNOWN:
-            return verdict.amended(reason=f"{what}, while the answer was awaited")
-        failure = OperationalError(what, node=verdict.node, statement=verdict.statement, advice=verdict.advice)
-        return failure.amended(Effect.TRANSACTION_LOST) if self._state.transaction.is_lost else failure
+            return verdict.amended(reason=f"{reason}, while the answer was awaited")
+        failure = OperationalError(reason, node=verdict.node, statement=verdict.statement, advice=verdict.advice)
+        if self._state.transaction.is_lost:
+            return failure.amended(Effect.TRANSACTION_LOST)
+        return failure

@@ -43,14 +43,14 @@ class SnapshotQuery(NamedTuple):
 
 
 class Frozen(NamedTuple):
-    """A table for each result, with the columns c0, c1, ..., and rowids from 1 on. Close the connection afterwards."""
+    """The frozen results of some queries. Close the connection afterwards."""
 
     connection: Connection
-    tables: list[str]
+    tables: list[str]  # one for each result, with the columns c0, c1, ..., and rowids from 1 on
 
     @property
     def queries(self) -> list[str]:
-        """Those to run in place of the original ones."""
+        """The queries to run in place of the original ones."""
         return [f"SELECT * FROM {table}" for table in self.tables]
 
 
@@ -66,7 +66,7 @@ def freeze(
     queries = [*queries, SnapshotQuery("SELECT * FROM pragma_schema_version", 1)]
     tables = [f"temp.dqshell_frozen_{number}" for number in range(len(queries))]
     # Only the first statement of a request gets Busy. A later one would wait for another writer forever.
-    script = ";\n".join(["BEGIN IMMEDIATE", *map(_storing, tables, queries), "COMMIT"])
+    script = ";\n".join(["BEGIN IMMEDIATE", *map(_statement_to_store, tables, queries), "COMMIT"])
     for store in _STORES:
         with ExitStack() as stack:
             leader = stack.enter_context(connect())
@@ -88,7 +88,7 @@ def freeze(
     return None
 
 
-def _storing(table: str, query: SnapshotQuery) -> str:
+def _statement_to_store(table: str, query: SnapshotQuery) -> str:
     """The statement that stores a result. Columns of expressions have no type, so all values stay as they are."""
     names = [f"c{place}" for place in range(query.width)]
     selected = ", ".join(f"+{name} AS {name}" for name in names)

@@ -27,12 +27,11 @@ _IDLE = 1.0  # seconds of idle time after which a connection is checked before u
 
 
 class Reads:
-    """The reads of a session that are not confirmed. `unconfirmed`: there are some on the present connection. `lost`:
-    why earlier ones can never be confirmed, or ""."""
+    """The reads of a session that no majority has confirmed as current."""
 
     def __init__(self) -> None:
-        self.unconfirmed = False
-        self.lost = ""
+        self.unconfirmed = False  # whether there are some on the present connection
+        self.lost = ""  # why earlier ones can never be confirmed, or ""
 
     @property
     def is_open(self) -> bool:

@@ -96,11 +96,15 @@ def connect(address: str, deadline: float) -> socket.socket:
     Raises NodeUnreachable, which names the failed step, or ConfigurationError.
     """
     check_address(address)
-    candidates = [(socket.AF_UNIX, address[5:])] if address.startswith("unix:") else _resolve(address, deadline)
+    candidates: list[tuple[int, Any]]
+    if address.startswith("unix:"):
+        candidates = [(socket.AF_UNIX, address[5:])]
+    else:
+        candidates = _resolve(address, deadline)
     reason = "no address"
     for left, (family, sockaddr) in zip(range(len(candidates), 0, -1), candidates, strict=True):
         try:
-            return _connected(family, sockaddr, max((deadline - monotonic()) / left, 0.001))
+            return _connect_socket(family, sockaddr, max((deadline - monotonic()) / left, 0.001))
         except TimeoutError:
             reason = "timed out"
         except OSError as error:
@@ -121,17 +125,18 @@ def _resolve(address: str, deadline: float) -> list[tuple[int, Any]]:
         except (OSError, UnicodeError) as error:
             return getattr(error, "strerror", None) or str(error)
 
-    found = look_up(socket.AI_NUMERICHOST)
-    if isinstance(found, str):
+    # An IP address needs no resolver, and so no thread.
+    resolved = look_up(socket.AI_NUMERICHOST)
+    if isinstance(resolved, str):
         answer = Inbox()
         answer.ask(look_up, 0)
-        found = answer.take(deadline - monotonic()) or "timed out"
-    if isinstance(found, str):
-        raise NodeUnreachable(f"cannot resolve the host name {host!r}: {found}", node=address)
-    return found
+        resolved = answer.take(deadline - monotonic()) or "timed out"
+    if isinstance(resolved, str):
+        raise NodeUnreachable(f"cannot resolve the host name {host!r}: {resolved}", node=address)
+    return resolved
 
 
-def _connected(family: int, sockaddr: Any, timeout: float) -> socket.socket:
+def _connect_socket(family: int, sockaddr: Any, timeout: float) -> socket.socket:
     """Connect without blocking. Raises OSError, Cancelled."""
     end = monotonic() + timeout
     sock = socket.socket(family, socket.SOCK_STREAM)

@@ -82,7 +82,9 @@ class Upgrade:
         """The Host header. A server that checks it knows no names, so it gets the address that a name has led to."""
         if address in self._hosts or not self._checks_host or _IP_ADDRESS.fullmatch(address):
             return self._hosts.get(address, address)
-        return address if stream.is_relayed else stream.peer_address or address  # never the end of a tunnel
+        if stream.is_relayed:  # the peer is only the end of a tunnel
+            return address
+        return stream.peer_address or address
 
 
 def _refusal(status: int, reason: str, body: str, address: str, checked_host: str) -> NodeUnreachable:
@@ -91,11 +93,11 @@ def _refusal(status: int, reason: str, body: str, address: str, checked_host: st
     `checked_host`: the Host header that was sent, if this kind of server checks it.
     """
     is_web_page = re.search("<html", body, re.IGNORECASE) is not None
-    what = f"{status} {visible(reason, 100)}".strip()
+    problem = f"{status} {visible(reason, 100)}".strip()
     if status == 101:
-        what = "the server switches to another protocol than dqlite"
+        problem = "the server switches to another protocol than dqlite"
     elif said := _gist(body, is_web_page).removeprefix(f"{status} "):
-        what += f": {visible(said, 200)}"
+        problem += f": {visible(said, 200)}"
 
     if "Invalid request address" in body:
         advice = "It knows itself by another address: name that one with --via, or set http_host to it."
@@ -105,7 +107,7 @@ def _refusal(status: int, reason: str, body: str, address: str, checked_host: st
         advice = _BY_OWN_ADDRESS.format(host=checked_host)
     else:
         advice = _ADVICE.get(status, "")
-    return NodeUnreachable(f"HTTP: {what}", node=address, advice=advice)
+    return NodeUnreachable(f"HTTP: {problem}", node=address, advice=advice)
 
 
 def _gist(body: str, is_web_page: bool) -> str:
@@ -119,16 +121,21 @@ def _gist(body: str, is_web_page: bool) -> str:
     else:
         text = body
     text = " ".join(text.split())
-    return f"a web page, {text[:200]!r}" if is_web_page else text
+    if is_web_page:
+        return f"a web page, {text[:200]!r}"
+    return text
 
 
 def _upgrade(stream: Stream, path: str, host: str, address: str, deadline: float) -> tuple[int, str, str] | None:
-    """Request the upgrade. Returns None if it was granted; then nothing after the response was read. Otherwise, returns
-    the response's status, reason, and the beginning of its body."""
+    """Request the upgrade.
+
+    Returns None if it was granted; then nothing after the response was read. Otherwise, returns the response's status,
+    reason, and the beginning of its body.
+    """
     try:
         request = memoryview(_REQUEST.format(path=path, host=host).encode())
         while request:
-            request = request[stream.send(request, _left(deadline)) :]
+            request = request[stream.send(request, _seconds_left(deadline)) :]
         head = _read_head(stream, address, deadline)
         status = re.match(rb"HTTP/1\.[01] (\d{3}) ?([^\r\n]*)", head)
         if status is None:
@@ -147,11 +154,11 @@ def _upgrade(stream: Stream, path: str, host: str, address: str, deadline: float
 
 
 def _read_head(stream: Stream, address: str, deadline: float) -> bytes:
-    """Read byte by byte, because HTTP ends here."""
+    """Read the status line and the headers, byte by byte, because what follows them belongs to dqlite."""
     data = bytearray()
     byte = memoryview(bytearray(1))
     while not data.endswith(b"\r\n\r\n") and len(data) < _LONGEST_HEADER:
-        if not stream.receive_into(byte, _left(deadline)):
+        if not stream.receive_into(byte, _seconds_left(deadline)):
             break
         data += byte
     if not data:
@@ -176,14 +183,14 @@ def _read_body(stream: Stream, length: int, deadline: float) -> bytes:
     buffer = memoryview(bytearray(_LONGEST_BODY))
     deadline = min(deadline, monotonic() + 1.0)
     try:
-        while len(data) < length and (received := stream.receive_into(buffer, _left(deadline))):
+        while len(data) < length and (received := stream.receive_into(buffer, _seconds_left(deadline))):
             data += buffer[:received]
     except OSError:
         pass
     return bytes(data[:length])
 
 
-def _left(deadline: float) -> float:
+def _seconds_left(deadline: float) -> float:
     """The remaining seconds. Raises TimeoutError, so a server cannot extend the time by sending single bytes."""
     left = deadline - monotonic()
     if left <= 0:

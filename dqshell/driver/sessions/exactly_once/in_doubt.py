@@ -103,6 +103,7 @@ class Doubts:
             fate = _settle_by(deadline, doubt, connection, ReplyTimeout(self._link, self._limits.step))
             if fate is None:
                 continue
+            # If the doubt is gone from the journal, another process has settled it, and may have known more.
             is_news = fate is not Fate.UNTOLD or self._journal is None or self._journal.has(doubt)
             self._remove(doubt)
             if is_news:
@@ -127,12 +128,16 @@ class Doubts:
             shared = known & set(doubt.members)
             if repr(doubt.token) in ours:
                 continue
+            # The journal may have doubts of other clusters. Ours is the one that still has most of the members.
             if doubt.database == self._database and len(shared) * 2 > len(doubt.members):
                 self._kept.append(doubt)
 
 
 def _settle_by(deadline: float, doubt: Doubt, connection: Connection, reply_timeout: ReplyTimeout) -> Fate | None:
-    """Returns None if it cannot be settled now. The server may be about to commit or roll back the transaction."""
+    """Try to settle a doubt until `deadline`. Returns None if it cannot be settled now.
+
+    A busy server is asked again, because it may be about to commit or roll back the transaction.
+    """
     while True:
         try:
             return doubt.token.settle(connection, reply_timeout)
@@ -187,5 +192,6 @@ def _has_row(connection: Connection, token: CommitToken) -> bool:
 def describe(doubt: Doubt) -> str:
     """Describe a transaction in doubt in one line."""
     text = " ".join(doubt.statement.split())
-    text = text if len(text) <= 60 else text[:57] + "..."
+    if len(text) > 60:
+        text = text[:57] + "..."
     return f"{text} (database {doubt.database}, {strftime('%Y-%m-%d %H:%M:%S', localtime(doubt.at))})"

@@ -70,6 +70,7 @@ class Journal:
         }
         try:
             os.makedirs(self.directory, mode=0o700, exist_ok=True)
+            # The file gets its name only when it is complete, so a crash cannot leave half of a record.
             descriptor = os.open(f"{path}.new", os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
             with open(descriptor, "w", encoding="utf-8", errors="surrogateescape") as file:
                 json.dump(entry, file, indent=1)
@@ -101,15 +102,15 @@ class Journal:
             return [], []
         except OSError as error:
             raise ConfigurationError(f"cannot read {self.directory}: {reason_of(error)}") from None
-        found: list[Doubt] = []
+        doubts: list[Doubt] = []
         flaws = []
         for name in sorted(names):
             if name.endswith(_SUFFIX):
                 try:
-                    found += _read(os.path.join(self.directory, name))
+                    doubts += _read(os.path.join(self.directory, name))
                 except ConfigurationError as error:
                     flaws.append(error)
-        return sorted(found, key=lambda doubt: doubt.at), flaws
+        return sorted(doubts, key=lambda doubt: doubt.at), flaws
 
     def _path(self, doubt: Doubt) -> str:
         return os.path.join(self.directory, f"{doubt.token.session}-{doubt.token.number}{_SUFFIX}")
@@ -121,8 +122,8 @@ def _read(path: str) -> list[Doubt]:
         entry = json.loads(small_files.read(path, small_files.QUOTES_SQL).decode("utf-8", "surrogateescape"))
         session = entry["session"]
         int(session, 16)  # checks it, because it becomes part of SQL
-        at = float(entry["at"])
-        localtime(at)  # checks it, because it will be shown
+        happened_at = float(entry["at"])
+        localtime(happened_at)  # checks it, because it will be shown
         return [
             Doubt(
                 CommitToken(session, int(entry["number"])),
@@ -130,7 +131,7 @@ def _read(path: str) -> list[Doubt]:
                 str(entry["database"]),
                 [str(address) for address in entry["addresses"]],
                 [(int(id), str(address)) for id, address in entry["members"]],
-                at,
+                happened_at,
                 {str(key): str(value) for key, value in entry.get("way", {}).items()},
             )
         ]
