@@ -29,7 +29,7 @@ _ORPHANS = (
     "cascade. PRAGMA foreign_key_check lists these rows; delete or update them."
 )
 # The connections and pools that have our listeners. `event.contains` goes by id(), and takes a new one for a freed one.
-_heard: WeakSet[object] = WeakSet()
+_listened_to: WeakSet[object] = WeakSet()
 _log = logging.getLogger("alembic.ddl.dqlite")
 _ForSQLite: Any = DefaultImpl.get_by_dialect(SQLiteDialect())  # Alembic's own class, unless the program has another
 
@@ -49,6 +49,7 @@ class Migrations(_ForSQLite):  # type: ignore[misc]
 
 
 def _stop_enforcing(connection: object) -> None:
+    """Turn foreign keys off on a connection that migrates, and keep them off until it is discarded."""
     if not isinstance(connection, Connection) or connection.dialect.driver != "dqlite":
         return  # a script is being written, or it is another database
     cursor: Any = connection.connection.cursor()
@@ -56,14 +57,14 @@ def _stop_enforcing(connection: object) -> None:
         return
     cursor.execute("PRAGMA foreign_keys=OFF")
     connection.info[_MIGRATED] = True
-    if connection not in _heard:
+    if connection not in _listened_to:
         event.listen(connection, "before_cursor_execute", _keep_off, retval=True)
         orphans = _Orphans()
         event.listen(connection, "before_cursor_execute", orphans.note)
         event.listen(connection, "commit", orphans.warn)
-    if connection.engine.pool not in _heard:
+    if connection.engine.pool not in _listened_to:
         event.listen(connection.engine.pool, "checkin", _discard)
-    _heard.update((connection, connection.engine.pool))
+    _listened_to.update((connection, connection.engine.pool))
 
 
 class _Orphans:
@@ -71,7 +72,7 @@ class _Orphans:
 
     def __init__(self) -> None:
         self._has_written = False
-        self._told: set[tuple[str, str, int]] = set()
+        self._reported: set[tuple[str, str, int]] = set()
 
     def note(self, _: Connection, _cursor: Any, sql: str, *_rest: Any) -> None:
         self._has_written = self._has_written or Statement(sql).lasts
@@ -90,8 +91,8 @@ class _Orphans:
             except ProgrammingError:  # a foreign key does not fit its parent yet
                 continue
             for parent, count in parents.items():
-                if (table, parent, count) not in self._told:
-                    self._told.add((table, parent, count))
+                if (table, parent, count) not in self._reported:
+                    self._reported.add((table, parent, count))
                     _log.warning(_ORPHANS, table, counted(count, "row"), parent)
 
 

@@ -54,6 +54,8 @@ def _keep_what_a_handler_raised(context: Any) -> BaseException | None:
 
 
 class Dialect(SQLiteDialect):
+    """SQLite's dialect, with the connections, versions and errors of a dqlite cluster."""
+
     driver = "dqlite"
     ddl_compiler = _DDLCompiler
     execution_ctx_cls = _Context
@@ -76,16 +78,20 @@ class Dialect(SQLiteDialect):
         return driver
 
     def create_connect_args(self, url: URL) -> tuple[list[Any], dict[str, Any]]:
-        """The arguments for `connect`. A host without a port is the name of a cluster. `host` in the query has more
-        servers."""
+        """Turn a URL into the arguments for `connect`.
+
+        A host without a port is the name of a cluster. `host` in the query adds more servers.
+        """
         if url.username or url.password:
             raise ArgumentError("dqlite has neither users nor passwords, so a URL cannot have any")
         settings = {name.replace("-", "_"): value for name, value in url.query.items()}
         more = settings.pop("host", ())
         servers = [more] if isinstance(more, str) else list(more)
         if url.host:
-            host = f"[{url.host}]" if ":" in url.host else url.host
-            servers.insert(0, host if url.port is None else f"{host}:{url.port}")
+            host = f"[{url.host}]" if ":" in url.host else url.host  # an IPv6 address needs brackets
+            if url.port is not None:
+                host = f"{host}:{url.port}"
+            servers.insert(0, host)
         return [",".join(servers), url.database], settings
 
     def initialize(self, connection: Any) -> None:
@@ -109,6 +115,7 @@ class Dialect(SQLiteDialect):
             if context is None or not context.applied:
                 raise
             raise after_changes(error, f"{counted(context.applied, 'row')} changed") from None
+        # Outside a transaction, these rows are committed, so the error of a later statement must report them.
         if context is not None and context.executemany and not cursor.connection.in_transaction:
             context.applied += cursor.rowcount
 

@@ -68,8 +68,8 @@ class InsertStatement(BulkWork):
     ) -> None:
         self.session = session
         self._meanwhile = meanwhile
-        self._coming: deque[Pack] = deque()  # to be encoded
-        self._left: deque[Pack] = deque()  # to be sent with the running statement; all have the same size
+        self._to_encode: deque[Pack] = deque()  # while the server works
+        self._to_send: deque[Pack] = deque()  # with the running statement; all have the same size
         self.width = width
         self.most = most_rows(width)
         # The numbers of rows that occur when a full statement is halved again and again. They are worth preparing.
@@ -86,26 +86,27 @@ class InsertStatement(BulkWork):
 
     def run(self, packs: Sequence[Pack]) -> None:
         """Insert these rows."""
-        self._coming = deque(pack for pack in packs if not pack.is_encoded)
+        self._to_encode = deque(pack for pack in packs if not pack.is_encoded)
         self.changed = 0
-        for count, some in groupby(packs, lambda pack: pack.count):
+        for count, same_size in groupby(packs, lambda pack: pack.count):
             if count not in self._statements:
                 self._statements[count] = Statement(self.sql(count))
-            self._left = deque(some)
+            self._to_send = deque(same_size)
             self.session.run(self._statements[count], self)
 
     def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:
         """Run the statement for each pack. After Busy, the next call goes on with the pack that was refused."""
         # The last few rows of a batch can be any number, so preparing a statement for them does not pay.
-        execute = connection.exec_again if self._left[0].count in self._usual else connection.exec
-        while self._left:
-            answer = execute(statement.sql, self._left[0].encode(), self._work_while_waiting, reply_timeout())
+        execute = connection.exec_again if self._to_send[0].count in self._usual else connection.exec
+        while self._to_send:
+            answer = execute(statement.sql, self._to_send[0].encode(), self._work_while_waiting, reply_timeout())
             self.changed += answer.rows_affected
-            self._left.popleft()
+            self._to_send.popleft()
 
     def _work_while_waiting(self) -> bool:
-        while self._coming:
-            pack = self._coming.popleft()
+        """Encode the next pack, or else do some of the caller's work. Returns whether more may be left to do."""
+        while self._to_encode:
+            pack = self._to_encode.popleft()
             if not pack.is_encoded:
                 try:
                     pack.encode()
@@ -116,18 +117,15 @@ class InsertStatement(BulkWork):
 
 
 class Batch:
-    """Rows that are committed together. `bad` has the errors of rows that cannot be inserted, by pack and position.
-
-    `sent` counts the good rows, `inserted` those of them that are in the table afterwards. `stops`: stop at the first
-    bad row.
-    """
+    """Rows that are committed together. If it `stops`, nothing is inserted after the first bad row."""
 
     def __init__(self, insert: InsertStatement, packs: Sequence[Pack], stops: bool) -> None:
         self._insert = insert
         self._packs = packs
         self._stops = stops
-        self.sent = self.inserted = 0
-        self.bad: dict[tuple[int, int], Error] = {}
+        self.sent = 0  # good rows
+        self.inserted = 0  # those of them that are in the table afterwards
+        self.bad: dict[tuple[int, int], Error] = {}  # why rows cannot be inserted, by pack and position
         self._is_saved = False  # whether there is a savepoint before the current rows
 
     def rejected(self) -> Iterator[Rejected]:

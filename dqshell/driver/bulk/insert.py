@@ -47,7 +47,7 @@ CAREFUL_ROWS = 500  # limit of a batch with bad rows, which may be tried one by 
 _ATTEMPTS = 6  # for one batch, if the leadership keeps moving
 _DEATHS = 2  # connections that may die during one batch, because the batch may have crashed the server
 
-_ROWS_YIELDED = 100
+_ROWS_YIELDED = 100  # SQLITE_ROW
 
 
 class Bulk:
@@ -187,8 +187,10 @@ class Bulk:
         return Batch(self._insert, packs, stops=self._reject is None)
 
     def _commit(self, packs: Sequence[Pack], careful: bool = False) -> None:
-        """Commit these packs in one transaction: all rows, or with `careful` all except the bad ones. Raises Error,
-        BadRow."""
+        """Commit these packs in one transaction: all rows, or with `careful` all except the bad ones.
+
+        Raises Error, BadRow.
+        """
         batch = self._batch(packs)
         try:
             self._apply(batch, careful)
@@ -225,11 +227,16 @@ class Bulk:
             self._commit(half, careful=True)
 
     def _settled_rows(self, batch: Batch) -> int:
-        return batch.sent + (0 if self._reject is None else len(batch.bad))
+        if self._reject is None:
+            return batch.sent
+        return batch.sent + len(batch.bad)
 
     def _account_for(self, batch: Batch) -> None:
-        """Count the rows of an applied batch, and report the bad ones. Raises the first error if the import stops
-        there."""
+        """Count the rows of an applied batch, and report the bad ones.
+
+        Without `reject`, it raises the error of the first bad row.
+        """
+        # SQLite does not count the rows that the trigger of a view inserts.
         self.applied += batch.sent if self._is_view else batch.inserted
         self.settled += self._settled_rows(batch)
         for rejected in batch.rejected():
@@ -260,6 +267,7 @@ class Bulk:
             if self._marker is not None:
                 self._marker.advance()
             if batch.sent:
+                # This lets the driver protect the commit even in a large database (see large_commits.py).
                 if self._table and not careful:
                     session.transaction.only_adds_to = self._table
                 try:

@@ -35,10 +35,10 @@ def can_join(session: Session, target: StatementTarget, updates: bool = False) -
         return False
     schema = schema_of(session)
     # Our own triggers only look at the new row.
-    objects = [one for one in schema.objects(table=target.name) if not one.name.startswith(OURS)]
-    if any(one.kind in ("trigger", "view") for one in objects):
+    objects = [entry for entry in schema.objects(table=target.name) if not entry.name.startswith(OURS)]
+    if any(entry.kind in ("trigger", "view") for entry in objects):
         return False
-    tables = [one for one in objects if one.kind == "table"]  # a temporary one may have the same name
+    tables = [entry for entry in objects if entry.kind == "table"]  # a temporary one may have the same name
     if any(counters_called(table.sql) & {CHANGES, TOTAL_CHANGES} for table in tables):
         return False
     overwrites = updates or target.on_conflict == "REPLACE"

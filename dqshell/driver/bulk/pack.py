@@ -17,22 +17,21 @@ Origin = Callable[[int], object]
 
 
 class Pack:
-    """Rows of `width` values each, stored one after another. `origin` returns where a row came from, by its position.
-
-    `count`: number of rows.
-    """
+    """The rows for one INSERT, with `width` values each, stored one after another."""
 
     def __init__(self, values: Sequence[Value], width: int, origin: Origin) -> None:
         self.values = values
         self.width = width
-        self.count = len(values) // width
-        self.origin = origin
+        self.count = len(values) // width  # of rows
+        self.origin = origin  # returns where a row came from, by its position
         self._encoded: Encoded | None = None
 
     @property
     def size(self) -> int:
         """The approximate size in bytes."""
-        return size_of(self.values) if self._encoded is None else len(self._encoded.data)
+        if self._encoded is None:
+            return size_of(self.values)
+        return len(self._encoded.data)
 
     def row(self, place: int) -> Sequence[Value]:
         return self.values[place * self.width : (place + 1) * self.width]
@@ -59,18 +58,15 @@ class Pack:
 
 
 class JoinedPack(Pack):
-    """Rows of text fields exactly as in a file, with one-byte separators. Invalid UTF-8 becomes lone surrogates.
-
-    `has_nulls`: an empty field is NULL. `reals`: the numbers of some columns, by position.
-    """
+    """Rows of text fields exactly as in a file, with one-byte separators. Invalid UTF-8 becomes lone surrogates."""
 
     def __init__(
         self, data: bytes, separator: bytes, width: int, count: int, origin: Origin, has_nulls: bool = False
     ) -> None:
         self.data = data
         self.separator = separator
-        self.has_nulls = has_nulls
-        self.reals: dict[int, Sequence[float]] = {}
+        self.has_nulls = has_nulls  # whether an empty field is NULL
+        self.reals: dict[int, Sequence[float]] = {}  # the numbers of the REAL columns, by position
         self.width = width
         self.count = count
         self.origin = origin
@@ -90,6 +86,7 @@ class JoinedPack(Pack):
         return values
 
     def _encode(self) -> Encoded:
+        """Encode the fields without making a Python value of each, or else in the usual way; see Encoded.joined."""
         data, codes = self.data, bytearray((TEXT,)) * (self.width * self.count)
         reals: Sequence[float] = ()
         if self.has_nulls or self.reals:
@@ -97,6 +94,7 @@ class JoinedPack(Pack):
             if self.has_nulls:
                 codes = bytearray([TEXT if field else NULL for field in fields])
             if self.reals:
+                # A text with this byte could be taken for the placeholder of a number.
                 if HOLE[:1] in data:
                     return Encoded(self.values)
                 for place in self.reals:
@@ -104,6 +102,7 @@ class JoinedPack(Pack):
                     codes[place :: self.width] = bytes((FLOAT,)) * self.count
                 data = self.separator.join(fields)
                 columns = [self.reals[place] for place in sorted(self.reals)]
+                # The placeholders are filled row by row.
                 reals = columns[0] if len(columns) == 1 else list(chain.from_iterable(zip(*columns, strict=True)))
         return Encoded.joined(data, self.separator, bytes(codes), reals) or Encoded(self.values)
 

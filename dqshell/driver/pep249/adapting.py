@@ -17,8 +17,10 @@ _PLAIN: frozenset[type] = frozenset((int, float, str, bytes, bool, type(None)))
 
 
 def sql_parameters(sql: str, given: Any) -> list[Value]:
-    """The value of each parameter of a statement. Later changes of `given` do not affect them. Raises
-    ProgrammingError."""
+    """Return the value of each parameter of a statement. Raises ProgrammingError.
+
+    The values are copied, so later changes of `given` do not affect them.
+    """
     if type(given) not in (tuple, list):
         if isinstance(given, Mapping):
             given = bound(sql, given)
@@ -42,7 +44,7 @@ def sql_values(objects: Iterable[Any]) -> list[Value]:
     if plain.issuperset(map(type, values)):
         return values
     adapters = _adapters()
-    return [value if type(value) in plain else _converted(_adapted(value, adapters)) for value in values]
+    return [value if type(value) in plain else _to_sql_value(_apply_adapter(value, adapters)) for value in values]
 
 
 def plain_types() -> frozenset[type]:
@@ -51,13 +53,21 @@ def plain_types() -> frozenset[type]:
 
 
 def _adapters() -> Mapping[type, Any]:
-    """Those of sqlite3.register_adapter. Its own ones for dates do the same as `_converted`, and are deprecated."""
+    """The adapters that the program has given to sqlite3.register_adapter, by type.
+
+    Those that sqlite3 itself has for dates are left out: they do the same as `_to_sql_value`, and are deprecated.
+    """
     sqlite3 = sys.modules.get("sqlite3")  # a program that has any has imported it
     registered = getattr(sqlite3, "adapters", {}).copy()  # another thread may add one
-    return {kind: one for (kind, _), one in registered.items() if getattr(one, "__module__", "") != "sqlite3.dbapi2"}
+    return {
+        kind: adapter
+        for (kind, _), adapter in registered.items()
+        if getattr(adapter, "__module__", "") != "sqlite3.dbapi2"
+    }
 
 
-def _adapted(value: Any, adapters: Mapping[type, Any]) -> Any:
+def _apply_adapter(value: Any, adapters: Mapping[type, Any]) -> Any:
+    """Apply the adapter for the value's type, or the value's own `__conform__`, if there is one."""
     if type(value) in adapters:
         return adapters[type(value)](value)
     if not hasattr(value, "__conform__"):
@@ -67,7 +77,7 @@ def _adapted(value: Any, adapters: Mapping[type, Any]) -> Any:
     return sqlite3.adapt(value, sqlite3.PrepareProtocol, value)
 
 
-def _converted(value: Any) -> Value:
+def _to_sql_value(value: Any) -> Value:
     if type(value) in _PLAIN:
         return value  # type: ignore[no-any-return]
     if isinstance(value, datetime):

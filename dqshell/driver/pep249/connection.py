@@ -62,14 +62,11 @@ def autocommit_flag(autocommit: object) -> bool:
         raise ConfigurationError(f"autocommit: expected {error}") from None
 
 
-_ALONE = frozenset(("", "PRAGMA", "VACUUM", "ATTACH", "DETACH"))  # statements that begin no transaction
+_BEGIN_NO_TRANSACTION = frozenset(("", "PRAGMA", "VACUUM", "ATTACH", "DETACH"))
 
 
 class Connection:
-    """A connection. Use it from one thread at a time. Its `session` can do what PEP 249 does not know.
-
-    `has_only_read`: a query has begun the open transaction, and only queries have followed.
-    """
+    """A connection of PEP 249. Use it from one thread at a time. Its `session` can do what PEP 249 does not know."""
 
     Warning, InternalError = Warning, InternalError
     Error, InterfaceError, DatabaseError = errors.Error, errors.InterfaceError, errors.DatabaseError
@@ -81,12 +78,12 @@ class Connection:
         self.row_factory: RowFactory | None = None
         self.text_factory: Callable[[bytes], Any] = str
         self.is_supervised = False  # run_transaction ends the transaction, and nobody else
-        self.has_only_read = False
+        self.has_only_read = False  # a query has begun the open transaction, and only queries have followed
         self._autocommit = autocommit
-        self._begin = begin
-        self._level = ""
+        self._begin = begin  # the setting: "deferred", "immediate" or "sqlite3"
+        self._level = ""  # what `isolation_level` was set to
         self._foreign_keys = PostponedPragma(session)
-        self._arriving: Unfetched | None = None
+        self._arriving: Unfetched | None = None  # the rows of the last result, which the node may still be sending
         self._many: ManyRows | None = None  # of a running executemany, whose iterator may run statements
         self._is_closed = False
         self._lock = RLock()
@@ -173,11 +170,14 @@ class Connection:
         self.session.close()
 
     def _check(self) -> None:
+        """Refuse to use a closed connection, and notice a fork."""
         if self._is_closed:
             raise Closed("the connection is closed")
         if self._process != getpid():
+            # Another thread of the parent may have held the lock during the fork.
             self._process, self._lock = getpid(), RLock()
             self.session.check()
+            # A transaction that has only read has nothing to lose, so the child need not roll it back.
             if self.has_only_read and self.session.transaction.is_inherited:
                 self.session.transaction.ended(connected=False)
 
@@ -211,8 +211,9 @@ class Connection:
                 self.has_only_read = statement.is_local and bool(statement.pragma) and transaction.is_open
             return
         self.has_only_read = False
-        if self._autocommit or not may_begin or ends or statement.verb in _ALONE:
+        if self._autocommit or not may_begin or ends or statement.verb in _BEGIN_NO_TRANSACTION:
             return
+        # Python's sqlite3 begins a transaction only before INSERT, REPLACE, UPDATE and DELETE.
         if self._begin != "sqlite3" or statement.changes_rows:
             writes = self._begin == "immediate" or statement.writes
             self.session.run("BEGIN IMMEDIATE" if writes else BEGIN)  # waits for another writer here, and not later
@@ -238,6 +239,7 @@ class Connection:
                 advice="Roll back, and run it again. To avoid this, connect with begin=sqlite3 or begin=immediate.",
             ) from None
         except ProgrammingError as error:
+            # Programs for sqlite3 expect an OperationalError for the code SQLITE_ERROR.
             if type(error) is ProgrammingError and error.code == 1:
                 raise error.converted(OperationalProgrammingError, error.advice) from None
             raise
@@ -255,6 +257,7 @@ class Connection:
         return result, rows
 
     def _pragma(self, statement: Statement) -> Result:
+        """Run a PRAGMA, or answer it here: busy_timeout, and foreign_keys where it is postponed."""
         name, argument = statement.pragma or ("", None)
         session = self.session
         if name == "busy_timeout" and (argument is None or argument.isdecimal()):  # it is the client that waits
@@ -339,6 +342,7 @@ class Cursor:
         statement = _statement(sql)
         result, self._rows = self.connection.run(statement, sql_parameters(statement.sql, parameters))
         if self._rows is not None:
+            # PEP 249 demands seven items for each column. As in sqlite3, only the name is given.
             self.description = tuple([(name, *[None] * 6) for name in result.columns or ()])
             if statement.returning:  # one row for each that was changed
                 self._rows.receive()
@@ -385,34 +389,39 @@ class Cursor:
                 if not applied:
                     raise
                 raise after_changes(error, f"the first {counted(applied, 'statement')} of the script") from None
-            applied = number if commits else applied
+            if commits:
+                applied = number
         return self
 
-    def _left(self) -> Iterator[Any]:
+    def _remaining_rows(self) -> Iterator[Any]:
         if self._is_closed:
             raise Closed("the cursor is closed")
         if self._rows is None:
             raise ProgrammingError("there are no rows to fetch: the last statement returned none")
         make = row_maker(self)
-        return self._rows.left if make is None else map(make, self._rows.left)
+        if make is None:
+            return self._rows.left
+        return map(make, self._rows.left)
 
     def __iter__(self) -> Cursor:
         return self
 
     def __next__(self) -> Any:
-        return next(self._left())
+        return next(self._remaining_rows())
 
     def fetchone(self) -> Any:
         """The next row, or None after the last one."""
-        return next(self._left(), None)
+        return next(self._remaining_rows(), None)
 
     def fetchmany(self, size: int | None = None) -> list[Any]:
         """The next `size` rows, or by default `arraysize`."""
-        return list(islice(self._left(), self.arraysize if size is None else size))
+        if size is None:
+            size = self.arraysize
+        return list(islice(self._remaining_rows(), size))
 
     def fetchall(self) -> list[Any]:
         """All rows that are left."""
-        return list(self._left())
+        return list(self._remaining_rows())
 
     def close(self) -> None:
         if self._rows is not None:

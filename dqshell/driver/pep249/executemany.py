@@ -40,7 +40,7 @@ class ManyRows:
         self.statement = statement
         self._session = session
         self._receive = receive
-        self._alone = 0  # rows of the table that single statements changed
+        self._changed_singly = 0  # rows of the table that single statements changed
         self._bulk: Bulk | None = None
         self._width = 0  # values in a row
         self._most = 0  # rows in a statement
@@ -49,10 +49,10 @@ class ManyRows:
 
     @property
     def changed(self) -> int:
-        return self._alone + (self._bulk.applied if self._bulk else 0)
+        return self._changed_singly + (self._bulk.applied if self._bulk else 0)
 
     def run(self, rows: Iterable[Any]) -> None:
-        """Raises Error, and whatever the iterator raises."""
+        """Run the statement for all rows. Raises Error, and whatever the iterator raises."""
         is_part = self._session.transaction.is_open
         try:
             try:
@@ -90,7 +90,7 @@ class ManyRows:
         for row in rows:
             values = sql_parameters(self.statement.sql, row)
             self._receive()
-            self._alone += self._session.run(self.statement, values, is_repeated=True).rows_affected or 0
+            self._changed_singly += self._session.run(self.statement, values, is_repeated=True).rows_affected or 0
 
     def _may_join(self, insert: ParameterRow) -> bool:
         """Whether one INSERT of several rows certainly does the same as one for each of them."""
@@ -107,12 +107,12 @@ class ManyRows:
 
     def _take_list(self, rows: Iterator[Any]) -> None:
         """Convert the rows of a whole statement at a time, which is faster."""
-        while some := list(islice(rows, self._most)):
+        while chunk := list(islice(rows, self._most)):
             self._send()
             try:
-                self._taken = self._values(some)
+                self._taken = self._values(chunk)
             except Exception:
-                self._take(iter(some))  # up to the bad one
+                self._take(iter(chunk))  # up to the bad one
 
     def _values(self, rows: list[Any]) -> list[Value]:
         if not all(map(is_sequence, {*map(type, rows)})) or {*map(len, rows)} != {self._width}:
@@ -160,10 +160,10 @@ class ManyRows:
             raise
 
 
-def after_changes(error: Error, what: str) -> Error:
-    """The error of a call whose earlier part is applied. `what` describes that part."""
+def after_changes(error: Error, applied: str) -> Error:
+    """The error of a call whose earlier part is applied. `applied` describes that part."""
     if isinstance(error, NotApplied):  # which programs answer by running everything again
         error = error.converted(PartlyDone).amended(survives=False)
     if error.outcome is Outcome.UNKNOWN:  # its advice says how to find out
-        return error.amended(partial=Partial(what))
-    return error.amended(Effect.APPLIED, partial=Partial(what), advice="Run only the rest again.")
+        return error.amended(partial=Partial(applied))
+    return error.amended(Effect.APPLIED, partial=Partial(applied), advice="Run only the rest again.")

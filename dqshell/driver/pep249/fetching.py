@@ -50,6 +50,7 @@ class Unfetched:
         except BaseException as error:
             is_failure = isinstance(error, Error) and not isinstance(error, (Interrupted, Abandoned))
             later = error if is_failure else ReadCutOff("interrupted; the result is incomplete")
+            # The program gets the rows that have arrived, and then the error.
             self.left = chain(rows, map(_raise, (later,)))
             if not is_failure:
                 raise

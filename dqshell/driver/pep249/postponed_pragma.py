@@ -14,11 +14,11 @@ from ..sessions.session import Session
 
 
 class PostponedPragma:
-    """`value`: what PRAGMA foreign_keys is going to be set to; None if nothing waits."""
+    """A PRAGMA foreign_keys that waits until its transaction writes or ends."""
 
     def __init__(self, session: Session) -> None:
         self._session = session
-        self.value: int | None = None
+        self.value: int | None = None  # what it is going to be set to; None if nothing waits
 
     def set(self, argument: str) -> None:
         self.value = int(turns_on(argument))
@@ -41,6 +41,7 @@ class PostponedPragma:
         self.value = None
 
     def _replace_transaction(self) -> None:
+        """End the transaction, set the PRAGMA, and begin another. Raises BusySnapshot if that sees other data."""
         session = self._session
         if session.run("PRAGMA foreign_keys").fetchall() == [(self.value,)]:
             self.value = None
