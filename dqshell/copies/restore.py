@@ -51,38 +51,41 @@ LARGEST = 16 << 20
 
 UNFINISHED = "dqshell_restore_unfinished"
 
-_INDEXED = 1_000_000  # rows of a table whose index is created quickly enough not to cost the leadership
+_QUICK_TO_INDEX = 1_000_000  # rows of a table whose index is created quickly enough not to cost the leadership
 _NAMED = 10  # tables that a message names
-_TELL = 0.1  # seconds between two progress messages
+_PROGRESS_INTERVAL = 0.1  # seconds between two progress messages
 
 
 def plan(session: Session, source: SqliteFile, force: bool) -> Restore:
     """Compare the file with the database. Raises Refused if something must not be replaced."""
     if any(table.name == UNFINISHED for table in source.tables):
         raise Refused(f"{source.path} holds only part of an earlier restore: it has a table {UNFINISHED}")
-    present = [] if session.is_missing() else _tables_and_views(session)
+    present = []
+    if not session.is_missing():
+        present = _tables_and_views(session)
     restore = Restore(source, session, present)
     if session.kind.may(COMPARES_BEGINNINGS):
         _check_name(session)
     if not restore.replaces:
         return restore
-    has = f"database {session.database!r} is not empty: it has {listed(restore.replaces, _NAMED)}"
+    not_empty = f"database {session.database!r} is not empty: it has {listed(restore.replaces, _NAMED)}"
     if restore.in_batches:
+        size = readable_size(source.size)
         raise Refused(
-            f"{has}; and {source.path} is too large ({readable_size(source.size)}) to replace that in one transaction",
+            f"{not_empty}; and {source.path} is too large ({size}) to replace that in one transaction",
             advice="Restore it into a database that does not exist yet.",
         )
     if not force:
-        raise Refused(has, advice="Restore into another name; --force replaces all that is there.")
+        raise Refused(not_empty, advice="Restore into another name; --force replaces all that is there.")
     return restore
 
 
 def _check_name(session: Session) -> None:
     """Refuse a name for which the server has opened another database."""
-    found = find(session.database, session.node or session.addresses[0], session.members, session.network)
-    if found not in ("", session.database):
+    opened = find(session.database, session.node or session.addresses[0], session.members, session.network)
+    if opened not in ("", session.database):
         raise Refused(
-            f"this server would confuse a database {session.database!r} with {found!r}",
+            f"this server would confuse a database {session.database!r} with {opened!r}",
             advice="Choose another name. Servers since 1.15.0 compare whole names.",
         )
 
@@ -126,18 +129,18 @@ class _WithoutForeignKeys:
 
 
 class Restore:
-    """A restore of the file `source`. `replaces`: tables and views that are dropped first."""
+    """A planned restore of the file `source` into the database of a session."""
 
     def __init__(self, source: SqliteFile, session: Session, replaces: Sequence[str]) -> None:
         self.source = source
         self.database = session.database
-        self.replaces = list(replaces)
+        self.replaces = list(replaces)  # the tables and views that are dropped first
         self.in_batches = source.size > LARGEST
         self._plain = session
         self._session = _WithoutForeignKeys(session)
         self._progress: ReportProgress = str
-        self._told = 0.0
-        self._done = 0  # rows that were read
+        self._reported_at = 0.0
+        self._rows_read = 0
         self._applied = self._doubtful = 0  # rows in batches: committed, and possibly committed
         self._total = sum(table.count for table in source.tables)
 
@@ -145,8 +148,8 @@ class Restore:
         tables = [table for table in self.source.tables if not table.is_shadow]
         # The total includes the rows of shadow tables, because those are the rows of a virtual table.
         content = f"{counted(len(tables), 'table')}, {self._total} {plural(self._total, 'row')}"
-        how = "in batches" if self.in_batches else "in one transaction"
-        text = f"{self.source.path} ({content}) is restored into {self.database}, {how}"
+        manner = "in batches" if self.in_batches else "in one transaction"
+        text = f"{self.source.path} ({content}) is restored into {self.database}, {manner}"
         if self.replaces:
             text += f"; all that {self.database} has now is dropped: {listed(self.replaces, _NAMED)}"
         return text
@@ -172,8 +175,10 @@ class Restore:
         return True
 
     def carry_out(self, progress: ReportProgress) -> int:
-        """Restore the file. Returns the number of rows. Raises Error; for a single transaction, its outcome is that of
-        the whole restore."""
+        """Restore the file, and return the number of rows.
+
+        Raises Error. For a single transaction, its outcome is that of the whole restore.
+        """
         self._progress = progress
         if self._plain.is_new():
             self._plain.creation.create()
@@ -182,11 +187,11 @@ class Restore:
             self._restore_in_batches()
         else:
             self._restore_at_once()
-        return self._done
+        return self._rows_read
 
     def _restore_at_once(self) -> None:
         try:
-            self._commit(self._everything, again=self._session.exactly_once)
+            self._commit(self._restore_everything, again=self._session.exactly_once)
         except TransactionLost as error:
             advice = f"{self.database} is as it was. It is safe to run the restore again."
             raise error.amended(advice=advice) from None
@@ -206,7 +211,7 @@ class Restore:
             begun = True
             self._fill()
             for rows, sql in self.source.indexes:
-                if rows <= _INDEXED:
+                if rows <= _QUICK_TO_INDEX:
                     self._commit(partial(self._make_index, sql), again=True)
             self._commit(self._finish_batches, again=True)
         except (Error, Cancelled) as error:
@@ -226,7 +231,9 @@ class Restore:
             exit_code = ExitCode.INTERRUPTED
         elif isinstance(cause, NoLeader):
             exit_code = ExitCode.NO_LEADER
-        unknown = f"the next {counted(self._doubtful, 'row')}" if self._doubtful else ""
+        unknown = ""
+        if self._doubtful:
+            unknown = f"the next {counted(self._doubtful, 'row')}"
         error = Error(cause.reason, advice="Restore it into another name.").amended(context=cause.context)
         return error.amended(
             context="the restore stopped",
@@ -255,8 +262,8 @@ class Restore:
             else:
                 return
 
-    def _everything(self) -> None:
-        self._done = 0
+    def _restore_everything(self) -> None:
+        self._rows_read = 0
         self._check_and_drop()
         self._make_tables()
         self._fill()
@@ -269,7 +276,7 @@ class Restore:
         self._session.run(f"INSERT INTO {UNFINISHED} VALUES (?)", [self.source.path])
         self._make_tables()
         # Create the indexes of large tables now. Updating them is slow, but creating them later would take too long.
-        self._make([sql for rows, sql in self.source.indexes if rows > _INDEXED])
+        self._make([sql for rows, sql in self.source.indexes if rows > _QUICK_TO_INDEX])
 
     def _finish_batches(self) -> None:
         self._finish()
@@ -282,10 +289,10 @@ class Restore:
                 f"the tables of {self.database} have changed in the meantime",
                 advice="Look at them, then try again.",
             )
-        found = _objects(self._session)
+        objects = _objects(self._session)
         for kind in ("trigger", "view", "table"):
-            for found_kind, name in found:
-                if found_kind == kind:
+            for object_kind, name in objects:
+                if object_kind == kind:
                     self._session.run(f"DROP {kind} IF EXISTS {quoted(name)}")
 
     def _make_tables(self) -> None:
@@ -298,6 +305,7 @@ class Restore:
 
     def _make_index(self, sql: str) -> None:
         self._make([sql])
+        # A new index only adds pages, which lets the driver protect this large commit (see large_commits.py).
         self._session.transaction.only_adds_to = ""
 
     def _make(self, statements: Sequence[str]) -> None:
@@ -316,14 +324,16 @@ class Restore:
             change_schema(self._plain, "ANALYZE sqlite_schema")  # creates the table
             self._replace("sqlite_stat1", ["tbl", "idx", "stat"])
         if self.source.has_sequence:
+            # This comes last, because each INSERT into a table with AUTOINCREMENT changes its counter.
             self._replace("sqlite_sequence", ["name", "seq"])
 
     def _replace(self, table: str, columns: Sequence[str]) -> None:
         """Replace the content of one of SQLite's own tables."""
-        before = self._done, self._applied, self._doubtful
+        # These rows are not part of the total, so they must not show in the counts.
+        before = self._rows_read, self._applied, self._doubtful
         self._session.run(f"DELETE FROM {table}")
         self._copy(table, columns)
-        self._done, self._applied, self._doubtful = before
+        self._rows_read, self._applied, self._doubtful = before
 
     def _copy(self, table: str, columns: Sequence[str]) -> None:
         bulk = Bulk(self._session, quoted(table), columns=columns, careless=True)  # type: ignore[arg-type]
@@ -331,21 +341,23 @@ class Restore:
             for rows in self.source.rows(table, columns, most_rows(len(columns))):
                 for row in rows:
                     bulk.add(row)
-                self._done += len(rows)
-                if monotonic() - self._told > _TELL and not table.startswith("sqlite_"):  # not part of the total
-                    self._told = monotonic()
-                    self._progress(f"restoring {table}: {self._done} of {self._total} rows")
+                self._rows_read += len(rows)
+                # The rows of SQLite's own tables are not part of the total.
+                if monotonic() - self._reported_at > _PROGRESS_INTERVAL and not table.startswith("sqlite_"):
+                    self._reported_at = monotonic()
+                    self._progress(f"restoring {table}: {self._rows_read} of {self._total} rows")
             bulk.flush()
         finally:
             self._applied += bulk.applied
             self._doubtful = bulk.doubtful
 
     def _finish(self) -> None:
-        """Do everything after the data, beginning with the comparison."""
+        """Check the number of rows in each table, and then restore the views, triggers and settings."""
         for table in self.source.tables:
             if not table.is_virtual:
                 self._compare(table)
         self._make(self.source.views)
+        # Triggers come after the rows, or they would fire for each restored row.
         self._make(self.source.triggers)
         for name, value in self.source.settings.items():
             self._session.run(f"PRAGMA {name}={value}")
@@ -359,8 +371,8 @@ class Restore:
 
 def _objects(session: Session | _WithoutForeignKeys) -> list[tuple[str, str]]:
     """Type and name of everything in a database, except SQLite's own tables and that of the commit tokens."""
-    found = session.run("SELECT type, name FROM sqlite_schema WHERE name NOT LIKE 'sqlite\\_%' ESCAPE '\\'")
-    return [(str(kind), str(name)) for kind, name in found.fetchall() if name != TABLE]
+    result = session.run("SELECT type, name FROM sqlite_schema WHERE name NOT LIKE 'sqlite\\_%' ESCAPE '\\'")
+    return [(str(kind), str(name)) for kind, name in result.fetchall() if name != TABLE]
 
 
 def _tables_and_views(session: Session | _WithoutForeignKeys) -> list[str]:

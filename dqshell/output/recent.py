@@ -1,5 +1,8 @@
-"""Remember the outcome of the last statements: applied, not applied, unknown, or pending until their transaction
-ends."""
+"""Remember the outcome of the last statements: applied, not applied, unknown, or still pending.
+
+Inside a transaction, a statement that has succeeded has no outcome yet. It gets that of the transaction when this ends,
+or is not applied if the transaction returns to an earlier savepoint.
+"""
 
 from __future__ import annotations
 
@@ -12,29 +15,22 @@ from ..errors import Error, Outcome
 from ..sqltext.statement import COMMIT, RELEASE, ROLLBACK_TO, SAVEPOINT, Statement
 
 KEPT = 50
-_LATER = 0.1  # seconds
+_LATER = 0.1  # seconds after its first rows from which a result counts as slow
 
 
 class RecentStatement:
-    """A statement that was run. `outcome` is None while it depends on the transaction.
-
-    began    the time of day
-    seconds  until the answer, or its first rows
-    rows     their number; None if not counted, or if there are none
-    changed  the number of changed rows
-    went_on  the rest of the result took much longer
-    """
+    """A statement that was run, with its outcome, its time, and the size of its result."""
 
     def __init__(self, statement: Statement, clock: Callable[[], float] = monotonic) -> None:
         self.statement = statement
-        self.outcome: Outcome | None = None
+        self.outcome: Outcome | None = None  # None while it depends on the transaction
         self.node: str | None = None
-        self.began = time()
-        self.seconds = 0.0
-        self.rows: int | None = None
-        self.changed: int | None = None
+        self.began = time()  # the time of day
+        self.seconds = 0.0  # until the answer, or its first rows
+        self.rows: int | None = None  # the number of rows in its result; None if not counted, or if there are none
+        self.changed: int | None = None  # the number of changed rows
         self.error = ""
-        self.went_on = False
+        self.went_on = False  # whether the rest of the result took much longer than the first rows
         self._clock = clock
         self._begun = clock()
 
@@ -58,6 +54,8 @@ class RecentStatement:
 
 
 class Recent:
+    """The last KEPT statements of a session, oldest first."""
+
     def __init__(self) -> None:
         self._done: deque[RecentStatement] = deque(maxlen=KEPT)
         self._undecided = False  # whether an outcome depends on a transaction
@@ -67,8 +65,10 @@ class Recent:
         if not transaction.is_open:
             done.outcome = done.outcome or Outcome.APPLIED
             if self._undecided:
+                # Only a COMMIT or RELEASE can have applied the transaction. Any other end has rolled it back.
                 self._settle(done.outcome if done.statement.control in (COMMIT, RELEASE) else Outcome.NOT_APPLIED)
         elif done.outcome is None:
+            # Everything since the newest savepoint of this name is undone.
             if done.statement.control == ROLLBACK_TO:
                 for undone in reversed(self._done):
                     if undone.statement.control == SAVEPOINT and undone.statement.savepoint == done.statement.savepoint:
@@ -89,6 +89,7 @@ class Recent:
         return list(self._done)[-count:] if count else []
 
     def _settle(self, outcome: Outcome) -> None:
+        """Give the outcome of a transaction that has ended to those of its statements that have none yet."""
         if self._undecided:
             self._undecided = False
             for done in self._done:

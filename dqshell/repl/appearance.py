@@ -22,14 +22,16 @@ _MARKS = {TransactionState.OPEN: "*", TransactionState.LOST: "!"}
 def prompt(
     session: Session, leader: str = "", unknown: bool = False, cluster: str = "", columns: int = 1000
 ) -> StyleAndTextTuples:
-    """The database, the connected node (or `leader`), and the state: `*` for an open transaction, `!` for a lost one,
-    `?` if the outcome of the last statement is `unknown`.
+    """Build the prompt from the database, the connected node (or `leader`), and a mark for the state.
 
-    `cluster`: its configured name, which comes first. With few `columns`, the text is shortened to leave room for
-    typing.
+    The mark is `*` for an open transaction, `!` for a lost one, and `?` if the outcome of the last statement is
+    `unknown`. The configured name of the `cluster` comes first. With few `columns`, the prompt is shortened to leave
+    room for typing.
     """
     mark = "?" if unknown else _MARKS.get(session.transaction.state, "")
-    marks = f"[read-only]{mark}" if session.readonly else mark
+    marks = mark
+    if session.readonly:
+        marks = f"[read-only]{mark}"
     where = session.node or leader or "(no leader)"
     database = session.database or "(no database)"
     if cluster:
@@ -59,7 +61,7 @@ def text_of(parts: StyleAndTextTuples) -> str:
 
 _BAR = "class:bottom-toolbar"
 _BAD = f"{_BAR}.bad"
-_LEAST = 30  # columns for the cluster beside a reminder
+_LEAST_WIDTH = 30  # columns for the cluster beside a reminder
 
 
 def forgotten(transaction: Transaction, now: float) -> str:
@@ -72,26 +74,27 @@ def forgotten(transaction: Transaction, now: float) -> str:
 
 
 def toolbar(view: View | None, width: int, waiting: str = "", reminder: str = "") -> StyleAndTextTuples:
-    """As much as fits: the leader, then nodes that do not answer or are cut off, then the others.
+    """Build the toolbar from as much as fits: the leader, nodes that do not answer or are cut off, and the others.
 
-    `waiting`: the current wait in the background, which comes first. So does a `reminder`.
+    What a background task is `waiting` for replaces all of that. A `reminder` comes before it.
     """
     if waiting:
         return [("", safe(f" {waiting}")[:width])]
     if reminder:
         text = f" {reminder} "[:width]
         rest = width - len(text)
-        if rest <= _LEAST:
+        if rest <= _LEAST_WIDTH:
             return [(_BAD, text)]
         return [(_BAD, text), *toolbar(view, rest)]
     if view is None:
         return [("", " looking at the cluster ...")]
     parts = _leader_part(view)
     # Without a leader, there is nobody from whom a voter could be cut off.
-    cut_off = view.cut_off if view.leader or view.unreached_leader else []
+    has_leader = view.leader or view.unreached_leader
+    cut_off = view.cut_off if has_leader else []
     for text in _problems(view, cut_off, room=width - len(text_of(parts))):
         parts += [("", "│"), (_BAD, f" {text} ")]
-    name = _names(view)
+    name = _address_shortener(view)
     for node in view.nodes:
         if node.is_leader or not node.is_online or node in cut_off:
             continue
@@ -113,7 +116,7 @@ def _leader_part(view: View) -> StyleAndTextTuples:
 
 def _problems(view: View, cut_off: Sequence[Node], room: int) -> list[str]:
     """A text for each node that does not answer or is cut off; or one for all, if they need more than `room`."""
-    name = _names(view)
+    name = _address_shortener(view)
     unreached = view.unreached_leader  # it is already named
     silent = [node for node in view.nodes if not node.is_online and node is not unreached]
     texts = [f"{safe(name(node))} {_role(node)}does not answer" for node in silent]
@@ -129,10 +132,12 @@ def _role(node: Node) -> str:
 
 
 def _latency(node: Node) -> str:
-    return "" if node.latency is None else f" {node.latency:.1f} ms"
+    if node.latency is None:
+        return ""
+    return f" {node.latency:.1f} ms"
 
 
-def _names(view: View) -> Callable[[Node], str]:
+def _address_shortener(view: View) -> Callable[[Node], str]:
     """Shorten addresses to what distinguishes them: the ports, if all nodes are on one host, or the hosts."""
     hosts = {node.address.rpartition(":")[0] for node in view.nodes}
     ports = {node.address.rpartition(":")[2] for node in view.nodes}

@@ -412,7 +412,7 @@ def test_batches_go_on_with_the_next_leader(
     fresh_cluster: ClusterFactory, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(restore, "LARGEST", 0)
-    monkeypatch.setattr(restore, "_TELL", 0.0)  # however fast it is
+    monkeypatch.setattr(restore, "_PROGRESS_INTERVAL", 0.0)  # however fast it is
     cluster = fresh_cluster()
     path = many_rows(tmp_path / "many.db", 50_000)
     leaders: list[int] = []
@@ -438,7 +438,7 @@ def test_a_restore_that_stops_tells_how_many_rows_there_are(
     cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(restore, "LARGEST", 0)
-    monkeypatch.setattr(restore, "_TELL", 0.0)
+    monkeypatch.setattr(restore, "_PROGRESS_INTERVAL", 0.0)
     path = many_rows(tmp_path / "many.db", 50_000)
 
     def interrupt_halfway(text: str) -> None:
