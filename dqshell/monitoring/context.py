@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Protocol
 
+from ..cluster.policy import Policy
 from ..cluster.target import Target
 from ..config.settings import ChosenSettings
 from ..driver.routing.cluster_cache import Databases
@@ -40,5 +41,7 @@ class Context(Protocol):
     def data_directories(self) -> list[str]: ...
 
     def known_databases(self) -> Databases: ...
+
+    def policy(self) -> Policy: ...
 
     def leadership_moved(self) -> None: ...

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from ..cluster import drains
+from ..cluster.findings import Findings
 from ..cluster.health import GREEN, Health
 from ..cluster.kept_connections import reusing_connections
 from ..cluster.lookup import look_at_all
@@ -12,11 +13,10 @@ from ..cluster.node import View
 from ..cluster.probe import Poller
 from ..cluster.product_health import ProductFindings
 from ..cluster.product_members import add_states
-from ..cluster.quorum_check import Proof, prove_all
+from ..cluster.quorum_check import check_all, in_turn
 from ..cluster.target import Target
 from ..cluster.transfer import consequence
 from ..cluster.write_probe import prove_write
-from ..driver import VOTER
 from ..errors import ExitCode
 from ..output.console import Console
 from .context import Context
@@ -51,7 +51,7 @@ class Checked:
     view: View
     findings: ProductFindings
     health: Health
-    proof: Proof | None
+    proof: Findings | None
     write_time: float | None
 
     @property
@@ -120,16 +120,16 @@ def _look_for_a_leader(console: Console, target: Target) -> tuple[View, float]:
     return view, leaderless
 
 
-def _prove(context: Context, view: View) -> Proof:
+def _prove(context: Context, view: View) -> Findings:
     """Ask, then pass the leadership to each voter. Drained ones are left out, because they may go down."""
     assert view.leader is not None
     console, target = context.console, context.target
-    voters = [member for member in drains.marked(view.members()) if member.role == VOTER and member.online]
-    next_leaders = [voter.address for voter in voters if not voter.leads and not voter.drained]
+    policy = context.policy()
+    next_leaders = in_turn(drains.marked(policy.members(view)))
     if next_leaders:
         what_then = consequence(view.leader.address, target.network)
         console.confirm(f"Move the leadership to {', then to '.join(next_leaders)}; {what_then}")
-    proof = prove_all([view.leader.address, *next_leaders], target, console)
+    proof = check_all([view.leader.address, *next_leaders], target, console, policy)
     if proof.has_moved:
         context.leadership_moved()
     return proof

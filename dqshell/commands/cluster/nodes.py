@@ -75,7 +75,7 @@ def leader(call: Call, *, id: bool, fresh: bool, wait: float | None) -> None:
     patient = wait is not None
     view = look_briefly(console, target)
     if (fresh or call.must_be_fresh) and not view.leader_is_confirmed:
-        from ...cluster.change import survey
+        from ...cluster.survey import survey
 
         view = survey(target, console, patient)
     if view.leader is None and target.wait:

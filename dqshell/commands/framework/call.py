@@ -24,6 +24,7 @@ from .options import choose, is_to_be_run
 from .parsing import Command, Values, read
 
 if TYPE_CHECKING:
+    from ...cluster.policy import Policy
     from ...config.file import ConfigFile
     from ...driver.sessions.exactly_once.journal import Journal
     from .dot_command import Shell
@@ -211,7 +212,13 @@ class Call:
         from .operator import Operator
 
         force, dry_run = (bool(self.values.get(name)) for name in ("force", "dry_run"))
-        return Operator(self.console, self.target, force=force, dry_run=dry_run)
+        return Operator(self.console, self.target, policy=self.policy(), force=force, dry_run=dry_run)
+
+    def policy(self) -> Policy:
+        """Which nodes should lead, according to the settings."""
+        from .operator import policy_of
+
+        return policy_of(None if self.at_prompt else self.chosen, self.console, self.known_databases())
 
     @property
     def product(self) -> str | None:
