@@ -1,0 +1,108 @@
+"""Rules for readable code that ruff cannot check."""
+
+from __future__ import annotations
+
+import ast
+from functools import cache
+from pathlib import Path
+
+import pytest
+
+PACKAGE = Path(__file__).parent.parent / "dqshell"
+
+MOST_DECISIONS = 20  # in one function; unlike ruff, this also counts `and`, `or` and conditional expressions
+FACTS_OF_ERRORS = {"message", "reason", "advice", "stays", "survives", "exit_code", "may_have_crashed"}
+SEARCHES = {"startswith", "endswith", "partition", "split", "removeprefix", "replace", "lower"}
+
+
+def nests_conditional_expressions(node):
+    if not isinstance(node, ast.IfExp):
+        return False
+    return any(isinstance(inner, ast.IfExp) for inner in ast.walk(node) if inner is not node)
+
+
+def is_text(node):
+    return isinstance(node, ast.JoinedStr) or (isinstance(node, ast.Constant) and isinstance(node.value, str))
+
+
+def multiplies_by_a_flag(node):
+    """As in `"s" * (count != 1)`. A line of 20 dashes is no such case."""
+    if not (isinstance(node, ast.BinOp) and isinstance(node.op, ast.Mult)):
+        return False
+    what, factor = node.left, node.right
+    is_flag = isinstance(factor, (ast.Compare, ast.BoolOp)) or ast.unparse(factor).startswith(("not ", "bool(", "is_"))
+    if isinstance(what, (ast.List, ast.Tuple)):
+        return is_flag
+    return is_text(what) and (is_flag or any(map(str.isalpha, ast.unparse(what)[2:])))
+
+
+def edits_an_error(node):
+    if not (isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store)):
+        return False
+    owner = ast.unparse(node.value)
+    if owner.rpartition(".")[2] in ("error", "verdict", "failure"):
+        return True
+    return owner != "self" and node.attr in FACTS_OF_ERRORS
+
+
+def searches_a_message(node):
+    """`reason` has the text of the server, and may be searched. `message` has our own wording."""
+
+    def is_message(part):
+        return isinstance(part, ast.Attribute) and part.attr == "message" and "error" in ast.unparse(part.value)
+
+    if isinstance(node, ast.Compare):
+        return any(map(is_message, [node.left, *node.comparators]))
+    return isinstance(node, ast.Attribute) and node.attr in SEARCHES and is_message(node.value)
+
+
+def decisions(node):
+    count = 0
+    for inner in ast.walk(node):
+        if isinstance(inner, (ast.If, ast.IfExp, ast.For, ast.While, ast.ExceptHandler, ast.match_case)):
+            count += 1
+        elif isinstance(inner, ast.comprehension):
+            count += 1 + len(inner.ifs)
+        elif isinstance(inner, ast.BoolOp):
+            count += len(inner.values) - 1
+    return count
+
+
+def decides_too_much(node):
+    return isinstance(node, ast.FunctionDef) and decisions(node) > MOST_DECISIONS
+
+
+RULES = [nests_conditional_expressions, multiplies_by_a_flag, edits_an_error, searches_a_message, decides_too_much]
+
+
+@cache
+def nodes(path):
+    return list(ast.walk(ast.parse(path.read_bytes())))
+
+
+def violations(rule):
+    for path in sorted(PACKAGE.rglob("*.py")):
+        if rule is edits_an_error and path == PACKAGE / "errors" / "base.py":
+            continue  # it makes the copies
+        yield from (f"{path}:{node.lineno}" for node in nodes(path) if rule(node))
+
+
+@pytest.mark.parametrize("rule", RULES)
+def test_the_source_keeps_the_rule(rule):
+    assert list(violations(rule)) == []
+
+
+@pytest.mark.parametrize(
+    ("rule", "wrong", "right"),
+    [
+        (nests_conditional_expressions, "a if b else c if d else e", "a if b else c"),
+        (multiplies_by_a_flag, "'s' * (n != 1)", "'-' * width"),
+        (multiplies_by_a_flag, "', forced' * force", "[None] * width"),
+        (edits_an_error, "error.message += 'x'", "self.message = 'x'"),
+        (searches_a_message, "'applied' in error.message", "'locked' in error.reason"),
+        (decides_too_much, f"def f(): return {' or '.join('a' * 22)}", "def f(): return a or b"),
+    ],
+)
+def test_a_rule_notices_what_it_forbids(rule, wrong, right):
+    assert any(map(rule, ast.walk(ast.parse(wrong))))
+    assert not any(map(rule, ast.walk(ast.parse(right))))
