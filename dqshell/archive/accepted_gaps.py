@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 
 from ..storage.damage import entries
-from ..system.atomic_file import Draft, explained
+from ..system.atomic_file import AtomicFile, explained
 
 Gap = tuple[int, int]  # its first and its last entry
 
@@ -36,8 +36,8 @@ def accept(path: str, gaps: Iterable[Gap]) -> None:
     file = os.path.join(path, _FILE)
     with explained("write", file):
         before = os.stat(path)
-        with Draft(file, replace=os.path.exists(file)) as draft:
-            draft.file.write(b"".join(b"%d-%d\n" % gap for gap in gaps))
-            draft.publish()
+        with AtomicFile(file, replace=os.path.exists(file)) as atomic:
+            atomic.file.write(b"".join(b"%d-%d\n" % gap for gap in gaps))
+            atomic.publish()
     with suppress(OSError):  # a share may not allow it
         os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))  # the folder's time is that of the last run

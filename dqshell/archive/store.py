@@ -19,7 +19,7 @@ from ..storage.metadata import RaftMetadata, encode_metadata
 from ..storage.names import META, ClosedSegment, SnapshotName, closed_segments, snapshot_names
 from ..storage.segments import COMMAND, FIRST_BATCH, Entry, encode_head, read_batches, read_command
 from ..storage.source import ByteSource, checksum
-from ..system.atomic_file import Draft, explained, lock
+from ..system.atomic_file import AtomicFile, explained, lock
 
 _MERGED = 64  # small segments that become one
 _LARGE = 1 << 20  # bytes, uncompressed; a segment of this size stays as it is
@@ -94,10 +94,10 @@ class Store:
         path = self._path_of(name)
         with suppress(FileNotFoundError):
             os.unlink(path)  # a merged segment
-        with Draft(path) as draft:
+        with AtomicFile(path) as atomic:
             with explained("write", path):
-                pack(draft.file, size, pieces, marks, outline)
-            draft.publish()
+                pack(atomic.file, size, pieces, marks, outline)
+            atomic.publish()
 
     def write_entries(
         self, source: ByteSource, entries: Sequence[Entry], time: float, marks: Sequence[Mark] = ()
@@ -141,11 +141,11 @@ class Store:
         with suppress(OSError), open(path, "rb") as file:
             if file.read() == content:
                 return
-        with Draft(path, replace=os.path.exists(path)) as draft:
-            draft.file.write(content)
-            draft.file.flush()
-            os.utime(draft.partial, (time, time))
-            draft.publish()
+        with AtomicFile(path, replace=os.path.exists(path)) as atomic:
+            atomic.file.write(content)
+            atomic.file.flush()
+            os.utime(atomic.partial, (time, time))
+            atomic.publish()
 
     def size_of(self, name: str) -> int:
         return os.stat(self._path_of(name)).st_size

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 from ..driver import ROLE_NAMES, VOTER
 from ..errors import ConfigurationError, Error
 from ..system import directories, small_files
-from ..system.atomic_file import Draft, explained, lock
+from ..system.atomic_file import AtomicFile, explained, lock
 from ..system.interrupts import sleep
 from .quorum import Member
 
@@ -78,9 +78,9 @@ class DrainRecord:
         try:
             with explained("write", str(self.path)):
                 self.path.parent.mkdir(parents=True, exist_ok=True)
-            with Draft(str(self.path), replace=True) as draft:
-                draft.file.write(f"{json.dumps(facts, indent=1)}\n".encode())
-                draft.publish()
+            with AtomicFile(str(self.path), replace=True) as atomic:
+                atomic.file.write(f"{json.dumps(facts, indent=1)}\n".encode())
+                atomic.publish()
         except Error as error:
             raise ConfigurationError(f"{error}; undrain needs this file to reverse the drain") from None
 

@@ -13,8 +13,6 @@ from .findings import Findings
 from .node import Node, View
 from .quorum import Member, Standing
 
-__all__ = ["Health", "answering", "for_a_majority", "leaders", "several_clusters"]
-
 GREEN, DEGRADED, NO_QUORUM = "green", "degraded", "no quorum"
 SOON = 30.0  # days before its expiry when a certificate causes a warning
 

@@ -43,7 +43,7 @@ def plan(
     away_from: str | None = None,
     policy: Policy | None = None,
 ) -> TransferPlan:
-    """Choose the new leader: `wanted` (address, id, or a unique prefix), or else the best voter that answers.
+    """Choose the new leader: `wanted` (as `View.find` takes it), or else the best voter that answers.
 
     `expected`: the node that must lead now. `away_from`: the node that must not lead afterwards; if it does not lead
     now, there is nothing to do. Raises NoLeader, Refused (the node cannot lead, or another leader was expected),

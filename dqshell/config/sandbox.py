@@ -69,9 +69,9 @@ class SandboxRecord:
         """Record that a node's id or address has changed."""
         path = os.path.join(self.directory, STATE_FILE)
         # Other processes read the file at any time, and must never see half of it.
-        draft = f"{path}.{os.getpid()}"
-        self.write(draft)
-        os.replace(draft, path)
+        partial = f"{path}.{os.getpid()}"
+        self.write(partial)
+        os.replace(partial, path)
 
     def write(self, path: str) -> None:
         """Write a new file. If two processes try at the same time, one of them gets FileExistsError."""

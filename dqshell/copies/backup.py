@@ -24,7 +24,7 @@ from ..storage.header import SCHEMA_VERSION
 from ..storage.pages import SizeCollector
 from ..storage.source import PIECE
 from ..system import small_files
-from ..system.atomic_file import Draft, close, explained
+from ..system.atomic_file import AtomicFile, close, explained
 from ..system.interrupts import look
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
@@ -50,7 +50,13 @@ class Manifest:
 
 
 def publish(
-    main: Draft, manifest_file: Draft, progress: ReportProgress, database: str, node: str, role: str, at: float
+    main: AtomicFile,
+    manifest_file: AtomicFile,
+    progress: ReportProgress,
+    database: str,
+    node: str,
+    role: str,
+    at: float,
 ) -> Manifest:
     """Write the manifest of a backup into `manifest_file`, and give both files their names.
 
@@ -85,7 +91,7 @@ def back_up(
         if os.path.lexists(log):  # SQLite would use it for the new file, and damage that
             raise Refused(f"{log} is in the way", advice="Choose another name for the backup, or remove that.")
     begun = time()
-    with Draft(path) as main, Draft(path + ".json") as manifest_file:
+    with AtomicFile(path) as main, AtomicFile(path + ".json") as manifest_file:
         # SQLite finds a WAL by this name.
         wal_path = main.partial + "-wal"
         try:
@@ -164,7 +170,7 @@ def extract(place: DataPlace, database: str, path: str, progress: ReportProgress
     from ..storage.directory import read_directory
 
     begun = time()
-    with Draft(path) as main, Draft(path + ".json") as manifest_file:
+    with AtomicFile(path) as main, AtomicFile(path + ".json") as manifest_file:
         pages = _Extraction(database, main.file)
         progress(f"reading {place.shown}")
         with explained("copy", place.shown):

@@ -44,7 +44,7 @@ from ..errors import (
     TimedOut,
 )
 from ..storage.header import MAGIC
-from ..system.atomic_file import Draft, cannot, explained
+from ..system.atomic_file import AtomicFile, cannot, explained
 from ..system.interrupts import sleep
 from ..system.progress import PREPARING, ReportProgress
 from ..wire.messages import Failure, QuerySql
@@ -83,7 +83,7 @@ def dump(
     path = os.path.join(directory, database.replace("/", "%2F"))
     with explained("make", directory):
         os.makedirs(directory or ".", exist_ok=True)
-    with Draft(path, replace) as main, Draft(path + "-wal", replace) as wal:
+    with AtomicFile(path, replace) as main, AtomicFile(path + "-wal", replace) as wal:
         sizes = fetch(
             connection, database, main.file, wal.file, progress, leader_of, unsafe=unsafe, followers=followers
         )

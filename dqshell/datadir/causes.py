@@ -40,7 +40,7 @@ def causes(
     address = inspection.member.address if inspection.member else owner.address
     if any(node.address == address and node.is_online for node in view.nodes):
         return
-    product = named or product_of(owner, inspection.found, place.shown, None)
+    product = named or product_of(owner, inspection.directory, place.shown, None)
     subject = f"the node of {place.shown}"
     if address:
         subject = f"the node of this machine, {address},"
@@ -82,7 +82,7 @@ def _refill_advice(inspection: Inspection, product: Product, view: View, address
     first node of a cluster from founding another one.
     """
     member = next((listed for listed in view.members() if listed.address == address), None)
-    metadata = inspection.found.metadata
+    metadata = inspection.directory.metadata
     is_only_the_log = not any(diagnosis.finding.file in (*METADATA, INFO, CLUSTER) for diagnosis in inspection.damage)
     is_loss = any(diagnosis.is_loss for diagnosis in inspection.damage)
     if not (is_loss and is_only_the_log):
@@ -130,7 +130,7 @@ def _move_advice(inspection: Inspection, product: Product, view: View, address: 
     objection, instead = product.move_objection(())
     if objection:
         return f"Or stop all members, and give it the new one. {instead}"
-    members = ",".join(member.address for member in inspection.found.members)
+    members = ",".join(member.address for member in inspection.directory.members)
     words = ["recover", inspection.place.shown, "--keep", members, "--move", f"{address}=NEW_ADDRESS"]
     if product.recovery_objection():
         words.append("--force")

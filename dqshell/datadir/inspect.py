@@ -34,7 +34,7 @@ class Inspection:
     """The findings about one directory."""
 
     place: DataPlace
-    found: DataDirectory  # its content
+    directory: DataDirectory
     member: StoredMember | None  # the node that it belongs to, if known
     running: bool | None  # whether a node uses the directory; None if unclear
     reason: str  # why a node seems to use it, or ""
@@ -165,16 +165,16 @@ def _check_free_space(directory: DataDirectory) -> Iterator[Diagnosis]:
 def compare(inspections: Sequence[Inspection]) -> Inspection:
     """Mark the newest directory, and note what the others have that it lacks. Returns the newest."""
     newest = newest_of(inspections)
-    addresses = {member.address for member in newest.found.members}
+    addresses = {member.address for member in newest.directory.members}
     for inspection in inspections:
-        inspection.newest = age(inspection.found) == age(newest.found)
-        inspection.alone = only_in(inspection.found, newest.found)
-        own = {member.address for member in inspection.found.members}
+        inspection.newest = age(inspection.directory) == age(newest.directory)
+        inspection.alone = only_in(inspection.directory, newest.directory)
+        own = {member.address for member in inspection.directory.members}
         inspection.strange = bool(own and addresses) and own.isdisjoint(addresses)
     # The log of another cluster differs anyway, and must not outvote the others.
     same_cluster = [inspection for inspection in inspections if not inspection.strange]
     for inspection, odd in zip(
-        same_cluster, find_odd_entries([inspection.found for inspection in same_cluster]), strict=True
+        same_cluster, find_odd_entries([inspection.directory for inspection in same_cluster]), strict=True
     ):
         if odd:
             inspection.damage.append(odd_entry(odd))
@@ -183,7 +183,7 @@ def compare(inspections: Sequence[Inspection]) -> Inspection:
 
 def newest_of(inspections: Sequence[Inspection]) -> Inspection:
     """The first one with the newest log."""
-    return max(inspections, key=lambda inspection: age(inspection.found))
+    return max(inspections, key=lambda inspection: age(inspection.directory))
 
 
 def age(directory: DataDirectory) -> Position:

@@ -20,7 +20,7 @@ from ..render.settings import Settings
 from ..sql.schema import schema_of
 from ..sqltext.quoting import quoted
 from ..sqltext.statement import Statement
-from ..system.atomic_file import Draft, explained
+from ..system.atomic_file import AtomicFile, explained
 from ..system.environment import Writer
 from ..system.interrupts import look
 from .importing.table import TargetTable
@@ -164,12 +164,12 @@ def export_to_file(
                 _fill(device, export, path)
             check()
         return None
-    with Draft(os.path.realpath(path), replace=True) as draft:
+    with AtomicFile(os.path.realpath(path), replace=True) as atomic:
         with explained("write", path):
-            _fill(draft.file, export, path)
+            _fill(atomic.file, export, path)
         check()
-        size = draft.file.tell()
-        draft.publish(private)
+        size = atomic.file.tell()
+        atomic.publish(private)
     return size
 
 

@@ -235,7 +235,7 @@ class Report:
                     continue
                 inspection = inspect(place)
                 state = {False: "stopped", None: "runs, or is a copy", True: "runs"}[inspection.running]
-                last = inspection.found.last
+                last = inspection.directory.last
                 yield f"- {_escaped(place.shown)}: {state}, last entry {last.index}, term {last.term}"
                 for name, size in inspection.databases.items():
                     yield f"  - database {_escaped(name)}: {readable_size(size)}"

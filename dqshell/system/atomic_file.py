@@ -13,7 +13,7 @@ from ..errors import Error, Refused, reason_of
 _LARGE_DISK = "/var/tmp"  # /tmp may be in memory
 
 
-class Draft:
+class AtomicFile:
     """A new file for `path`. Until `publish`, it is called PATH.partial, and only its owner can read it.
 
     If it may `replace` a file, it takes over that file's permissions, or gets the usual ones.
@@ -50,7 +50,7 @@ class Draft:
             return os.path.samestat(os.fstat(self.file.fileno()), os.stat(self.partial))
         return False
 
-    def __enter__(self) -> Draft:
+    def __enter__(self) -> AtomicFile:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from dqshell.cluster.agreement import disagreements
-from dqshell.cluster.health import several_clusters
+from dqshell.cluster.agreement import disagreements, several_clusters
 from dqshell.driver import SPARE, STANDBY, VOTER, ServerInfo
 from tests.facts import Facts
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from dqshell.cluster.agreement import disagreements
-from dqshell.cluster.health import Health, several_clusters
+from dqshell.cluster.agreement import disagreements, several_clusters
+from dqshell.cluster.health import Health
 from dqshell.cluster.node import BLANK
 from dqshell.cluster.probe import look
 from dqshell.driver import Session

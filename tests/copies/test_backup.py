@@ -34,7 +34,7 @@ from dqshell.errors import (
     Refused,
 )
 from dqshell.system import interrupts
-from dqshell.system.atomic_file import Draft
+from dqshell.system.atomic_file import AtomicFile
 from tests.driver.nodes import leader_of, transfer
 from tests.driver.proxy import Cut, Wire, through
 from tests.facts import Facts
@@ -304,13 +304,13 @@ def test_an_interrupt_leaves_one_of_two_files_never_alone(
     cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     fill(cluster, database)
-    publish = Draft.publish
+    publish = AtomicFile.publish
 
-    def interrupted(draft: Draft) -> None:
-        publish(draft)
+    def interrupted(atomic: AtomicFile) -> None:
+        publish(atomic)
         interrupts.note()
 
-    monkeypatch.setattr(Draft, "publish", interrupted)
+    monkeypatch.setattr(AtomicFile, "publish", interrupted)
     back_up_leader(cluster, database, tmp_path / "copy.db")
     assert interrupts.forget()
     with leader(cluster) as connection:
@@ -374,14 +374,14 @@ def test_of_two_files_none_is_left_if_the_second_cannot_be_written(
     copy: str, second: str, cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     fill(cluster, database, 1)
-    sync = Draft.sync
+    sync = AtomicFile.sync
 
-    def fail(draft: Draft) -> None:
-        if os.path.basename(draft.path) == (second or database):
+    def fail(atomic: AtomicFile) -> None:
+        if os.path.basename(atomic.path) == (second or database):
             raise Error("no space left on device")
-        sync(draft)
+        sync(atomic)
 
-    monkeypatch.setattr(Draft, "sync", fail)
+    monkeypatch.setattr(AtomicFile, "sync", fail)
     with Connection.connect(cluster.addresses[leader_of(cluster) - 1]) as connection:
         make = {
             "backup": partial(back_up, connection, database, str(tmp_path / "copy.db"), role="leader"),

@@ -58,7 +58,7 @@ class Trial:
         self.check_verdict(inspection, node, rows)
         if self.is_harmless:
             assert (rows, is_complete) == (self.made.rows, True), "backup lacks rows after a harmless accident"
-        if self.is_clear and inspection.found.has_all_pages and rows is not None:
+        if self.is_clear and inspection.directory.has_all_pages and rows is not None:
             assert self.is_real(rows), "backup has rows that never were together"
         if is_complete and self.is_real(node.rows):
             assert set(node.rows) <= set(rows), "backup ends with 0, and lacks rows that the node has"
@@ -84,10 +84,10 @@ class Trial:
             return connection.execute(ROWS).fetchall() if has_table else None, done.code == 0
 
     def check_verdict(self, inspection: Inspection, node: Verdict, rows: Rows | None) -> None:
-        start, last = inspection.start, inspection.found.last.index
+        start, last = inspection.start, inspection.directory.last.index
         said = " ".join(one.means for one in inspection.damage)
         assert node.starts == ("does not start" not in said) == (not start.fails_at), f"{start}; the node: {node.says}"
-        if node.starts and rows is not None and not start.wrong and inspection.found.has_all_pages:
+        if node.starts and rows is not None and not start.wrong and inspection.directory.has_all_pages:
             if not inspection.damage or start.last == last:
                 assert node.rows == rows, f"{start}; the node has other rows than the backup: {node.says}"
             elif node.rows is not None:
@@ -119,7 +119,7 @@ class Trial:
         shutil.copytree(self.home, recovered)
         done = within("recover", str(recovered), "--keep", self.made.address, "--yes", "--force")
         if done.code:
-            assert not inspection.found.has_all_pages or not inspection.found.members, done
+            assert not inspection.directory.has_all_pages or not inspection.directory.members, done
             assert sorted(os.listdir(recovered)) == sorted(os.listdir(self.home))
             return
         node = self.start(recovered)

@@ -255,7 +255,7 @@ def test_all_that_is_lost_is_named_before_the_question(tmp_path: Path, damage: s
     home.snapshot(4)
     files = {f"{first}-{last}": home.closed(first, last) for first, last in ((5, 8), (9, 12), (13, 15))}
     files["open-1"] = home.opened(1, 16, 17)
-    assert look(home).found.lost is None
+    assert look(home).directory.lost is None
     how, name = damage.split()
     path = files[name]
     if how == "flip":

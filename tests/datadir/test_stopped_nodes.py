@@ -108,7 +108,7 @@ def test_killed_nodes_are_sound_and_have_what_the_cluster_answered(killed: Kille
     for number, one in enumerate(inspections):
         assert not one.damage
         assert one.running is not True
-        assert one.found.snapshot
+        assert one.directory.snapshot
         assert one.databases.keys() == killed.rows.keys()
         for database in killed.rows:
             copy = tmp_path / f"{number}-{database.replace('/', '-')}"
@@ -131,7 +131,7 @@ def test_any_damage_is_named_and_the_rest_can_be_read(killed: Killed, tmp_path: 
         home = tmp_path / str(number)
         shutil.copytree(chance.choice(killed.homes), home)
         place = DataPlace(str(home), home.name)
-        sound = inspect(place).found
+        sound = inspect(place).directory
         ends = {one.file: one.end for one in sound.segments}
         # A node that is killed while it writes a snapshot leaves a part of it, which it does not use.
         snapshots = [name for one in sound.snapshots for name in (one.file, f"{one.file}.meta")]
@@ -181,7 +181,7 @@ def test_a_node_starts_after_what_the_advice_says(
     killed: Killed, tmp_path: Path, launcher: list[str], case: str
 ) -> None:
     home = tmp_path / "home"
-    inspected = [inspect(DataPlace(str(one), "")).found for one in killed.homes]
+    inspected = [inspect(DataPlace(str(one), "")).directory for one in killed.homes]
     if case == "covered segment":  # a node may have written an entry more to it than its snapshot has
         sources = [one.path for one in inspected if one.segments[0].last <= one.snapshots[-1].index]
     else:
@@ -195,7 +195,7 @@ def test_a_node_starts_after_what_the_advice_says(
         flip(path, 100)
         expected = "Move it and all older segments away"
     elif case == "snapshot":
-        path = home / before.found.snapshots[-1].file
+        path = home / before.directory.snapshots[-1].file
         flip(path, path.stat().st_size // 2)
         expected = f"Move {path.name} and {path.name}.meta away."
     elif case == "copied segment":
@@ -203,7 +203,7 @@ def test_a_node_starts_after_what_the_advice_says(
         shutil.copy(closed[-1], path)
         expected = "Move it away before"
     else:
-        segment = before.found.segments[-1]
+        segment = before.directory.segments[-1]
         path = home / segment.file
         with path.open("r+b") as file:
             file.truncate(segment.end - 9)
@@ -221,4 +221,4 @@ def test_a_node_starts_after_what_the_advice_says(
     start_and_stop(home, launcher)
     after = inspect(place)
     assert not after.damage
-    assert before.found.last.index - after.found.last.index == (1 if "cut off" in case else 0)
+    assert before.directory.last.index - after.directory.last.index == (1 if "cut off" in case else 0)

@@ -9,22 +9,22 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.errors import Error, Refused
-from dqshell.system.atomic_file import Draft
+from dqshell.system.atomic_file import AtomicFile
 
 if TYPE_CHECKING:
     from pathlib import Path
 
 
-def test_a_draft_that_is_published_has_its_name_and_is_private(tmp_path: Path) -> None:
+def test_a_file_that_is_published_has_its_name_and_is_private(tmp_path: Path) -> None:
     path = tmp_path / "copy.db"
     old = os.umask(0)
     try:
-        with Draft(str(path)) as draft:
-            draft.file.write(b"content")
-            draft.file.flush()
+        with AtomicFile(str(path)) as atomic:
+            atomic.file.write(b"content")
+            atomic.file.flush()
             assert not path.exists()
             assert (tmp_path / "copy.db.partial").read_bytes() == b"content"
-            draft.publish()
+            atomic.publish()
     finally:
         os.umask(old)
     assert path.read_bytes() == b"content"
@@ -32,10 +32,10 @@ def test_a_draft_that_is_published_has_its_name_and_is_private(tmp_path: Path) -
     assert os.listdir(tmp_path) == ["copy.db"]
 
 
-def test_a_draft_that_is_given_up_leaves_nothing(tmp_path: Path) -> None:
+def test_a_file_that_is_given_up_leaves_nothing(tmp_path: Path) -> None:
     def give_up() -> None:
-        with Draft(str(tmp_path / "copy.db")) as draft:
-            draft.file.write(b"half of it")
+        with AtomicFile(str(tmp_path / "copy.db")) as atomic:
+            atomic.file.write(b"half of it")
             raise KeyboardInterrupt
 
     with pytest.raises(KeyboardInterrupt):
@@ -47,45 +47,45 @@ def test_a_file_that_is_there_already_is_not_touched(tmp_path: Path) -> None:
     path = tmp_path / "copy.db"
     path.write_bytes(b"old")
     with pytest.raises(Refused, match="already exists") as caught:
-        Draft(str(path))
+        AtomicFile(str(path))
     assert caught.value.exit_code == 7
     path.unlink()
     path.symlink_to("nowhere")
     with pytest.raises(Refused):
-        Draft(str(path))
+        AtomicFile(str(path))
     assert os.listdir(tmp_path) == ["copy.db"]
 
 
 def test_two_cannot_write_the_same_file(tmp_path: Path) -> None:
     path = tmp_path / "copy.db"
-    with Draft(str(path)) as draft:
+    with AtomicFile(str(path)) as atomic:
         with pytest.raises(Refused, match="another process"):
-            Draft(str(path))
-        draft.file.write(b"the first one's")
-        draft.publish()
+            AtomicFile(str(path))
+        atomic.file.write(b"the first one's")
+        atomic.publish()
     assert path.read_bytes() == b"the first one's"
 
 
 def test_what_a_killed_process_left_behind_is_written_over(tmp_path: Path) -> None:
     (tmp_path / "copy.db.partial").write_bytes(b"much more than what is written now")
     (tmp_path / "copy.db.partial").chmod(0o644)
-    with Draft(str(tmp_path / "copy.db")) as draft:
-        draft.file.write(b"new")
-        draft.publish()
+    with AtomicFile(str(tmp_path / "copy.db")) as atomic:
+        atomic.file.write(b"new")
+        atomic.publish()
     assert (tmp_path / "copy.db").read_bytes() == b"new"
     assert stat.S_IMODE((tmp_path / "copy.db").stat().st_mode) == 0o600
 
 
-def test_a_link_in_place_of_the_draft_is_not_followed(tmp_path: Path) -> None:
+def test_a_link_in_place_of_the_partial_file_is_not_followed(tmp_path: Path) -> None:
     victim = tmp_path / "victim"
     victim.write_bytes(b"precious")
     (tmp_path / "copy.db.partial").symlink_to(victim)
     with pytest.raises(Error, match="cannot write"):
-        Draft(str(tmp_path / "copy.db"))
+        AtomicFile(str(tmp_path / "copy.db"))
     assert victim.read_bytes() == b"precious"
 
 
 def test_a_place_that_cannot_be_written_is_named(tmp_path: Path) -> None:
     with pytest.raises(Error) as caught:
-        Draft(str(tmp_path / "nowhere" / "copy.db"))
+        AtomicFile(str(tmp_path / "nowhere" / "copy.db"))
     assert caught.value.message == f"cannot write {tmp_path}/nowhere/copy.db.partial: no such file or directory"

@@ -18,7 +18,7 @@ from typing import Any
 
 from ...errors import ConfigurationError, Error, Refused
 from ...system import directories, small_files
-from ...system.atomic_file import Draft, explained, lock, sync_directory
+from ...system.atomic_file import AtomicFile, explained, lock, sync_directory
 from ..drains import digest, is_same_cluster
 from ..quorum import Member
 
@@ -100,10 +100,10 @@ class RunState:
             "updated": self.updated,
         }
         try:
-            with Draft(str(self.path), replace=True) as draft:
+            with AtomicFile(str(self.path), replace=True) as atomic:
                 with explained("write", str(self.path)):
-                    draft.file.write(f"{json.dumps(facts, indent=1)}\n".encode())
-                draft.publish(private=True)  # the command may contain a secret
+                    atomic.file.write(f"{json.dumps(facts, indent=1)}\n".encode())
+                atomic.publish(private=True)  # the command may contain a secret
         except Error as error:
             raise _cannot_keep(error) from None
 

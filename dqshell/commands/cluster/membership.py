@@ -274,8 +274,8 @@ def plan(call: Call, *words: str) -> None:
 @dry_run_option
 @connection_options
 def transfer(call: Call, voter: str | None = None, *, expect_leader: str | None, away_from: str | None) -> None:
-    """Move the leadership to VOTER (an address, an id, or the beginning of one), or to the best voter: one that
-    answers, preferably in another failure domain, and quickly. If that fails, the next one is tried. The settings
+    """Move the leadership to VOTER (an address, a host, a name, an id or its beginning), or to the best voter: one
+    that answers, preferably in another failure domain, and quickly. If that fails, the next one is tried. The settings
     preferred_leaders and never_lead go before that.
 
     Waits until the new leader and a majority of the voters confirm it, at most `--wait` seconds.

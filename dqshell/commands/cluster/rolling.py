@@ -189,8 +189,8 @@ def _about_the_limits(operator: Operator, rolling: RollingRestart) -> Iterator[s
     nodes = [rolling.reports[address].node for address in drains]
     if not rolling.options.checks and any(quorum_check.is_needed(drains[one.address], one) for one in nodes):
         yield "not proven: that the other voters can commit while a node is down (--no-proof)"
-    keeping = [one for one in nodes if one.role != SPARE and not drains[one.address].takes_vote_of(one)]
-    if keeping and not needs_own_database(keeping[0].address, operator.target):
+    may_lag = [one for one in nodes if one.role != SPARE and not drains[one.address].takes_vote_of(one)]
+    if may_lag and not needs_own_database(may_lag[0].address, operator.target):
         if operator.policy.database:
             yield f"to see that a node has caught up, an empty table {TABLE}... is created and dropped"
         else:

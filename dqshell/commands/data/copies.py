@@ -17,7 +17,7 @@ from ...driver.quirks.releases import MIXES_DATABASES
 from ...errors import ExitCode, InterfaceError
 from ...files.importing.tokens import Tokens
 from ...output.console import Console
-from ...system.atomic_file import Draft
+from ...system.atomic_file import AtomicFile
 from ...wording import plural
 from ..framework.call import Call
 from ..framework.options import connection_options, dry_run_option, exactly_once_option, yes_option
@@ -162,8 +162,8 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
     with (
         find_data([directory]) as places,
         open_newest(during(places, moment, moment)) as log,
-        Draft(path) as main,
-        Draft(path + ".json") as note,
+        AtomicFile(path) as main,
+        AtomicFile(path + ".json") as note,
     ):
         index = entry_of(log, moment)
         console.progress(f"reading {directory}")

@@ -70,7 +70,7 @@ def inspect(call: Call, *directories: str, format: str | None) -> ExitCode:
         if len(inspections) > 1:
             for line in _describe_differences(inspections, newest):
                 console.line(line)
-        product = product_of(owner_of(newest.place.files), newest.found, newest.place.shown, cluster)
+        product = product_of(owner_of(newest.place.files), newest.directory, newest.place.shown, cluster)
         if command := product.recover_command(newest.place.path):
             console.line("If a majority is lost for good, run this on the machine with the newest data:")
             console.line(f"  {command}")
@@ -79,14 +79,14 @@ def inspect(call: Call, *directories: str, format: str | None) -> ExitCode:
 
 def _reach(inspection: Inspection) -> Reach | None:
     """How far back the history of a directory goes; None if that is unknown."""
-    if inspection.found.damage:  # then the names of the files do not tell which entries can be read
+    if inspection.directory.damage:  # then the names of the files do not tell which entries can be read
         return None
     return reach_of(inspection.place.files)
 
 
 def _row(inspection: Inspection, reach: Reach | None) -> dict[str, Cell]:
     """The row for one directory, if a format is chosen. All rows have the same columns."""
-    directory = inspection.found
+    directory = inspection.directory
     node: dict[str, Cell] = {"id": None, "address": None, "role": None}
     if own := inspection.member:
         node.update(_member_fields(own.id, own.address, own.role))
@@ -137,7 +137,7 @@ def _diagnosis_fields(diagnosis: Diagnosis) -> Fields:
 
 def _report(inspection: Inspection, reach: Reach | None) -> Iterator[str]:
     """Yield the report on one directory, line by line."""
-    directory = inspection.found
+    directory = inspection.directory
     yield inspection.place.shown
     yield _labelled_line("node", _describe_node(inspection))
     last_entry = f"{directory.last.index}, in term {directory.last.term}"
@@ -167,7 +167,7 @@ def _report(inspection: Inspection, reach: Reach | None) -> Iterator[str]:
 
 def _damage_and_losses(inspection: Inspection) -> Iterator[str]:
     """Yield the lines about damaged files, the entries that are lost, and how to save the rest."""
-    directory = inspection.found
+    directory = inspection.directory
     by_file: dict[str, list[Diagnosis]] = {}
     for diagnosis in inspection.damage:
         by_file.setdefault(diagnosis.finding.file, []).append(diagnosis)
@@ -193,7 +193,7 @@ def _damage_and_losses(inspection: Inspection) -> Iterator[str]:
 def _snapshot_rows(inspection: Inspection) -> list[tuple[str, str, str]]:
     """The rows for the snapshots, newest first. Nodes keep two."""
     rows = []
-    for snapshot in reversed(inspection.found.snapshots[-_MOST_FILES:]):
+    for snapshot in reversed(inspection.directory.snapshots[-_MOST_FILES:]):
         flaw = "not for dqlite 1.18.3 and 1.18.4" if snapshot.wal else ""
         rows.append((f"up to entry {snapshot.index}", readable_size(snapshot.size), flaw))
     return rows
@@ -213,7 +213,7 @@ def _describe_node(inspection: Inspection) -> str:
 
 def _describe_log(inspection: Inspection) -> str:
     """Say which entries the segments have, and how large they are."""
-    directory = inspection.found
+    directory = inspection.directory
     segments = [segment for segment in directory.segments if segment.last >= segment.first]
     if not segments:
         return "empty"

@@ -28,7 +28,7 @@ from ..framework.parsing import Command, Kind
     "--keep",
     type=Kind("NODE,NODE"),
     multiple=True,
-    help="the remaining nodes, by address, id or name, or the beginning of one; repeatable",
+    help="the remaining nodes, by address, host, name, id or the beginning of an id; repeatable",
 )
 @click.option(
     "--move", type=Kind("NODE=ADDRESS"), multiple=True, help="give a remaining node a new address; repeatable"

@@ -195,6 +195,6 @@ def _names(setting: str | None) -> list[str]:
 
 
 def member(view: View, members: Sequence[Member], wanted: str) -> Member:
-    """The member of `view` with this address, id, or unique prefix. Raises InterfaceError, Refused (not a member)."""
+    """The member of `view` that `wanted` names: see `View.find`. Raises InterfaceError, Refused (not a member)."""
     node = view.find(wanted)
     return still_present(members, node.id, node.address)
