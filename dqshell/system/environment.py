@@ -15,6 +15,7 @@ from .backlog import Backlog
 from .interrupts import sleep, wait
 
 _AT_ONCE = 4096  # bytes that a pipe accepts without blocking, if it accepts any (PIPE_BUF)
+_BUFFER = 1 << 16  # bytes; the usual size of a pipe
 
 
 class OutputFailed(OSError):
@@ -117,7 +118,9 @@ class Writer(FileIO):
         self._backlog = Backlog()  # first, because `close` is called even if opening fails
         super().__init__(target, mode, closefd=closefd, opener=_open_to_write)
         self._is_pressed = is_pressed
-        self._may_wait = not stat.S_ISREG(os.fstat(self.fileno()).st_mode)
+        kind = os.fstat(self.fileno()).st_mode
+        self._may_wait = not stat.S_ISREG(kind)
+        self._is_pipe = stat.S_ISFIFO(kind)
         self._room = poll()
         self._room.register(self, POLLOUT)
 
@@ -138,7 +141,7 @@ class Writer(FileIO):
     def flush(self) -> None:
         """Pass on what is in the temporary file: all of it, or if pressed what the reader takes. Raises Cancelled."""
         while self._backlog and self._room.poll(0):
-            self._backlog.remove(self._write_some(self._backlog.peek(_AT_ONCE)))
+            self._backlog.remove(self._write_some(self._backlog.peek(_BUFFER)))
         if self._backlog and not self._is_pressed():
             self._catch_up()
 
@@ -153,16 +156,30 @@ class Writer(FileIO):
     def _catch_up(self) -> None:
         """Wait until the reader has taken the whole backlog."""
         while self._backlog:
-            self._backlog.remove(self._write_some(self._backlog.peek(_AT_ONCE)))
+            self._backlog.remove(self._write_some(self._backlog.peek(_BUFFER)))
 
     def _write_some(self, data: Any) -> int:
         """Wait for room, and write no more than fits without blocking. Returns how many bytes that was."""
         while True:
             if not self._room.poll(0):
                 wait(self.fileno(), POLLOUT)
-            written = super().write(memoryview(data)[:_AT_ONCE])
+            size = _AT_ONCE
+            if self._is_pipe and len(data) > size:
+                size = _room_in_pipe(self.fileno())  # fewer writes wake the reader less often
+            written = super().write(memoryview(data)[:size])
             if written is not None:
                 return written
+
+
+def _room_in_pipe(descriptor: int) -> int:
+    """The bytes that a pipe accepts without blocking, if it accepts any. Only for an empty one is that exact."""
+    import fcntl
+    import termios
+
+    unread = fcntl.ioctl(descriptor, termios.FIONREAD, bytes(4))
+    if any(unread):
+        return _AT_ONCE
+    return fcntl.fcntl(descriptor, fcntl.F_GETPIPE_SZ)
 
 
 def _open_to_write(path: str, flags: int) -> int:
@@ -202,7 +219,7 @@ class _Output(TextIOWrapper):
     def __init__(self, descriptor: int, is_pressed: Callable[[], bool] = bool) -> None:
         target = _descriptor_or_null(descriptor)
         self._raw = Writer(target, closefd=target is os.devnull, is_pressed=is_pressed)
-        super().__init__(BufferedWriter(self._raw, 1 << 16), "utf-8", "surrogateescape", "\n")
+        super().__init__(BufferedWriter(self._raw, _BUFFER), "utf-8", "surrogateescape", "\n")
         self._is_stdout = descriptor == 1
 
     def write(self, text: str, /) -> int:

@@ -102,3 +102,15 @@ def test_an_interrupt_ends_only_a_wait_for_the_reader_and_has_nothing_written_tw
         received.append(pipe.read(1 << 16))
     assert len(received) > 1
     assert b"".join(received) == data
+
+
+@pytest.mark.parametrize("unread", [0, 1, 4097, 50_000])
+def test_a_write_takes_no_more_than_the_pipe_has_room_for(unread: int) -> None:
+    reading, writing = os.pipe()
+    os.set_blocking(writing, False)  # a write that would block is cut short instead, and fills the pipe
+    size = fcntl.fcntl(writing, fcntl.F_GETPIPE_SZ)
+    with open(reading, "rb", buffering=0) as pipe, Writer(writing) as writer:
+        os.write(writing, bytes(unread))
+        written = writer.write(b"x" * 4 * size)
+        assert written == (4096 if unread else size)
+        assert pipe.read(4 * size) == bytes(unread) + b"x" * written
