@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, replace
 
 from ..errors import Abandoned, Effect, Error, ExitCode, Interrupted, Outcome, Partial, reason_of
 from ..output.console import Console
@@ -15,7 +14,6 @@ from .executor import Executor
 _RESUMABLE = (ExitCode.NO_LEADER, ExitCode.NOT_APPLIED, ExitCode.UNKNOWN, ExitCode.INTERRUPTED)
 
 
-@dataclass(eq=False)
 class Position:
     """How far the input has come. Statements and dot-commands are numbered from 1 on, through all nested scripts.
 
@@ -26,11 +24,12 @@ class Position:
     if_interrupted  makes the error for an interrupt, if the current item is a dot-command that knows how far it is
     """
 
-    first: int
-    number: int = 0
-    began: int = 0
-    place: Place | None = None
-    if_interrupted: Callable[[], Interrupted] | None = None
+    def __init__(self, first: int) -> None:
+        self.first = first
+        self.number = 0
+        self.began = 0
+        self.place: Place | None = None
+        self.if_interrupted: Callable[[], Interrupted] | None = None
 
     @property
     def following(self) -> int:
@@ -66,7 +65,7 @@ class Failures:
             is_command = self._position.if_interrupted is not None
             # A dot-command that is partly done must be finished first. Its error says how.
             if place is not None and error.exit_code in _RESUMABLE and not (is_command and error.stays):
-                place = replace(place, resume=self._resume_at(error, place))
+                place = place._replace(resume=self._resume_at(error, place))
             error = for_a_script(error, self._position.following, is_command)
         is_interrupt = isinstance(error, (Interrupted, Abandoned))
         if is_interrupt:
@@ -96,9 +95,13 @@ class Failures:
             return position.following
         if error.stays:  # a part of this item would be applied twice
             return 0
+        if position.began == position.number and executor.session.counters.are_needed_by(error.statement or ""):
+            return 0  # a new process would refuse the very statement at which it resumes
         first = max(position.began, position.first)
         # To resume at 1 is simply to run the input again. After an unknown outcome, the hint offers a choice.
-        return first if first > 1 or error.exit_code is ExitCode.UNKNOWN else 0
+        if first > 1 or error.exit_code is ExitCode.UNKNOWN:
+            return first
+        return 0
 
     def output_failed(self, failure: OutputFailed, *, in_statement: bool = False, at_end: bool = False) -> bool:
         """Stop the input because its results cannot be written, and say how far it has come. Returns False.
@@ -120,7 +123,7 @@ class Failures:
         is_known = in_statement or ran is not None
         is_finished = at_end and error.outcome is Outcome.APPLIED
         if place is not None and is_known and not is_finished:
-            place = replace(place, resume=self._resume_at(error, place))
+            place = place._replace(resume=self._resume_at(error, place))
         if done := self._done_before():
             error = error.amended(partial=done, advice="Their results may be missing in the output, too.")
         return self.report(error, place)
@@ -131,4 +134,6 @@ class Failures:
         if last < 1 or self._executor.one_transaction is not None:
             return None
         done = "statement 1" if last == 1 else f"statements 1 to {last}"
-        return Partial(f"{done}, except what has failed" if self.count else done)
+        if self.count:
+            done += ", except what has failed"
+        return Partial(done)

@@ -14,7 +14,7 @@ from prompt_toolkit.output import DummyOutput
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Limits, Session
-from dqshell.driver.sessions.state import TransactionState
+from dqshell.driver.sessions.transaction import TransactionState
 from dqshell.errors import ExitCode
 from dqshell.repl.app import Prompt
 from dqshell.repl.appearance import prompt, text_of
@@ -230,12 +230,12 @@ def test_what_is_unknown_stays_so_until_another_statement_is_run(shell: Interpre
     with create_pipe_input() as pipe:
         background = Background(shell)
         there = Prompt(background, pipe, DummyOutput())
-        there._unknown = True
+        there._is_outcome_unknown = True
         for text in ("", ".print x", "-- nothing"):
             there._run(text)
-            assert there._unknown
+            assert there._is_outcome_unknown
         there._run("SELECT 1;")
-        assert not there._unknown
+        assert not there._is_outcome_unknown
 
 
 def leave_when(condition: Callable[[], object], interpreter: Interpreter) -> None:

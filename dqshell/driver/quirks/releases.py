@@ -14,8 +14,6 @@ the release down to one of KINDS:
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from ...errors import DatabaseError, NodeUnreachable
 from ...wire.framing import FILES
 from ...wire.messages import Dump, Failure, Leader, QuerySql
@@ -26,33 +24,35 @@ OURS = "dqshell_declared_"
 """The prefix of the temporary triggers that the driver creates itself (see value_triggers.py)."""
 
 
-@dataclass(eq=False)
 class Releases:
     """The releases from `first` to `last`. "" means from the beginning, or to this day.
 
     This stands for something that they do, or for a kind of servers that cannot be told apart.
     """
 
-    first: str
-    last: str
+    def __init__(self, first: str, last: str) -> None:
+        self.first = first
+        self.last = last
 
     def __str__(self) -> str:
         if self.first == self.last:
             return self.first
         if not self.first:
             return f"up to {self.last}"
-        return f"{self.first} to {self.last}" if self.last else f"from {self.first} on"
+        if not self.last:
+            return f"from {self.first} on"
+        return f"{self.first} to {self.last}"
 
     def may(self, do: Releases) -> bool:
         """Whether one of these servers does what those releases do."""
         return not (_is_before(self.last, do.first) or _is_before(do.last, self.first))
 
 
-def _is_before(one: str, other: str) -> bool:
+def _is_before(version: str, other: str) -> bool:
     """Compare two versions. An open end of a range is neither before nor after any."""
-    if not one or not other:
+    if not version or not other:
         return False
-    return [*map(int, one.split("."))] < [*map(int, other.split("."))]
+    return [*map(int, version.split("."))] < [*map(int, other.split("."))]
 
 
 COUNTS_IN_A_BYTE = Releases("", "1.11.1")

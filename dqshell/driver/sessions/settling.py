@@ -24,7 +24,8 @@ from ..quirks import partial_effects
 from ..routing.reply import Result
 from .outcome import judge
 from .sending import Phase, Sender
-from .state import RUN_AGAIN, State
+from .state import State
+from .transaction import RUN_AGAIN
 
 if TYPE_CHECKING:
     from .exactly_once.writes import ExactlyOnce
@@ -68,7 +69,8 @@ class Settlement:
         # was rolled back, and so with the one that `once` puts around a single statement.
         may_stay = state.transaction.is_open if was_open else self._once is None
         if may_stay and isinstance(verdict, IntegrityError) and statement.changes_rows and not is_taken_back:
-            verdict = partial_effects.with_remains(verdict, statement, state.ready(), was_open)
+            has_temporary = state.temporary.are_there
+            verdict = partial_effects.with_remains(verdict, statement, state.ready(), was_open, has_temporary)
             state.drop_if_closed(error)
         return verdict
 
@@ -183,8 +185,10 @@ class Settlement:
         """The outcome after an unexpected exception, for example an answer that does not fit into memory."""
         phase = self._sender.phase if self._sender.may_have_left else Phase.UNSENT
         verdict = self.after_interrupt(phase)
-        what = unforeseen(error).message
+        reason = unforeseen(error).message
         if verdict.outcome is Outcome.UNKNOWN:
-            return verdict.amended(reason=f"{what}, while the answer was awaited")
-        failure = OperationalError(what, node=verdict.node, statement=verdict.statement, advice=verdict.advice)
-        return failure.amended(Effect.TRANSACTION_LOST) if self._state.transaction.is_lost else failure
+            return verdict.amended(reason=f"{reason}, while the answer was awaited")
+        failure = OperationalError(reason, node=verdict.node, statement=verdict.statement, advice=verdict.advice)
+        if self._state.transaction.is_lost:
+            return failure.amended(Effect.TRANSACTION_LOST)
+        return failure
