@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from time import time
 from typing import TYPE_CHECKING
 
 import pytest
@@ -32,7 +31,7 @@ def test_it_keeps_the_beginning_of_the_name(user: str, shown: str, monkeypatch: 
     ("minutes", "shown"),
     [(12, "12 minutes ago"), (200, "3 hours ago"), (432_000, "300 days ago"), (-90, "a moment ago")],
 )
-@pytest.mark.parametrize("now", [time(), 60.0 * (55 << 19) - 1])  # the second is the last minute before the count wraps
+@pytest.mark.parametrize("now", [1.8e9, 60.0 * (55 << 19) - 1])  # the second is the last minute before the count wraps
 def test_it_tells_its_age(now: float, minutes: int, shown: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(drain_marker, "time", lambda: now)
     marker = DrainMarker.new()
