@@ -143,7 +143,12 @@ class LeadershipRound:
             self.is_given_up = isinstance(error, (LeaderElsewhere, TimedOut))
         finally:
             self._listener.waiting("")
-        self._look()
+        try:
+            self._look()
+        except NoLeader as error:
+            if not self.is_given_up:
+                raise
+            raise error.amended(detail=f"{address} was not elected", advice=self.findings.advice(address)) from None
 
     def _judge_first_leader(self) -> None:
         """Forget that the first leader has led, unless it has handed over promptly."""
