@@ -10,7 +10,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from dqshell.cluster.administrator import Administrator
 from dqshell.driver import Connection, Session
+from dqshell.errors import Refused
 from tests.aftermath.check import check, running_cluster
 from tests.cli.program import Running, within
 from tests.cluster.reboots import Machines, Writer, restart, term_of
@@ -22,6 +24,7 @@ if TYPE_CHECKING:
     from pathlib import Path
     from subprocess import Popen
 
+    from dqshell.cluster.plan import Plan
     from dqshell.sandbox.local import Sandbox
     from tests.cli.program import Finished
     from tests.conftest import ClusterFactory
@@ -366,3 +369,30 @@ def test_a_write_transaction_may_end_before_the_leadership_moves(site: Site) -> 
         done = site.roll(leader, "--no-proof", DQSHELL_DATABASE="shop")
         application.join()
     assert (done.code, len(results), site.run("shop", "SELECT count(*) FROM t").stdout) == (0, 1, "1\n"), done
+
+
+@slow
+def test_a_change_of_roles_that_a_product_has_disturbed_is_planned_again(
+    fresh_cluster: ClusterFactory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    site = Site(fresh_cluster(3, STEADY_LATENCY_MS, 1), tmp_path)
+    node, before, perform = site.follower, site.roles_and_weights(), Administrator.perform
+    plans: list[Plan] = []
+
+    def overtaken(admin: Administrator, plan: Plan) -> None:
+        plans.append(plan)
+        if len(plans) % 2 == 1:  # once in the drain, and once in the undrain
+            raise Refused("the cluster has changed")
+        perform(admin, plan)
+
+    def machine() -> None:
+        wait_until(lambda: bool(site.asked), "the command does not run")
+        restart(site.cluster, node)
+
+    monkeypatch.setattr(Administrator, "perform", overtaken)
+    rebooting = threading.Thread(target=machine)
+    rebooting.start()
+    done = site.run("rolling-restart", "--yes", "--stable", "0", "--exec", site.command, node)
+    rebooting.join()
+    assert (done.code, done.stderr.count("planning this again"), site.asked) == (0, 2, [node]), done
+    assert site.roles_and_weights() == before

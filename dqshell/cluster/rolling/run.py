@@ -7,14 +7,16 @@ from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 from time import monotonic
 
-from ...errors import Cancelled, Error, Refused, TimedOut
+from ...errors import Cancelled, Error, PartlyDone, Refused, TimedOut
+from ...system.interrupts import sleep
 from ...wording import joined
 from .. import drains
 from ..administrator import Administrator, still_present
 from ..drain import drain
 from ..drain_marker import DrainMarker
-from ..plan import Members, Plan
+from ..plan import AssignStep, Members, Plan
 from ..quorum import Member
+from ..quorum_check import QuorumCheckStep
 from ..survey import wait_until_followed
 from ..undrain import Undrain
 from ..write_probe import needs_own_database
@@ -25,6 +27,9 @@ from .resume import resume
 from .schedule import transfer_to_best
 from .state import Phase, Turn
 from .watch import stays_up
+
+_REPLANS = 3  # for each node
+_REBALANCE = 2.0  # seconds for a product to finish its own changes of the roles
 
 
 @dataclass(frozen=True)
@@ -71,6 +76,8 @@ class RollingRestart:
         self._admin = admin
         self._ask = ask
         self._has_moved_leadership = False
+        self._replans = 0
+        self._roles_before: dict[int, int] = {}
         self.options = options
         self._state = resume(members, named, options.command, options.start_over, admin.listener)
         self.planner = Planner(admin, members, self._state, options.checks, options.skips_absent)
@@ -96,14 +103,20 @@ class RollingRestart:
         report = self.reports[node.address]
         begun = monotonic()
         # A product may change any role while the node is down. After an earlier drain, only its record knows the roles.
-        roles_before = {one.id: one.role for one in plan.before if one.online and not node.drained}
+        if not node.drained:
+            self._roles_before = {one.id: one.role for one in plan.before if one.online}
         self._announce(report, "draining")
-        turn = self._drain(node, plan, report)
+        try:
+            turn = self._drain(node, plan, report)
+        except (Refused, PartlyDone) as error:
+            if not self._may_replan(plan, error):
+                raise
+            return  # the node is still the next one
         self.planner.check_before_restart(node.address)
         with self._restart(turn, report) as restart:
             self._ask_for(restart, report)
             restart.wait(self.options.wait)
-        self._undrain(turn, report, roles_before)
+        self._undrain(turn, report)
         report.seconds = round(monotonic() - begun, 1)
 
     def _finish_turn(self, turn: Turn) -> None:
@@ -113,7 +126,7 @@ class RollingRestart:
             self._announce(report, "its restart was asked for earlier, and is not repeated; waiting for it")
         with self._restart(turn, report) as restart:
             restart.wait(self.options.wait)
-        self._undrain(turn, report, {})
+        self._undrain(turn, report)
 
     def _drain(self, node: Member, plan: Plan, report: NodeReport) -> Turn:
         state = self._state
@@ -152,15 +165,16 @@ class RollingRestart:
         else:
             self._ask(f"Restart {report.called} now. This goes on by itself when the node is back.")
 
-    def _undrain(self, turn: Turn, report: NodeReport, roles_before: Mapping[int, int]) -> None:
-        admin, state = self._admin, self._state
+    def _undrain(self, turn: Turn, report: NodeReport) -> None:
+        state = self._state
         self._announce(report, "has restarted; waiting until it is stable, and has caught up")
         state.heard.pop(turn.address, None)  # it may lag now, or have another firewall
         state.former_leaders.discard(turn.address)
         with self._patiently():
             self._wait_until_stable(turn.address)
-            back = self._plan_undrain(report.node, roles_before)
-            back.carry_out(admin, self._database_for_test_write(back))
+            back = self._put_back(report.node)
+        self._replans = 0
+        self._roles_before = {}
         if back.plan.next_leaders:
             state.leader = back.plan.next_leaders[-1]
         if turn.counts:
@@ -170,6 +184,36 @@ class RollingRestart:
         report.state = NodeState.PENDING if turn.address in state.order else NodeState.DONE
         state.save()
         self._announce(report, "is back in service")
+
+    def _put_back(self, node: Member) -> Undrain:
+        while True:
+            back = self._plan_undrain(node, self._roles_before)
+            try:
+                back.carry_out(self._admin, self._database_for_test_write(back))
+                return back
+            except (Refused, PartlyDone) as error:
+                if not self._may_replan(back.plan, error):
+                    raise
+
+    def _may_replan(self, plan: Plan, error: Error) -> bool:
+        """Whether to plan again after a step was refused. LXD and go-dqlite change roles, too, and may get in between.
+
+        A transfer or a quorum check that has failed is not repeated, because each attempt stops the writes.
+        """
+        changes_roles = any(isinstance(step, AssignStep) for step in plan.steps)
+        has_check = any(isinstance(step, QuorumCheckStep) for step in plan.steps)
+        if not changes_roles or has_check or self._replans >= _REPLANS:
+            return False
+        sleep(_REBALANCE)
+        view = self._admin.survey()
+        assert view.leader is not None
+        if plan.next_leaders and (view.leader.address != plan.next_leaders[-1] or view.cut_off):
+            return False
+        if plan.next_leaders:
+            self._state.leader = view.leader.address
+        self._replans += 1
+        self._admin.listener.notice(f"{error.reason}; planning this again")
+        return True
 
     @contextmanager
     def _patiently(self) -> Iterator[None]:
