@@ -98,7 +98,8 @@ class Busy(OperationalError):
 
     advice = (
         "Another connection has an open transaction; it must end first (see dqshell sql --busy-timeout). "
-        "If the network has lost that connection, dqshell transfer ends it."
+        "If the network has lost that connection, dqshell transfer ends it; "
+        "from dqlite 1.18.2 on, restart the former leader afterwards."
     )
 
 
