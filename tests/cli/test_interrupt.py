@@ -265,7 +265,8 @@ def test_an_import_says_where_to_go_on_when_it_is_ended(cluster: Sandbox, databa
     with Running("import", "-s", cluster.addresses[0], *options, database, "-") as running:
         running.say("a,b\n" + "1,2\n" * 50_000)
         with Session(cluster.addresses, database) as session:
-            wait_until(lambda: _has_rows(session), "nothing is imported")
+            # It must wait for input. On a busy machine, a signal during a commit makes the outcome unknown.
+            wait_until(lambda: _stays_partly_filled(session), "the import does not come to rest")
         running.interrupt(signal.SIGTERM)
         _, done = running.seconds_to_finish()
     assert done.code == -signal.SIGTERM
@@ -274,9 +275,11 @@ def test_an_import_says_where_to_go_on_when_it_is_ended(cluster: Sandbox, databa
     assert "--skip " in done.stderr
 
 
-def _has_rows(session: Session) -> bool:
+def _stays_partly_filled(session: Session) -> bool:
     try:
-        return any(page for page in session.run("SELECT 1 FROM t").pages)
+        before = session.run("SELECT count(*) FROM t").fetchall()
+        time.sleep(1)
+        return before != [(0,)] and session.run("SELECT count(*) FROM t").fetchall() == before
     except Error:
         return False
 

@@ -12,6 +12,7 @@ import pytest
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.driver.quirks.shrinking import GROW
+from tests.driver.nodes import leader_of
 from tests.facts import Facts
 from tests.memory import Shell, console
 from tests.render.oracle import needs_sqlite3, with_all_digits
@@ -214,7 +215,7 @@ def test_with_an_address_it_copies_files_as_the_stock_shell_does(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     filled.run(f"{GROW};\n")  # with virtual tables, nothing else shows that recent servers survive the copy
-    filled.run(f".dump {cluster.addresses[0]}\n")
+    filled.run(f".dump {cluster.addresses[leader_of(cluster) - 1]}\n")  # a follower's copy comes with a notice
     assert filled.errors == ""
     assert sorted(path.name for path in tmp_path.iterdir()) == ["dump-test", "dump-test-wal"]
 

@@ -91,9 +91,9 @@ def test_a_pager_that_fails_is_named() -> None:
     assert screen.getvalue() == ""
 
 
-def begin_to_read(terminal: Terminal, mark: str = "row ") -> None:
+def begin_to_read(terminal: Terminal, mark: str = "row ", query: str = MANY) -> None:
     """Have the first screenful of a long result in the pager."""
-    terminal.type(MANY.format(mark) + ENTER)
+    terminal.type(query.format(mark) + ENTER)
     terminal.expect(f"| {mark}{LINES - 20} ")
 
 
@@ -153,8 +153,9 @@ def test_the_leader_dies_while_somebody_reads(fresh_cluster: ClusterFactory, tmp
     cluster = fresh_cluster()
     with Terminal("-s", ",".join(cluster.addresses), "db", home=tmp_path) as terminal:
         terminal.prompt()
-        begin_to_read(terminal)
         old = leader_of(cluster)
+        # From recent servers, the rows are stored while the reader waits. So any end might come before the kill.
+        begin_to_read(terminal, query=MANY.replace(" LIMIT 200000", ""))
         cluster.kill(old)
         go_to_the_end(terminal)
         terminal.expect("the result is incomplete")
