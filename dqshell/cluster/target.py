@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from ..driver import Limits, Listener, Network, Session
+from ..driver import Limits, Listener, Network
 
 if TYPE_CHECKING:
+    from ..driver import Session
     from ..products.facts import Listed
 
 
@@ -62,6 +63,8 @@ class Target:
 
     def session(self, database: str, listener: Listener, **options: Any) -> Session:
         """A session on a database of this cluster, and no other. `options` are passed to Session."""
+        from ..driver import Session
+
         return Session(
             self.addresses,
             database,

@@ -38,8 +38,8 @@ from .node.connection import Connection
 from .routing.leader import Search
 from .routing.network import Limits, Listener, Network
 from .routing.no_leader import Verdict
-from .routing.reply import Result
-from .sessions.session import Session
+
+_IMPORTED_WHEN_USED = {"Result": ".routing.reply", "Row": "sqlite3", "Session": ".sessions.session"}
 
 if TYPE_CHECKING:
     from sqlite3 import Row
@@ -64,13 +64,15 @@ if TYPE_CHECKING:
         connect,
         run_transaction,
     )
+    from .routing.reply import Result
+    from .sessions.session import Session
 else:
 
     def __getattr__(name: str) -> object:
-        """Import the interface of PEP 249 when it is used. The program itself does without it."""
+        """Import sessions, and the interface of PEP 249, when they are used. Many commands do without them."""
         if name not in __all__:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        return getattr(import_module("sqlite3" if name == "Row" else ".pep249", __name__), name)
+        return getattr(import_module(_IMPORTED_WHEN_USED.get(name, ".pep249"), __name__), name)
 
     def __dir__() -> list[str]:
         return sorted({*globals(), *__all__})

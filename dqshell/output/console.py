@@ -10,19 +10,20 @@ from time import monotonic, strftime
 from typing import TYPE_CHECKING, NamedTuple
 
 from ..config.settings import Preferences
-from ..driver import Listener, ServerInfo, Session
+from ..driver import Listener, ServerInfo
 from ..errors import Cancelled, ConfigurationError, Error, Refused, reason_of
 from ..render.renderer import Renderer, open_renderer
 from ..render.settings import Settings
 from ..render.values import sanitize
 from ..system.environment import Environment, OutputFailed
 from ..system.interrupts import look, note
-from .recent import RecentStatement
 from .report import Place, explain, explain_as_json, json_line, without_keys
 from .wrapping import between_words, fitted
 
 if TYPE_CHECKING:
+    from ..driver import Session
     from .output_file import OutputFile
+    from .recent import RecentStatement
 
 
 Fields = dict[str, str | int | None]  # a nested object

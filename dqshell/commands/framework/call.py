@@ -10,7 +10,7 @@ from ...cluster.target import Target
 from ...config import settings
 from ...config.schema import CLUSTER as KEYS
 from ...config.settings import ChosenSettings
-from ...driver import Limits, Session
+from ...driver import Limits
 from ...driver.routing.cluster_cache import Databases, Remembered
 from ...driver.routing.from_settings import credentials, idle_limit, network_of, product_of, select, usable
 from ...driver.routing.lost_locks import LostLocks
@@ -26,6 +26,7 @@ from .parsing import Command, Values, read
 if TYPE_CHECKING:
     from ...cluster.policy import Policy
     from ...config.file import ConfigFile
+    from ...driver import Session
     from ...driver.sessions.exactly_once.journal import Journal
     from .dot_command import Shell
     from .operator import Operator
@@ -271,6 +272,8 @@ class Call:
 
     def session(self, database: str | None, asks: bool = True) -> Session:
         """A session for these options. `asks`: ask before creating a table for commit tokens."""
+        from ...driver import Session
+
         cluster = self.target
         console = self.console
         console.listed = cluster.listed

@@ -18,13 +18,16 @@ from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from threading import Lock, RLock
 from time import monotonic, sleep
+from typing import TYPE_CHECKING
 from weakref import WeakSet
 
 from ...errors import Error, reason_of
 from ...system.threads import start_thread
 from ...wire.rows import Page
-from .idle_timeout import IdleTransaction
-from .state import State
+
+if TYPE_CHECKING:  # every run of the program ends with `finish_all`, but many need no session
+    from .idle_timeout import IdleTransaction
+    from .state import State
 
 _TICK = 0.05  # seconds between two looks at the sessions
 _HEAD_START = 0.1  # seconds for which a program may be slower than the node
@@ -34,8 +37,8 @@ _PAUSE = 0.005  # seconds for which the program has the connection between two r
 class Keeper:
     """Looks after the session with this `state`. Whoever uses the session's connection does so inside `with keeper`."""
 
-    def __init__(self, state: State) -> None:
-        self.idle = IdleTransaction(state)
+    def __init__(self, state: State, idle: IdleTransaction) -> None:
+        self.idle = idle
         self._state = state
         self._lock = RLock()
         self._is_working = False  # whether a thread was started for it

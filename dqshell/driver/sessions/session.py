@@ -25,6 +25,7 @@ from ..routing.reply import Result
 from ..routing.stale_reads import VOTER_TIMEOUT, ReadCheck
 from .background import Keeper
 from .creation import Creation, is_new
+from .idle_timeout import IdleTransaction
 from .run import Run
 from .sending import BulkWork
 from .state import State
@@ -97,7 +98,7 @@ class Session:
         self._consent = consent
         link = Link(servers, database, self.limits, self.network, listener or Listener(), same_cluster_only)
         self._state = state = State(link, unsafe=unsafe, readonly=readonly)
-        self.keeper = Keeper(state)
+        self.keeper = Keeper(state, IdleTransaction(state))
         # A read-only session must not create a database, whatever `create` says.
         self.creation = Creation(database, state, None if readonly and create else create, databases)
         self.transaction, self.temporary, self.reads = state.transaction, state.temporary, state.reads
