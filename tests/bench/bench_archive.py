@@ -75,8 +75,11 @@ def measure(
         first, number, begin, cpu = 1, 0, 0, 0.0
         for run in range(runs + 1):
             while number < rate * every * run:
-                waiting.append((1, COMMAND, database.run(write(number)) or b""))
+                command = database.run(write(number))
                 number += 1
+                if not command:  # nothing has changed, so a node would write no entry
+                    continue
+                waiting.append((1, COMMAND, command))
                 if sum(len(data) for _, _, data in waiting[-1:]) * len(waiting) > SEGMENT:
                     (path / f"{first:016}-{first + len(waiting) - 1:016}").write_bytes(segment(waiting))
                     first += len(waiting)
