@@ -84,16 +84,22 @@ def lxd(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Member]]:
             stack.callback(member.process.wait)
             stack.callback(member.process.kill)
             members.append(member)
-        first = members[0]
-        for member in members:
-            member.run("lxd", "waitready", "--timeout", "50")
-        first.lxc("config", "set", "core.https_address", first.address)
-        first.lxc("config", "set", "core.trust_password", "secret")
-        first.lxc("cluster", "enable", "m1")
-        for number, member in enumerate(members[1:], 2):
-            first.lxc("cluster", "add", f"m{number}")
-            member.run("lxd", "init", "--preseed", input=lxd_preseed(number, member, first))
+        form_lxd_cluster(members)
         yield members
+
+
+def form_lxd_cluster(members: list[Member]) -> Member:
+    """Make one cluster of them. Returns its first member."""
+    first = members[0]
+    for member in members:
+        member.run("lxd", "waitready", "--timeout", "50")
+    first.lxc("config", "set", "core.https_address", first.address)
+    first.lxc("config", "set", "core.trust_password", "secret")
+    first.lxc("cluster", "enable", "m1")
+    for number, member in enumerate(members[1:], 2):
+        first.lxc("cluster", "add", f"m{number}")
+        member.run("lxd", "init", "--preseed", input=lxd_preseed(number, member, first))
+    return first
 
 
 def lxd_daemon(home: Path, number: int) -> subprocess.Popen[bytes]:

@@ -14,7 +14,7 @@ from tests.cluster.reboots import Machines, term
 from tests.conftest import reserved_ports
 from tests.driver.nodes import wait_until
 from tests.facts import Facts
-from tests.peers.conftest import Member, demand_lxd, lxd_daemon, lxd_preseed
+from tests.peers.conftest import Member, demand_lxd, form_lxd_cluster, lxd_daemon
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -87,7 +87,7 @@ def test_lxd(size: int, most: int, processes: dict[str, Popen[bytes]], tmp_path:
             address = f"127.0.0.{20 + number}:{port}"
             processes[address] = lxd_daemon(tmp_path, number)
             members[address] = Member(tmp_path / f"m{number}", address, processes[address])
-        first = form(list(members.values()))
+        first = form_lxd_cluster(list(members.values()))
 
         def reboot(address: str, _: object) -> None:
             shut_down(processes[address])
@@ -104,17 +104,3 @@ def test_lxd(size: int, most: int, processes: dict[str, Popen[bytes]], tmp_path:
         assert term(directories) - first_term <= most, done
         assert roles(way, **where) == before, done
         first.lxc("profile", "create", "afterwards")
-
-
-def form(members: Sequence[Member]) -> Member:
-    """Make one cluster of them. Returns its first member."""
-    first = members[0]
-    for member in members:
-        member.run("lxd", "waitready", "--timeout", "50")
-    first.lxc("config", "set", "core.https_address", first.address)
-    first.lxc("config", "set", "core.trust_password", "secret")
-    first.lxc("cluster", "enable", "m1")
-    for number, member in enumerate(members[1:], 2):
-        first.lxc("cluster", "add", f"m{number}")
-        member.run("lxd", "init", "--preseed", input=lxd_preseed(number, member, first))
-    return first
