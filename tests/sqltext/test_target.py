@@ -140,7 +140,10 @@ def test_the_functions_that_are_called(sql):
 )
 def test_the_write_lock(sql, tmp_path):
     path = tmp_path / "db"
-    with closing(sqlite3.connect(path, isolation_level=None)) as ours, closing(sqlite3.connect(path, 0)) as other:
+    with (
+        closing(sqlite3.connect(path, isolation_level=None)) as ours,
+        closing(sqlite3.connect(path, timeout=0)) as other,
+    ):
         ours.executescript("PRAGMA journal_mode=WAL; PRAGMA synchronous=OFF; CREATE TABLE t (a)")
         statement = Statement(sql)
         if not statement.control:
