@@ -33,6 +33,7 @@ class Writer(threading.Thread):
         self.doubtful: list[int] = []
         self.calls = 0
         self.problem = ""
+        self.connected = threading.Event()
         self._stop_it = stop
         self._connect = lambda: driver.connect(
             addresses, "rows", timeout=STEP, wait=WAIT, busy_timeout=BUSY, exactly_once=exactly_once
@@ -41,6 +42,7 @@ class Writer(threading.Thread):
     def run(self) -> None:
         try:
             connection = self._connect()
+            self.connected.set()
             number = 0
             while not self._stop_it.is_set():
                 self._write(connection, number)
@@ -76,6 +78,8 @@ def test_every_row_is_there_once(fresh_cluster: ClusterFactory) -> None:
     writers = [Writer(cluster.addresses, f"writer {i}", stop, exactly_once=i < 2) for i in range(3)]
     for writer in writers:
         writer.start()
+    for writer in writers:  # a leader that dies while the database is opened is an error, on purpose
+        assert writer.connected.wait(WAIT), writer.problem
     chaos = Chaos(cluster, random.Random(3))
     try:
         for event in (chaos.kill_leader, chaos.freeze_leader, chaos.transfer):  # at least these
