@@ -6,8 +6,7 @@ rows, so that is all that we ever write.
 
     manifests   what `kubectl apply` takes on a new cluster
     etcd        copies all keys into etcd
-    plans       what delete, undelete and restore would write
-    writing     writes a plan as new rows
+    writing     delete, undelete and restore, by new rows
     usage       what is large, and who writes
     verdict     what to do about that
     changes     what happened to objects

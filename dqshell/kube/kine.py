@@ -151,6 +151,11 @@ class Kine:
         """The newest row of a key, which may be a tombstone."""
         return self._first_row("id = (SELECT max(id) FROM kine WHERE name = ?)", name)
 
+    def latest_rows(self, names: Sequence[str]) -> dict[str, Row]:
+        """The newest rows of a few keys, by key."""
+        newest = f"SELECT max(id) FROM kine WHERE name IN ({','.join('?' * len(names))}) GROUP BY name"
+        return {row[1]: Row(*row) for row in self.query(f"SELECT {_ROW} FROM kine WHERE id IN ({newest})", *names)}
+
     def _first_row(self, where: str, *params: Value) -> Row | None:
         rows = self.query(f"SELECT {_ROW} FROM kine WHERE {where}", *params)
         return Row(*rows[0]) if rows else None

@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
-import json
-from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
 from ..wording import readable_size
 from . import cbor
-from .protobuf import SPECIAL, Decoder, Object, Undecodable, encode_field, fields, is_known, parse_json, parts
+from .protobuf import SPECIAL, Decoder, Object, Undecodable, is_known, parse_json, parts
 
 LARGEST = 8_000_000  # bytes; the API server accepts no request of more than 3 MB
 PROTOBUF = b"k8s\0"
 ENCRYPTED = b"k8s:enc:"
 
-_DELETION = (9, 10)  # deletionTimestamp and deletionGracePeriodSeconds in the metadata
 _REMEMBERED = 4_000_000  # bytes of values whose parts a ValueDecoder remembers
 
 
@@ -180,25 +177,3 @@ def label(value: bytes) -> str | None:
     names = [dig(obj, "metadata", field, of=str) for field in ("namespace", "name")]
     title = f"{obj['kind']} {'/'.join(name for name in names if name)}".rstrip()
     return f"<{title}, {size}>"
-
-
-def without_deletion(value: bytes) -> bytes:
-    """The value of an object that is being deleted, as if that had not begun. Raises Undecodable."""
-    if not value.startswith(PROTOBUF):
-        obj = decode(value).object
-        for name in ("deletionTimestamp", "deletionGracePeriodSeconds"):
-            obj["metadata"].pop(name, None)
-        return json.dumps(obj, ensure_ascii=False, separators=(",", ":")).encode()  # the server reads both forms
-    _, kind, body = _envelope(value)
-    # In the object, field 1 is the metadata, 2 the spec and 3 the status. In the envelope, field 2 is the object.
-    changes = {1: _with_fields(parts(body, 1)[0], dict.fromkeys(_DELETION))}
-    if kind == "Namespace":  # its finalizer, without which the next deletion would leave its contents; and its phase
-        changes |= {2: encode_field(1, b"kubernetes"), 3: encode_field(1, b"Active")}
-    return PROTOBUF + _with_fields(value[len(PROTOBUF) :], {2: _with_fields(body, changes)})
-
-
-def _with_fields(message: bytes, changes: Mapping[int, bytes | None]) -> bytes:
-    """A message with other contents in some fields; None removes a field."""
-    kept = [(number, content) for number, content in fields(message) if number not in changes]
-    kept += [(number, content) for number, content in changes.items() if content is not None]
-    return b"".join(encode_field(*field) for field in sorted(kept, key=lambda field: field[0]))

@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from dqshell.driver import Session
+from dqshell.kube.writing import second_look
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import Finished, within
 from tests.kube.table import NEW_INDEX, Table
@@ -46,6 +47,12 @@ class File(Kubernetes):
         self.connection = connection
         self.path = str(path)
         self.words = ["--directory", self.path]
+
+
+@pytest.fixture(autouse=True)
+def no_controllers(monkeypatch: pytest.MonkeyPatch) -> None:
+    """No controller runs here that a command could wait for. tests/peers has real ones."""
+    monkeypatch.setattr(second_look, "SECONDS", 0.0)
 
 
 @pytest.fixture

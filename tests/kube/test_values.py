@@ -16,7 +16,8 @@ from dqshell.kube import printing, values
 from dqshell.kube.changes import differences, writer
 from dqshell.kube.protobuf import Undecodable, encode_field
 from dqshell.kube.soundness import Soundness
-from dqshell.kube.values import Encrypted, decode, label, without_deletion
+from dqshell.kube.values import Encrypted, decode, label
+from dqshell.kube.writing.editing import without_deletion
 from tests.kube.table import BEGUN, ENCRYPTED, encode, envelope, managed, terminating, thing
 
 CONTAINER = {"name": "web", "image": "web:1", "ports": [{"containerPort": 80}], "resources": {"limits": {"cpu": "1"}}}

@@ -14,8 +14,8 @@ import pytest
 from dqshell.commands.kube import write
 from dqshell.driver import Session
 from dqshell.errors import ConnectionLost, NotLeader, interrupted_behind
-from dqshell.kube import writing
 from dqshell.kube.values import decode
+from dqshell.kube.writing import statements
 from dqshell.output.console import Console
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import within
@@ -96,8 +96,10 @@ def test_a_key_that_changes_after_the_plan_is_left_alone(
     done = live.kube("restore", file.path, code=1)
     assert done.stdout.endswith("\ncreated 1 object\n")
     assert [f"shop/{name}" in done.first for name in ("changed", "deleted", "created", "quiet")] == [True] * 3 + [False]
-    live.kube("delete", "cm", "deleted", "-n", "shop", code=7)
     assert live.current().items() >= {key_of(one): encode(one) for one in (*theirs, _map("shop/quiet"))}.items()
+    theirs[:] = [_map("shop/deleted", v="theirs again")]
+    live.kube("delete", "cm", "deleted", "-n", "shop", code=7)
+    assert live.current()[key_of(theirs[0])] == encode(theirs[0])
 
 
 def test_a_damaged_or_encrypted_value_can_be_deleted_but_only_the_encrypted_one_comes_back(live: Running) -> None:
@@ -140,8 +142,9 @@ def test_a_namespace_comes_back_with_what_it_had_and_owners_first(live: Running)
     _delete_shop(live, *contents, thing("Event", "shop/e"))
     assert "undelete namespace shop" in live.kube("undelete", "cm", "a", "-n", "shop", "-y", code=7).stderr
     assert "192.0.2.1, which services other/new has taken" in live.kube("undelete", "ns", "shop", "-y").stderr
+    del before[key_of(POD)]  # its ReplicaSet makes a new one
     assert live.current() == before
-    assert [row[1] for row in live.rows()[-6:]] == list(map(key_of, (SHOP, _map("shop/a"), service, WEB, SET, POD)))
+    assert [row[1] for row in live.rows()[-5:]] == list(map(key_of, (SHOP, _map("shop/a"), WEB, SET, service)))
     assert "nothing to do" in live.kube("undelete", "ns", "shop", "-y").stdout
 
 
@@ -242,15 +245,15 @@ def test_a_failure_in_the_middle_says_how_much_was_written(
     live: Running, file: File, monkeypatch: pytest.MonkeyPatch, failure: type[Exception], code: int, words: str
 ) -> None:
     file.put(*[_map(f"shop/m{number}") for number in range(40)])
-    insert = writing._insert
+    insert = statements._insert
 
-    def fail_the_second(kine: Any, batch: Any, written: writing.Written) -> float:
+    def fail_the_second(kine: Any, batch: Any, written: statements.Written) -> bool:
         if written.done:
             raise failure("gone")
         return insert(kine, batch, written)
 
     with monkeypatch.context() as patch:
-        patch.setattr(writing, "_insert", fail_the_second)
+        patch.setattr(statements, "_insert", fail_the_second)
         done = live.kube("restore", file.path, "-y", code=code)
     assert f"done before: {live.revision() - 2} of 40 changes" in done.first
     assert words in done.first
@@ -261,13 +264,13 @@ def test_a_failure_in_the_middle_says_how_much_was_written(
 
 def test_a_statement_that_was_applied_before_an_interrupt_is_not_called_undone(live: Running, file: File, monkeypatch):
     file.put(*[_map(f"shop/m{number}") for number in range(40)])
-    insert = writing._insert
+    insert = statements._insert
 
     def interrupt_behind_it(kine, batch, _):
-        insert(kine, batch, writing.Written())
+        insert(kine, batch, statements.Written())
         raise interrupted_behind("INSERT")
 
-    monkeypatch.setattr(writing, "_insert", interrupt_behind_it)
+    monkeypatch.setattr(statements, "_insert", interrupt_behind_it)
     done = live.kube("restore", file.path, "-y", code=130)
     assert "those of one more statement" in done.first
     assert "not done" not in done.first

@@ -1,0 +1,170 @@
+"""Show the plan of a command that writes, ask, write it, and say what has become of it."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+
+from ...errors import Cancelled, Error, ExitCode, Partial, PartlyDone, Refused, partly_done
+from ...kube.kine import Kine
+from ...kube.writing import plans, second_look
+from ...kube.writing.draft import Draft
+from ...kube.writing.statements import Written, write
+from ...kube.writing.steps import Action, Step
+from ...output.console import Console
+from ...sql.executor import check_reads
+from ...system.interrupts import sleep
+from ...wording import counted, listed
+from ..framework.call import Call
+from . import options
+
+_SHOWN = 40  # lines of a plan on a terminal; --dry-run shows all
+
+# The phrases for each action: in the plan, and afterwards.
+_PHRASES = {
+    Action.RETAIN: ("set {} to Retain", "set {} to Retain"),
+    Action.CANCEL: ("cancel the deletion of {}", "cancelled the deletion of {}"),
+    Action.DELETE: ("delete {}", "deleted {}"),
+    Action.CHANGE: ("change {}", "changed {}"),
+    Action.CREATE: ("create {}", "created {}"),
+}
+
+
+def carry_out(call: Call, kine: Kine, make_draft: Callable[[], Draft]) -> ExitCode:
+    """Carry out the steps that `make_draft` chooses. It may be called twice. Raises Error."""
+    console = call.console
+    is_dry = call.values["dry_run"]
+    plan = plans.plan(make_draft(), may_erase=call.values["erase_volumes"])
+    console.progress("")
+    check_reads(kine.session, console)
+    _show(console, plan, is_dry)
+    if not plan.steps:
+        console.line("nothing to do")
+    elif not is_dry:
+        console.confirm(_question(plan))
+        plan = _write(console, kine, plan, make_draft)
+    return ExitCode.FAILED if plan.is_partial else ExitCode.OK
+
+
+def _actions(step: Step) -> tuple[Action, ...]:
+    if step.action is Action.REPLACE:
+        return Action.DELETE, Action.CREATE
+    return (step.action,)
+
+
+def _tally(steps: Iterable[Step], is_done: bool) -> str:
+    """Count the steps in a phrase such as "deleted 2 objects, created 1 object"."""
+    counts = Counter(action for step in steps for action in _actions(step))
+    parts = []
+    for action, (planned, done) in _PHRASES.items():
+        phrase = done if is_done else planned
+        noun = "volume" if action is Action.RETAIN else "object"
+        if counts[action]:
+            parts.append(phrase.format(counted(counts[action], noun)))
+    return ", ".join(parts)
+
+
+def _show_steps(console: Console, plan: plans.WritePlan, is_dry: bool) -> None:
+    lines = [_PHRASES[action][0].format(step.key) for step in plan.steps for action in _actions(step)]
+    if console.is_for_a_person and not is_dry and len(lines) > _SHOWN:
+        lines[_SHOWN:] = [f"and {len(lines) - _SHOWN:,} more, which --dry-run shows"]
+    for line in lines:
+        console.line(line)
+
+
+def _show(console: Console, plan: plans.WritePlan, is_dry: bool) -> None:
+    _show_steps(console, plan, is_dry)
+    for warning in plan.warnings:
+        options.warn(console, warning)
+    for volume in plan.erased:
+        options.warn(console, f"Kubernetes will erase the data of the volume {volume}")
+    if plan.steps:
+        console.line("This passes by Kubernetes' admission, validation and finalizers.")
+
+
+def _question(plan: plans.WritePlan) -> str:
+    question = _tally(plan.steps, is_done=False)
+    if plan.erased:
+        question += f", and erase the data of {counted(len(plan.erased), 'volume')}"
+    return question[0].upper() + question[1:]
+
+
+def _write(console: Console, kine: Kine, plan: plans.WritePlan, make_draft: Callable[[], Draft]) -> plans.WritePlan:
+    """Write the plan, and report on it. Returns the last plan that was written. Raises Error."""
+    written, later = Written(), list(plan.later)
+    try:
+        write(kine, plan.groups, written, console.progress)
+        if plan.races_a_deletion and written.done:
+            plan = _remainder(console, plan, make_draft, written)
+            later += plan.later
+            write(kine, plan.groups, written, console.progress)
+        console.detail(f"the longest write took {written.longest * 1000:.0f} ms")
+        undone = _report(console, kine, written) if written.done else []
+    finally:
+        for line in later if written.done else []:
+            console.line(line)
+    _check_complete(written, undone)
+    return plan
+
+
+def _done_so_far(written: Written) -> str:
+    return _tally((one.step for one in written.done), is_done=True)
+
+
+@contextmanager
+def _after_the_controllers(console: Console, written: Written, purpose: str) -> Iterator[None]:
+    """Give Kubernetes' controllers their turn. An interrupt or an error from now on says what was written."""
+    console.progress("waiting for Kubernetes' controllers")
+    try:
+        sleep(second_look.SECONDS)
+        yield
+    except (Cancelled, Error) as error:
+        raise partly_done(error, Partial(_done_so_far(written), left=purpose)) from None
+    finally:
+        console.progress("")
+
+
+def _remainder(
+    console: Console, first: plans.WritePlan, make_draft: Callable[[], Draft], written: Written
+) -> plans.WritePlan:
+    """Plan to bring back what a controller has deleted before it saw that the deletion was cancelled."""
+    with _after_the_controllers(console, written, "bringing back what was deleted in the meantime"):
+        plan = plans.remainder(make_draft())
+    _show_steps(console, plan, is_dry=False)
+    for warning in plan.warnings:
+        if warning not in first.warnings:
+            options.warn(console, warning)
+    return plan
+
+
+def _report(console: Console, kine: Kine, written: Written) -> list[str]:
+    """Say what is still true after the controllers have had their turn. Returns what they have undone."""
+    with _after_the_controllers(console, written, "the check of what Kubernetes has made of that"):
+        look = second_look.second_look(kine, written.done)
+    if look.standing:
+        console.line(_tally(look.standing, is_done=True))
+    for remark in look.remarks:
+        options.warn(console, remark)
+    return look.undone
+
+
+def _check_complete(written: Written, undone: Sequence[str]) -> None:
+    problems = []
+    if written.skipped:
+        problems.append(f"not written, because it has changed since the plan: {_keys(written.skipped.values())}")
+    if written.held_back:
+        problems.append(f"not written, because it depends on that: {_keys(written.held_back.values())}")
+    if undone:
+        problems.append(f"written, but Kubernetes has undone it: {listed(undone, _SHOWN)}")
+    if not problems:
+        return
+    advice = "Run it again for a new plan."
+    if undone:
+        advice = "A controller wants it otherwise. See the warnings above, and the events of these objects."
+    kind = PartlyDone if written.done else Refused
+    raise kind("; ".join(problems), advice=advice)
+
+
+def _keys(steps: Iterable[Step]) -> str:
+    return listed([str(step.key) for step in steps], _SHOWN)

@@ -1,0 +1,18 @@
+"""Delete Kubernetes' objects, bring them back, or return to a backup, while its controllers run.
+
+Controllers act within a second on whatever state lies between two of our statements. So a plan protects volumes first,
+follows the references between objects, and leaves to the controllers what they derive.
+
+    deletion, undeletion, restoration   choose the steps of a command
+    plans        completes and sorts them
+    volumes      sets the volumes that are concerned to Retain
+    obstacles    warns of what admission would have refused
+    draft        collects the steps
+    order        sorts steps by their references
+    statements   writes the steps as new rows
+    second_look  finds out what Kubernetes has made of them
+    steps        one step, and the rows that it needs
+    references   what an object refers to
+    declared     tells what people declare from what Kubernetes derives
+    editing      changes single fields of a stored value
+"""

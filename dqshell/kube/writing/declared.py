@@ -1,0 +1,164 @@
+"""Tell what people declare from what Kubernetes derives from it. We write only the first."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from hashlib import sha256
+
+from ..kine import Kine, NewestRow, Row
+from ..protobuf import Object, Undecodable
+from ..resources import BUILT_IN, FLEETING, INTERNAL, SERVICES, ObjectKey, split
+from ..values import PROTOBUF, Decoded, decode, dig, is_being_deleted, peek, records
+from .editing import STATUS, Path, with_field
+
+CLAIMS, VOLUMES = BUILT_IN["persistentvolumeclaims"], BUILT_IN["persistentvolumes"]
+PODS, NODES = BUILT_IN["pods"], BUILT_IN["minions"]
+
+POLICY = ("spec", "persistentVolumeReclaimPolicy")
+
+# The earlier revisions of a workload. Its controller makes them, but cannot make the old ones again.
+REVISIONS = frozenset(("replicasets", "controllerrevisions"))
+# Resources that are derived if they have a controller. Others, such as Secrets, may hold what nobody can make again.
+_MADE_BY_OWNERS = REVISIONS | {"pods", "jobs", "endpointslices"}
+# Resources that describe today's machines and addresses.
+_OF_MACHINES = INTERNAL | frozenset(
+    "csinodes csistoragecapacities volumeattachments resourceslices ipaddresses certificatesigningrequests "
+    "podcertificaterequests".split()
+)
+# Objects that the control plane fills with its own address and certificates.
+_OF_THE_CONTROL_PLANE = frozenset(
+    (
+        "services default/kubernetes",
+        "endpoints default/kubernetes",
+        "endpointslices default/kubernetes",
+        "servicecidrs kubernetes",
+        "configmaps kube-system/extension-apiserver-authentication",
+        "configmaps kube-system/kube-apiserver-legacy-service-account-token-tracking",
+    )
+)
+
+# The policy of a volume is declared, but a plan never restores it: see `volumes`.
+_UNDECLARED_FIELDS = (STATUS, POLICY)
+_DECLARED_METADATA = ("uid", "labels", "annotations", "ownerReferences", "finalizers")
+# The beginnings of annotations in which controllers keep their notes.
+_NOTES = (
+    "deployment.kubernetes.io/",
+    "deprecated.daemonset.template.generation",
+    "autoscaling.alpha.kubernetes.io/conditions",
+    "autoscaling.alpha.kubernetes.io/current-metrics",
+    "control-plane.alpha.kubernetes.io/leader",
+    "cni.projectcalico.org/",
+    "pv.kubernetes.io/",
+)
+
+
+@dataclass(frozen=True)
+class ObjectState:
+    """The value of a key at one moment. If it is encrypted or damaged, `object` is empty."""
+
+    name: str
+    value: bytes
+    lease: int = 0
+
+    @classmethod
+    def of(cls, row: Row | None) -> ObjectState | None:
+        """The state that a row leaves behind; None after a deletion."""
+        if row is None or row.deleted:
+            return None
+        return cls(row.name, row.value, row.lease)
+
+    @cached_property
+    def key(self) -> ObjectKey:
+        key = split(self.name)
+        assert key is not None
+        return key
+
+    @cached_property
+    def _decoded(self) -> Decoded:
+        try:
+            return decode(self.value)
+        except Undecodable:
+            return Decoded({})
+
+    @property
+    def object(self) -> Object:
+        return self._decoded.object
+
+    @property
+    def uid(self) -> str:
+        return str(dig(self.object, "metadata", "uid", of=str))
+
+    @property
+    def owners(self) -> list[Object]:
+        return records(self.object, "metadata", "ownerReferences")
+
+    @property
+    def controller(self) -> Object:
+        """The reference to the owner that manages it; {} if there is none."""
+        return next((owner for owner in self.owners if owner.get("controller")), {})
+
+    @property
+    def is_terminating(self) -> bool:
+        return is_being_deleted(self.object)
+
+    def fingerprint(self, ignored: Sequence[Path] = ()) -> bytes:
+        """Return a digest of what is declared about the object, apart from the `ignored` fields."""
+        if not self.object:
+            return sha256(self.value).digest()
+        paths = (*_UNDECLARED_FIELDS, *ignored)
+        digest = sha256(json.dumps(_declared_part(self.object, paths), sort_keys=True).encode())
+        if self._decoded.lacks and self.value.startswith(PROTOBUF):  # fields that we cannot decode count, too
+            rest = self.value
+            for path in (*paths, ("metadata",)):
+                rest = with_field(rest, path, None)
+            digest.update(rest)
+        return digest.digest()
+
+
+def _declared_part(obj: Object, ignored: Iterable[Path]) -> Object:
+    metadata = {name: obj["metadata"].get(name) or None for name in _DECLARED_METADATA}
+    annotations = dig(metadata, "annotations", of=dict)
+    metadata["annotations"] = {name: text for name, text in annotations.items() if not name.startswith(_NOTES)}
+    declared = obj | {"metadata": metadata}
+    for path in ignored:
+        declared = _without(declared, path)
+    return declared
+
+
+def _without(obj: Object, path: Path) -> Object:
+    first = path[0]
+    if len(path) == 1:
+        return {name: part for name, part in obj.items() if name != first}
+    return obj | {first: _without(dig(obj, first, of=dict), path[1:])}
+
+
+def lasting(heads: Iterable[NewestRow]) -> Iterator[tuple[NewestRow, ObjectKey]]:
+    """Yield the keys of objects other than leases and events."""
+    for head in heads:
+        key = split(head.name)
+        if key is not None and key.path not in FLEETING:
+            yield head, key
+
+
+def states(kine: Kine, heads: Iterable[NewestRow]) -> Iterator[ObjectState]:
+    """Yield those of these objects that are not deleted."""
+    for head, value in kine.with_values(heads):
+        yield ObjectState(head.name, value, head.lease)
+
+
+def is_derived(state: ObjectState, table: Kine) -> bool:
+    """Whether Kubernetes makes and removes this object by itself. `table` is the one that has it."""
+    key = state.key
+    if key.path in _OF_MACHINES or str(key) in _OF_THE_CONTROL_PLANE:
+        return True
+    if (key.path, key.name) == ("configmaps", "kube-root-ca.crt"):
+        return True
+    if key.path == "services/endpoints":
+        service = table.latest(SERVICES.key(key.namespace, key.name))
+        return service is not None and bool(dig(peek(service.value or service.old_value), "spec", "selector"))
+    if state.controller.get("kind") == "Pod":  # such as the claim of an ephemeral volume
+        return True
+    return key.path in _MADE_BY_OWNERS and bool(state.controller)

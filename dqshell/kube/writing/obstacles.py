@@ -1,0 +1,112 @@
+"""Warn of what admission would have refused about a plan, and of what controllers will do because of it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ...system.shell_command import shell_command
+from ...wording import listed, plural
+from ..protobuf import Object
+from ..resources import DEFINITIONS, SERVICES, ObjectKey
+from ..values import dig, records
+from .declared import CLAIMS, PODS, VOLUMES, ObjectState, states
+from .draft import Draft
+from .references import claim_of, references_of, volume_of
+from .steps import RETAIN, Action, Step, policy_of
+
+_NAMED = 10  # ports in a sentence
+
+
+def obstacles(draft: Draft) -> Iterator[str]:
+    """Yield warnings. Raises Error."""
+    for step in draft.steps.values():
+        if step.action not in (Action.DELETE, Action.CHANGE):
+            yield from _missing_parents(draft, step)
+    for name, state in draft.written.items():
+        if state.key.path == CLAIMS.path and draft.action(name) is not Action.CHANGE:
+            yield from _of_claim(draft, state)
+        elif state.key.path == VOLUMES.path:
+            yield from _of_volume(draft, state)
+    services = [state for state in draft.written.values() if state.key.path == SERVICES.path]
+    if services:
+        yield from _of_services(draft, services)
+
+
+def _missing_parents(draft: Draft, step: Step) -> Iterator[str]:
+    key, owners = step.key, step.references.owners
+    if owners and not any(draft.has_owner_afterwards(key.namespace, owner) for owner in owners):
+        owner = f"{owners[0].get('kind')} {owners[0].get('name')}"
+        yield f"Kubernetes will delete {key} again, because its owner {owner} is gone: undelete that first"
+    lacks_definition = "/" in key.path and not draft.catalog.at(key.path).kind
+    if lacks_definition and DEFINITIONS.key("", key.resource.full_name) not in draft.steps:
+        yield f"no API will serve {key} until the definition {key.resource.name} is back"
+
+
+def _of_claim(draft: Draft, claim: ObjectState) -> Iterator[str]:
+    name = volume_of(claim)
+    if not name:
+        return
+    volume, shown = draft.afterwards(name), name.removeprefix(VOLUMES.prefix)
+    if volume is None:
+        yield f"the volume {shown} of {claim.key} is deleted, and its data may be, too"
+    elif dig(volume.object, "spec", "claimRef", "uid", of=str) not in (claim.uid, ""):
+        yield f"{claim.key} will be Lost, because its volume {shown} is bound to another claim"
+    elif draft.action(name) is not Action.CREATE and _is_being_erased(volume):
+        yield f"the volume {shown} has already been released, so Kubernetes may have erased its data"
+    replaced = draft.present(claim.name) if draft.action(claim.name) is Action.REPLACE else None
+    if replaced and volume_of(replaced) != name and (pods := _users(draft, claim)):
+        restart = shell_command("kubectl", "delete", "pod", *pods, "-n", claim.key.namespace)
+        yield f"running pods keep today's volume of {claim.key} until they are made anew: {restart}"
+
+
+def _is_being_erased(volume: ObjectState) -> bool:
+    return policy_of(volume) != RETAIN and dig(volume.object, "status", "phase") in ("Released", "Failed")
+
+
+def _users(draft: Draft, claim: ObjectState) -> list[str]:
+    """Name the pods that mount a claim, and that the plan leaves as they are."""
+    pods = states(draft.kine, draft.kine.heads(f"{PODS.prefix}{claim.key.namespace}/"))
+    return [pod.key.name for pod in pods if claim.name in references_of(pod).uses and pod.name not in draft.steps]
+
+
+def _of_volume(draft: Draft, volume: ObjectState) -> Iterator[str]:
+    action, name = draft.action(volume.name), volume.key.name
+    if action is Action.CREATE and policy_of(volume) != RETAIN and claim_of(volume):
+        yield (
+            f"the volume {name} had the policy {policy_of(volume)}. If Kubernetes has erased its data, "
+            "they do not come back with it"
+        )
+    elif action is Action.REPLACE:
+        yield f"today's volume {name} is replaced. Its data stay on the storage, where nothing will remove them"
+
+
+def _of_services(draft: Draft, services: list[ObjectState]) -> Iterator[str]:
+    taken: dict[str, ObjectKey] = {}
+    reserved: set[int] = set()
+    for present in states(draft.kine, draft.kine.heads(SERVICES.prefix)):
+        reserved.update(_node_ports(present.object))
+        if present.name not in draft.steps:
+            taken.update(dict.fromkeys(_addresses(present.object), present.key))
+    ports: list[str] = []
+    for service in services:
+        for address in _addresses(service.object):
+            if address in taken:
+                yield f"{service.key} has {address}, which {taken[address]} has taken"
+        ports += [str(port) for port in _node_ports(service.object) if port not in reserved]
+    if ports:
+        yield (
+            f"Kubernetes does not reserve the node {plural(len(ports), 'port')} {listed(ports, _NAMED)} again at once. "
+            "Until its next repair, within some minutes, a new Service may get the same port"
+        )
+
+
+def _node_ports(service: Object) -> list[int]:
+    ports = [dig(port, "nodePort", of=int) for port in records(service, "spec", "ports")]
+    ports.append(dig(service, "spec", "healthCheckNodePort", of=int))
+    return [port for port in dict.fromkeys(ports) if port]
+
+
+def _addresses(service: Object) -> list[str]:
+    """Name the addresses and node ports of a Service, which no other Service may have."""
+    addresses = [f"the address {ip}" for ip in dig(service, "spec", "clusterIPs", of=list) if ip != "None"]
+    return addresses + [f"the node port {port}" for port in _node_ports(service)]

@@ -1,0 +1,120 @@
+"""One step of a plan, and the rows that carry it out. Those depend on what the key holds when its turn comes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from enum import Enum
+from typing import NamedTuple
+
+from ..kine import Kine
+from ..resources import ObjectKey
+from ..values import dig
+from .declared import CLAIMS, POLICY, ObjectState, is_derived
+from .editing import Path, with_field
+from .references import ACCOUNTS, References
+
+RETAIN = "Retain"  # the only policy under which Kubernetes keeps the data of a volume that has lost its claim
+
+
+class Action(Enum):
+    RETAIN = "retain"  # set a volume's policy to Retain
+    DELETE = "delete"
+    CHANGE = "change"
+    CREATE = "create"
+    REPLACE = "replace"  # delete and create, because an object never changes its uid
+    CANCEL = "cancel"  # cancel a deletion that has begun
+
+
+class Conflict(Exception):
+    """Somebody has changed the object since the plan was made."""
+
+
+class NewRow(NamedTuple):
+    """A row to insert. An object is replaced by a "delete" and then a "recreate"."""
+
+    kind: str  # "create", "recreate", "change" or "delete"
+    value: bytes | None = None
+
+
+@dataclass(frozen=True)
+class Step:
+    """What a plan does to one key."""
+
+    action: Action
+    name: str
+    key: ObjectKey
+    references: References  # of the object that is written, or deleted
+    size: int  # bytes of the old and the new value
+    lease: int
+    # Returns the new value, given the present one. A function, so that a large plan holds no values.
+    new_value: Callable[[bytes], bytes] = bytes
+    seen: bytes = b""  # the fingerprint of the present object when the plan was made
+    seen_uid: str = ""
+    ignored: tuple[Path, ...] = ()  # fields that are left to a controller, and so are no part of the fingerprint
+    is_shown: bool = True  # False for a volume that has Retain already, and is only checked again
+
+    def rows(self, present: ObjectState | None, kine: Kine) -> list[NewRow]:
+        """Return the rows that carry out the step; none if the key is already as it should be. Raises Conflict."""
+        if self.action is Action.RETAIN:
+            return _retaining(present)
+        if present is None:
+            return self._rows_for_missing_key()
+        if self.action is Action.CREATE:
+            return self._rows_for_taken_key(present, kine)
+        if not self._is_as_planned(present, kine):
+            raise Conflict
+        if self.action is Action.DELETE:
+            return [NewRow("delete")]
+        if self.action is Action.REPLACE:
+            return [NewRow("delete"), NewRow("recreate", self.new_value(b""))]
+        return [NewRow("change", self.new_value(present.value))]
+
+    def _rows_for_missing_key(self) -> list[NewRow]:
+        if self.action is Action.DELETE:
+            return []
+        if self.action is Action.CHANGE:
+            raise Conflict
+        return [NewRow("create", self.new_value(b""))]  # also if a deletion has ended before we could cancel it
+
+    def _rows_for_taken_key(self, present: ObjectState, kine: Kine) -> list[NewRow]:
+        """Decide about an object that has appeared since the plan. Often our earlier steps have made it appear."""
+        wanted = ObjectState(self.name, self.new_value(b""))
+        if is_derived(present, kine) or (present.fingerprint() == wanted.fingerprint() and not present.is_terminating):
+            return []
+        is_default_account = (self.key.path, self.key.name) == (ACCOUNTS.path, "default")
+        is_made_by_its_owner = present.controller.get("uid") in self.references.owner_uids
+        # The volume of a new claim is not protected by this plan.
+        if (is_default_account or is_made_by_its_owner) and self.key.path != CLAIMS.path:
+            return [NewRow("delete"), NewRow("recreate", wanted.value)]
+        raise Conflict
+
+    def _is_as_planned(self, present: ObjectState, kine: Kine) -> bool:
+        if self.action is Action.CANCEL:  # controllers remove their finalizers in the meantime
+            return present.uid == self.seen_uid
+        if self.action is Action.CHANGE and present.is_terminating:
+            return False
+        if self.action is Action.DELETE and is_derived(present, kine):
+            return True
+        return present.fingerprint(self.ignored) == self.seen
+
+
+def policy_of(volume: ObjectState) -> str:
+    return str(dig(volume.object, *POLICY, of=str) or RETAIN)
+
+
+def retained(volume: ObjectState) -> bytes:
+    """Return the value of a volume with the policy Retain. One that cannot be read stays as it is."""
+    if policy_of(volume) == RETAIN:
+        return volume.value
+    return with_field(volume.value, POLICY, RETAIN)
+
+
+def _retaining(volume: ObjectState | None) -> list[NewRow]:
+    if volume is None:
+        return []
+    if not volume.object:
+        raise Conflict
+    if policy_of(volume) == RETAIN:
+        return []
+    return [NewRow("change", retained(volume))]
