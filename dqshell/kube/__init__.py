@@ -15,6 +15,7 @@ rows, so that is all that we ever write.
     dbctl       reads the backups of MicroK8s
     guards      warns of SQL that Kubernetes would not notice
 
+    stall       whether the controllers still react to changes
     compaction  whether it has fallen behind
     clock       the time of a revision, from leases
     catalog     the resources of one cluster, and its objects as the API serves them

@@ -19,6 +19,7 @@ class Kubernetes(Product):
 
     database = "k8s"
     signs = (frozenset(["kine"]),)
+    control_plane: tuple[str, ...]  # the snap's services with k8s-dqlite and with the API server
 
     @property
     def transport(self) -> str:
@@ -37,6 +38,8 @@ class Kubernetes(Product):
 
 
 class _MicroK8s(Kubernetes):
+    control_plane = ("microk8s.daemon-k8s-dqlite", "microk8s.daemon-kubelite")
+
     def service(self, directory: str) -> Service:
         return Service("microk8s start", "microk8s stop", "microk8s stop; microk8s start")
 
@@ -49,6 +52,8 @@ class _MicroK8s(Kubernetes):
 
 
 class _Canonical(Kubernetes):
+    control_plane = ("k8s.k8s-dqlite", "k8s.kube-apiserver")
+
     @property
     def folder(self) -> str:
         return "k8s-dqlite"
@@ -61,6 +66,14 @@ class _Canonical(Kubernetes):
 
     def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[str]:
         yield "Canonical Kubernetes has a second cluster. For its command, run: dqshell -C k8sd inspect"
+
+
+def restart_advice(product: Product | None) -> str:
+    """How to make Kubernetes watch its table anew. Restarting only the API server is not always enough."""
+    advice = "Restart k8s-dqlite and then the API server on each node of the control plane, one node at a time"
+    if not isinstance(product, Kubernetes):
+        return f"{advice}."
+    return f"{advice}: {' && '.join(Service.snap(name).restart for name in product.control_plane)}"
 
 
 K8S_DQLITE = "/var/snap/k8s/common/var/lib/k8s-dqlite"

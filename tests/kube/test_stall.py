@@ -1,0 +1,135 @@
+"""Controllers that do not react are found, and clusters that only look like it raise no alarm."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from dqshell.kube.kine import Kine
+from dqshell.kube.sources import open_source
+from dqshell.kube.stall import stalled_watch
+from tests.kube.conftest import File, Running
+from tests.kube.table import BEGUN, OLD_PAIR, Table, managed, stamp, terminating, thing
+
+MANAGER, NODE = "kube-system/kube-controller-manager", "kube-node-lease/node-1"
+
+
+def renew(table: Table, first: float, last: float, name: str = MANAGER, acquired: float = -9000) -> None:
+    """Renew a lease every 10 s. Times are seconds after BEGUN."""
+    for time in range(int(first), int(last) + 1, 10):
+        times = {"renewTime": time, "acquireTime": acquired}
+        spec = {field: stamp(BEGUN + value, "microseconds") for field, value in times.items()}
+        table.put(thing("coordination.k8s.io/v1/Lease", name, spec=spec))
+
+
+def workload(
+    generation: int, observed: int, changed: float = -9000, name: str = "web", kind: str = "apps/v1/Deployment"
+) -> dict[str, Any]:
+    metadata = {"generation": generation, "managedFields": [managed("kubectl", BEGUN + changed)]}
+    return thing(kind, f"shop/{name}", metadata, spec={}, status={"observedGeneration": observed})
+
+
+def found(file: File) -> str:
+    with open_source(file.path, "k8s", None) as source:
+        stall = stalled_watch(source.kine)
+    return stall.what if stall else ""
+
+
+@pytest.fixture
+def settled(file: File) -> File:
+    """A healthy cluster at the time 0."""
+    file.put(workload(1, 0), workload(1, 1))
+    renew(file, -20, 0)
+    return file
+
+
+@pytest.mark.parametrize("kind", ["Deployment", "ReplicaSet", "StatefulSet", "DaemonSet"])
+def test_a_change_that_waits_is_a_stall_until_it_is_answered(settled: File, kind: str) -> None:
+    settled.put(workload(1, 0, 1, "new", f"apps/v1/{kind}"))
+    renew(settled, 10, 60)
+    assert found(settled) == ""
+    renew(settled, 70, 250)
+    assert f"for at least 4 minutes, its controllers have not reacted to {kind.lower()}s shop/new," in found(settled)
+    settled.compact()
+    assert "watch has stalled: for at least 4 minutes" in found(settled)
+    settled.put(workload(1, 1, 1, "new", f"apps/v1/{kind}"))
+    assert found(settled) == ""
+
+
+def test_later_changes_do_not_hide_a_stall(settled: File) -> None:
+    for number in range(1, 31):
+        settled.put(workload(1 + number, 1, number * 10))
+        renew(settled, number * 10, number * 10)
+    assert "4 minutes" in found(settled)
+
+
+@pytest.mark.parametrize(
+    "rows",
+    [
+        pytest.param([], id="idle"),
+        pytest.param([workload(2, 1, 1) | {"spec": {"paused": True}}], id="paused"),
+        pytest.param([terminating(workload(2, 1, 1))], id="being deleted"),
+        pytest.param([workload(2, 1, 1, kind="example.com/v1/Widget")], id="no operator"),
+        pytest.param([workload(2, 1, 1), workload(1, 0, 2, "b"), workload(1, 1, 2, "b")], id="others are answered"),
+        pytest.param(
+            [workload(3, 1, 1) | {"status": {"conditions": [{"reason": "ReplicaSetCreateError"}]}}], id="quota"
+        ),
+    ],
+)
+def test_what_is_no_stall(settled: File, rows: list[dict[str, Any]]) -> None:
+    for row in rows:
+        settled.put(row)
+    renew(settled, 10, 300)
+    assert found(settled) == ""
+
+
+def test_a_deleted_workload_does_not_wait(settled: File) -> None:
+    settled.put(workload(2, 1, 1))
+    settled.delete(workload(2, 1, 1))
+    renew(settled, 10, 300)
+    assert found(settled) == ""
+
+
+def test_an_old_time_in_an_object_that_was_just_scaled_or_restored_is_not_believed(settled: File) -> None:
+    settled.put(workload(2, 1), workload(2, 1, name="restored"))
+    assert found(settled) == ""
+    renew(settled, 10, 10)
+    assert found(settled) == ""
+    settled.compact()
+    assert found(settled) == ""
+
+
+def test_a_controller_manager_that_has_just_taken_over_gets_time(settled: File) -> None:
+    settled.put(workload(2, 1, 1))
+    renew(settled, 10, 20)
+    renew(settled, 3000, 3030, acquired=3000)
+    assert found(settled) == ""
+
+
+def test_a_stopped_controller_manager_is_not_called_a_stalled_watch(settled: File) -> None:
+    settled.put(workload(2, 1, 1))
+    assert found(settled) == ""
+    renew(settled, 10, 300, NODE)
+    assert "controller manager has not renewed its lease for at least 5 minutes" in found(settled)
+    settled.compact()
+    assert "controller manager has not renewed" in found(settled)
+    settled.put(workload(3, 1, 300), workload(3, 3, 300))  # it runs without leader election
+    assert found(settled) == ""
+
+
+def test_a_node_whose_clock_is_ahead_does_not_make_the_controller_manager_look_stopped(settled: File) -> None:
+    renew(settled, 600, 600, NODE)
+    renew(settled, 10, 10)
+    renew(settled, 610, 610, NODE)
+    assert found(settled) == ""
+
+
+def test_a_stall_is_found_on_real_nodes_with_the_old_indexes(live: Running) -> None:
+    for sql in ("DROP INDEX k8s_dqlite_name_del_index", *OLD_PAIR):
+        live.run(sql, ())
+    live.put(workload(2, 1))
+    renew(live, 0, 100)
+    stall = stalled_watch(Kine(live.session))
+    assert stall is not None
+    assert "Restart k8s-dqlite and then the API server" in stall.advice
