@@ -20,6 +20,7 @@ from dqshell.kube.writing import statements
 from dqshell.output.console import Console
 from tests.kube.conftest import Running
 from tests.kube.table import ENCRYPTED, OLD_PAIR, encode, key_of, owned_by, stamp, terminating, thing
+from tests.kube.test_stall import renew, workload
 
 SHOP = thing("Namespace", "shop", spec={"finalizers": ["kubernetes"]}, status={"phase": "Active"})
 HELD = {"finalizers": ["kubernetes.io/pvc-protection"]}
@@ -405,6 +406,13 @@ def test_a_node_port_is_said_not_to_be_reserved(live):
     live.put(SHOP, service)
     live.delete(service)
     assert "does not reserve the node port 30080" in live.kube("undelete", "svc", "web", "-n", "shop", "-y").stderr
+
+
+def test_the_plan_warns_of_a_stalled_watch(live):
+    live.put(SHOP, workload(2, 1, 1))
+    assert not live.kube("delete", "deploy", "web", "-n", "shop", "--dry-run").stderr
+    renew(live, 0, 120)
+    assert "watch has stalled" in live.kube("delete", "deploy", "web", "-n", "shop", "--dry-run").stderr
 
 
 # The second look.

@@ -78,7 +78,9 @@ def _show(console: Console, plan: plans.WritePlan, is_dry: bool) -> None:
     for warning in plan.warnings:
         options.warn(console, warning)
     for volume in plan.erased:
-        options.warn(console, f"Kubernetes will erase the data of the volume {volume}")
+        options.warn(console, f"Kubernetes may erase the data of the volume {volume}")
+    if any(step.action is Action.RETAIN for step in plan.steps):
+        console.line("Retain keeps Kubernetes from erasing the data of a volume without a claim.")
     if plan.steps:
         console.line("This passes by Kubernetes' admission, validation and finalizers.")
 

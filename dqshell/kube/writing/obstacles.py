@@ -8,6 +8,7 @@ from ...system.shell_command import shell_command
 from ...wording import listed, plural
 from ..protobuf import Object
 from ..resources import DEFINITIONS, SERVICES, ObjectKey
+from ..stall import stalled_watch
 from ..values import dig, records
 from .declared import CLAIMS, PODS, VOLUMES, ObjectState, states
 from .draft import Draft
@@ -19,6 +20,8 @@ _NAMED = 10  # ports in a sentence
 
 def obstacles(draft: Draft) -> Iterator[str]:
     """Yield warnings. Raises Error."""
+    if stall := stalled_watch(draft.kine):
+        yield f"{stall.what} So they will not act on this plan either. {stall.advice}"
     for step in draft.steps.values():
         if step.action not in (Action.DELETE, Action.CHANGE):
             yield from _missing_parents(draft, step)
