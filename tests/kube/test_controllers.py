@@ -224,6 +224,19 @@ def test_the_deletion_of_a_namespace_is_cancelled(live, while_it_waits, is_compa
     assert live.current() == before | {key_of(volume(claim())): encode(volume(claim(), "Retain"))}
 
 
+def test_a_replica_set_that_was_refused_its_pods_is_written_anew(live):
+    stuck, running, old = (
+        thing("apps/v1/ReplicaSet", f"shop/{name}", spec={"replicas": wanted}, status={"replicas": present})
+        for name, wanted, present in (("stuck", 2, 0), ("running", 2, 1), ("old", 0, 0))
+    )
+    live.put(SHOP, stuck, running, old)
+    before = live.current()
+    begun = live.put(terminating(SHOP))
+    live.kube("undelete", "ns", "shop", "-y")
+    assert [(row[1], row[3]) for row in live.rows()[begun + 1 :]] == [(key_of(stuck), 1), (key_of(stuck), 0)]
+    assert live.current() == before
+
+
 # Order.
 
 

@@ -132,7 +132,7 @@ def _remainder(
 ) -> plans.WritePlan:
     """Plan to bring back what a controller has deleted before it saw that the deletion was cancelled."""
     with _after_the_controllers(console, written, "bringing back what was deleted in the meantime"):
-        plan = plans.remainder(make_draft())
+        plan = plans.remainder(first, make_draft())
     _show_steps(console, plan, is_dry=False)
     for warning in plan.warnings:
         if warning not in first.warnings:

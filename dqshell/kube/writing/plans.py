@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ..resources import DEFINITIONS, NAMESPACES
+from ..resources import BUILT_IN, DEFINITIONS, NAMESPACES
+from ..values import dig
+from .declared import states
 from .draft import Draft
 from .obstacles import obstacles
 from .order import Group, in_order
@@ -12,6 +14,12 @@ from .steps import Action, Step
 from .volumes import protection
 
 CONTAINERS = (NAMESPACES.path, DEFINITIONS.path)  # when one of them is deleted, a controller deletes its contents
+# The fields with the numbers of pods that a workload wants, and has.
+_COUNTS_OF_PODS = {
+    "replicasets": (("spec", "replicas"), ("status", "replicas")),
+    "controllers": (("spec", "replicas"), ("status", "replicas")),
+    "daemonsets": (("status", "desiredNumberScheduled"), ("status", "currentNumberScheduled")),
+}
 
 
 @dataclass(frozen=True)
@@ -42,8 +50,24 @@ def plan(draft: Draft, may_erase: bool) -> WritePlan:
     return WritePlan(groups, warnings, volumes.erased, volumes.later, draft.is_partial)
 
 
-def remainder(draft: Draft) -> WritePlan:
-    """Plan only to bring objects back. That needs no second consent after a plan that has raced a deletion."""
+def remainder(first: WritePlan, draft: Draft) -> WritePlan:
+    """Plan what is left after a plan that has raced a deletion. It only brings back, so it needs no second consent."""
     draft.steps = {name: step for name, step in draft.steps.items() if step.action in (Action.CREATE, Action.CANCEL)}
     draft.written = {name: state for name, state in draft.written.items() if name in draft.steps}
+    for step in first.steps:
+        if step.action is Action.CANCEL and step.key.path == NAMESPACES.path:
+            _wake_controllers(draft, step.key.name)
     return plan(draft, may_erase=False)
+
+
+def _wake_controllers(draft: Draft, namespace: str) -> None:
+    """Write the workloads anew that have lost all their pods while the namespace was being deleted.
+
+    Their controller was not allowed to make new ones, and does not try again. It starts afresh only with a new object.
+    """
+    for path, (wanted, running) in _COUNTS_OF_PODS.items():
+        for workload in states(draft.kine, draft.kine.heads(f"{BUILT_IN[path].prefix}{namespace}/")):
+            is_stuck = dig(workload.object, *wanted) and not dig(workload.object, *running)
+            if is_stuck and not workload.is_terminating:
+                draft.create(workload, workload)
+                draft.warnings.append("workloads without pods are written anew, so that their controllers try again")
