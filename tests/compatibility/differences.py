@@ -61,6 +61,10 @@ DIFFERENCES = [
         {"45629e6": "test_the_vote_and_the_leadership_go_and_the_vote_comes_back"},
     ),
     Difference(
+        "Pods came back with a namespace, as running and with their old addresses. Now their controllers make new ones.",
+        {"45629e6": "test_a_namespace_comes_back_with_what_it_had_and_owners_first"},
+    ),
+    Difference(
         "Damage to the first line of an archive's file went unnoticed. The release cannot read the new checksum.",
         {"e150fa5": "tests/archive/test_archive.py test_a_damaged_snapshot_is_named_with_the_way_around_it"},
     ),

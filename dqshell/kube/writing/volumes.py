@@ -70,6 +70,7 @@ class _Reach:
 
     def __init__(self, draft: Draft) -> None:
         self._draft = draft
+        self._claims = {claim.name: claim for claim in states(draft.kine, draft.kine.heads(CLAIMS.prefix))}
         steps = draft.steps.values()
         self._namespaces = {step.key.namespace for step in steps if step.action is not Action.CREATE}
         self._stems = {stem for step in steps if step.references.deletes_claims for stem in step.references.claim_stems}
@@ -80,7 +81,7 @@ class _Reach:
             return True
         if self._action_on_namespace(name) not in (None, Action.CHANGE) or stem_of(name) in self._stems:
             return True
-        claim = draft.present(name) if name else None
+        claim = self._claims.get(name)
         if claim is None:
             return False
         if claim.is_terminating and claim.key.namespace in self._namespaces:
@@ -90,7 +91,7 @@ class _Reach:
     def keeps_claim(self, volume: ObjectState) -> bool:
         """Whether the volume will be bound to a claim that nothing is about to delete."""
         draft, name = self._draft, claim_of(volume)
-        claim = draft.afterwards(name) if name else None
+        claim = draft.written.get(name) if name in draft.steps else self._claims.get(name)
         if claim is None or claim.is_terminating or self._action_on_namespace(name) is Action.DELETE:
             return False
         if any(draft.action(owner) is Action.DELETE for owner in self._owners(claim)):
