@@ -36,7 +36,7 @@ MAY_IMPORT = {
     "monitoring": {
         *("kube", "past", "output", "render", "sandbox", "datadir", "cluster", "products", "driver", "config", "system")
     },
-    "kube": {"past", "copies", "datadir", "cluster", "products", "driver", "system"},
+    "kube": {"past", "render", "copies", "datadir", "cluster", "products", "driver", "system"},
     "files": {"sql", "output", "render", "cluster", "driver", "config", "system"},
     "sql": {"output", "render", "driver", "config", "system"},
     "archive": {"past", "datadir", "cluster", "storage", "system"},

@@ -5,9 +5,11 @@ from __future__ import annotations
 import json
 import ssl
 from base64 import b64encode
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from itertools import takewhile
+from math import ceil
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -24,7 +26,7 @@ from ..errors import (
     reason_of,
 )
 from ..system.interrupts import look
-from ..wording import counted
+from ..wording import counted, listed, readable_size
 from .kine import Kine, NewestRow
 from .values import LARGEST, dig, too_large
 
@@ -32,10 +34,24 @@ _KEYS, _BYTES = 100, 700_000  # in one transaction; by default, etcd takes 128 o
 _TIMEOUT = 30.0  # seconds
 _HEALTH = "/registry/health"  # k8s-dqlite's own
 _START_OVER = "Give etcd a new data directory, and run it again."
+_OVERHEAD = 100  # bytes of a request beside its key and value, at most
+_TOO_LARGE = ("request is too large", "message larger than max")  # as etcd says it, and as gRPC does
 
 
 class _Rejected(Error):
     """etcd has answered that it will not do it."""
+
+
+class _TooLarge(_Rejected):
+    """The request exceeds etcd's limit."""
+
+    advice = "Start etcd with a higher --max-request-bytes."
+
+
+class _Full(_Rejected):
+    """The data exceed etcd's limit."""
+
+    advice = "Start etcd with a higher --quota-backend-bytes."
 
 
 @dataclass
@@ -94,7 +110,12 @@ class Etcd:
         except (HTTPException, ValueError):
             raise OutcomeUnknown(f"{self.url} does not answer as the JSON gateway of etcd 3.4 or later") from None
         if response.status != 200 or not dig(answer, "header"):
-            message = f"{self.url} answers: {dig(answer, 'message', of=str) or response.reason}"
+            reason = dig(answer, "message", of=str) or response.reason
+            message = f"{self.url} answers: {reason}"
+            if any(text in reason for text in _TOO_LARGE):
+                raise _TooLarge(message)
+            if "database space exceeded" in reason:
+                raise _Full(message)
             if 400 <= response.status < 500:
                 raise _Rejected(message)
             raise OutcomeUnknown(message)
@@ -114,11 +135,13 @@ class Etcd:
             raise NodeUnreachable(f"cannot reach etcd: {error.message}") from None
         if present:
             raise Refused(f"etcd at {self.url} is not empty: it has {present:,} keys", advice=_START_OVER)
+        heads = [head for head in kine.heads("/") if head.name != _HEALTH and not head.deleted]
+        self._check_sizes(heads)
         copied = EtcdCopy()
         try:
             # kine's column `lease` holds a lifetime in seconds. etcd wants the id of a lease, where 0 means none.
             leases = {0: "0"}
-            for batch in _batches(kine):
+            for batch in _batches(kine, heads):
                 for lifetime in {head.lease for head, _ in batch} - leases.keys():
                     leases[lifetime] = self._ask("lease/grant", {"TTL": lifetime})["ID"]
                 self._put(batch, leases)
@@ -135,6 +158,34 @@ class Etcd:
             raise PartlyDone(f"{copied.keys:,} keys were copied, but etcd has {present:,}", advice=_START_OVER)
         return copied
 
+    def _check_sizes(self, heads: Sequence[NewestRow]) -> None:
+        """Raise Error if a value is too large to be copied."""
+        large = sorted((head for head in heads if head.size > _BYTES), key=_request_size, reverse=True)
+        if large and large[0].size > LARGEST:
+            raise Error(
+                f"nothing was copied, because {large[0].name} cannot be read: {too_large(large[0].size)}",
+                advice="The API server cannot have written it. Delete it, and run this again.",
+            )
+        if refused := list(takewhile(self._is_too_large, large)):
+            names = listed([f"{head.name} ({readable_size(head.size)})" for head in refused], 10)
+            limit = ceil((_request_size(refused[0]) + _OVERHEAD) / 2**20) * 2**20  # with room for the test below
+            raise Error(
+                f"nothing was copied, because etcd at {self.url} takes no value as large as that of {names}",
+                advice=f"Start each member of etcd with --max-request-bytes={limit}, and run this again.",
+            )
+
+    def _is_too_large(self, head: NewestRow) -> bool:
+        """etcd does not tell its limit. So send it a transaction of this size, whose condition is never true."""
+        never = {"key": _base64(b"/"), "target": "VERSION", "result": "LESS", "version": 0}
+        put = {"key": _base64(b"/"), "value": _base64(bytes(_request_size(head)))}
+        try:
+            self._ask("kv/txn", {"compare": [never], "success": [{"request_put": put}]})
+        except _TooLarge:
+            return True
+        except OutcomeUnknown as error:
+            raise NodeUnreachable(f"cannot reach etcd: {error.message}") from None
+        return False
+
     def _put(self, batch: list[tuple[NewestRow, bytes]], leases: dict[int, str]) -> None:
         puts = [
             {"key": _base64(head.name.encode("utf-8", "surrogateescape")), "value": _base64(value)}
@@ -148,18 +199,22 @@ class Etcd:
             raise _Rejected(f"another program writes to etcd at {self.url}")
 
 
-def _batches(kine: Kine) -> Iterator[list[tuple[NewestRow, bytes]]]:
+def _request_size(head: NewestRow) -> int:
+    return head.size + 2 * len(head.name) + _OVERHEAD  # a request has each key twice: to compare, and to put
+
+
+def _batches(kine: Kine, heads: Sequence[NewestRow]) -> Iterator[list[tuple[NewestRow, bytes]]]:
     """Yield the current keys with their values, in groups that fit into one transaction of etcd."""
     batch: list[tuple[NewestRow, bytes]] = []
     size = 0
-    for head, value in kine.with_values(head for head in kine.heads("/") if head.name != _HEALTH):
-        if head.size > LARGEST:
+    for head, value in kine.with_values(heads):
+        if head.size > LARGEST:  # it has grown since it was checked
             raise Error(f"{head.name} cannot be copied: {too_large(head.size)}")
         if batch and (len(batch) == _KEYS or size + len(value) > _BYTES):
             yield batch
             batch, size = [], 0
         batch.append((head, value))
-        size += len(value) + 2 * len(head.name)  # a request has each key twice: to compare, and to put
+        size += _request_size(head)
     if batch:
         yield batch
 
@@ -175,4 +230,7 @@ def _unfinished(error: Cancelled | Error, copied: EtcdCopy) -> Error:
         stopped = Interrupted("interrupted")
     else:
         stopped = PartlyDone(error.message)
-    return stopped.amended(detail="etcd is incomplete", partial=partial, advice=_START_OVER)
+    advice = _START_OVER
+    if isinstance(error, (_TooLarge, _Full)):  # otherwise it would fail in the same way again
+        advice = f"{error.advice} {advice}"
+    return stopped.amended(detail="etcd is incomplete", partial=partial, advice=advice)

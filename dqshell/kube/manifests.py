@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from itertools import groupby
 from tempfile import mkdtemp
@@ -13,9 +13,10 @@ from urllib.parse import quote
 
 from ..errors import Error, Refused, reason_of
 from .catalog import LAST_APPLIED, Stored
+from .caveats import Caveats, address_of, keeps_address
 from .printing import as_yaml
 from .protobuf import Object
-from .resources import DEFINITIONS, FLEETING, ObjectKey
+from .resources import DEFINITIONS, FLEETING, SERVICES, ObjectKey
 from .values import dig, is_being_deleted, records
 
 DEFINITIONS_FILE = f"1-{DEFINITIONS.plural}.yaml"
@@ -38,6 +39,8 @@ _OF_MACHINES = frozenset(
     "minions csinodes csistoragecapacities volumeattachments resourceslices ipaddresses certificatesigningrequests "
     "podcertificaterequests".split()
 )
+# Resources whose data no owner can make again.
+_WITH_DATA = ("secrets", "configmaps", "persistentvolumeclaims", "persistentvolumes")
 # Objects that every cluster makes for itself.
 _BUILT_IN = frozenset(
     (
@@ -68,7 +71,9 @@ _JOB_LABELS = ("controller-uid", "batch.kubernetes.io/controller-uid")
 class Exported:
     """The result of an export."""
 
+    caveats: Caveats
     written: int = 0
+    cluster_wide: list[ObjectKey] = field(default_factory=list)  # those of the written objects that have no namespace
     has_definitions: bool = False  # DEFINITIONS_FILE was written
     has_large: bool = False  # a manifest may be too large for a plain `kubectl apply`
     left_out: Counter[str] = field(default_factory=Counter)  # numbers of objects, by reason
@@ -89,12 +94,14 @@ def why_left_out(key: ObjectKey, obj: Object, selecting: set[tuple[str, str]]) -
         return "being deleted"
     if _is_built_in(key, obj):
         return "built into Kubernetes"
-    if is_controlled and key.path not in ("secrets", "configmaps", "persistentvolumeclaims"):  # they hold data
+    if is_controlled and key.path not in _WITH_DATA:
         return "made by their owners"
     if key.path == "services/endpoints" and (key.namespace, key.name) in selecting:
         return "made by their owners"
-    if obj.get("kind") == "Job" and _has_finished(obj):
+    if key.path == "jobs" and _has_finished(obj):
         return "finished jobs, which would run again"
+    if key.path == "pods" and dig(obj, "status", "phase") in ("Succeeded", "Failed"):
+        return "finished pods, which would run again"
     return ""
 
 
@@ -110,8 +117,13 @@ def _is_built_in(key: ObjectKey, obj: Object) -> bool:
 
 
 def _has_finished(job: Object) -> bool:
+    """Whether the outcome of a Job is certain, even if its last pods are still ending."""
+    completions = dig(job, "spec", "completions", of=int)
+    if 0 < completions <= dig(job, "status", "succeeded", of=int):
+        return True
     return any(
-        condition.get("type") in ("Complete", "Failed") and condition.get("status") == "True"
+        condition.get("type") in ("Complete", "Failed", "SuccessCriteriaMet", "FailureTarget")
+        and condition.get("status") == "True"
         for condition in records(job, "status", "conditions")
     )
 
@@ -119,17 +131,24 @@ def _has_finished(job: Object) -> bool:
 def make_portable(obj: Object) -> None:
     """Remove what the old cluster has added to an object, or has allocated for it."""
     metadata, spec = obj["metadata"], dig(obj, "spec", of=dict)
+    # This comes first, because the fields that are removed next tell who has chosen the address.
+    if (obj["apiVersion"], obj["kind"]) == ("v1", "Service") and address_of(obj) and not keeps_address(obj):
+        _remove(spec, "clusterIP", "clusterIPs")
     _remove(obj, "status")
     _remove(metadata, *_OF_THE_SERVER.split())
     annotations = dig(metadata, "annotations", of=dict)
     _remove(annotations, *_ANNOTATIONS)
     match obj["apiVersion"], obj["kind"]:
-        case "v1", "Service" if spec.get("clusterIP") != "None":  # "None" is no address: it means headless
-            _remove(spec, "clusterIP", "clusterIPs")
         case "v1", "Pod":
             _remove(spec, "nodeName", "ephemeralContainers", "priority", "preemptionPolicy", "overhead")
         case "v1", "PersistentVolume":
+            # With the old uid, the claim would count as deleted. Without it, the volume waits for a claim of that name.
             _remove(dig(spec, "claimRef", of=dict), "uid", "resourceVersion")
+            # The old cluster may still use the same storage, while a trial of the new one is deleted.
+            spec["persistentVolumeReclaimPolicy"] = "Retain"
+        case "snapshot.storage.k8s.io/v1", "VolumeSnapshotContent":  # the same
+            _remove(dig(spec, "volumeSnapshotRef", of=dict), "uid", "resourceVersion")
+            spec["deletionPolicy"] = "Retain"
         case "v1", "Secret" if obj.get("type") == "kubernetes.io/service-account-token":
             _remove(obj, "data")  # the new cluster issues its own token
             _remove(annotations, "kubernetes.io/service-account.uid")
@@ -148,7 +167,10 @@ def _remove(holder: Object, *names: str) -> None:
         holder.pop(name, None)
 
 
-def _file_name(key: ObjectKey) -> str:
+def _file_name(stored: Stored) -> str:
+    key = stored.key
+    if key.path == SERVICES.path and address_of(stored.object) and keeps_address(stored.object):
+        return "2-services-with-addresses.yaml"  # before the other Services, which might be given these addresses
     stage = _STAGE_OF.get(key.resource.name, 4)
     content = key.resource.name
     if key.namespace:
@@ -157,7 +179,7 @@ def _file_name(key: ObjectKey) -> str:
 
 
 def export(
-    objects: Iterable[Stored], services: Iterable[Stored], path: str, progress: Callable[[str], None]
+    objects: Iterable[Stored], services: Sequence[Stored], path: str, progress: Callable[[str], None]
 ) -> Exported:
     """Write a file for each resource and namespace into a new directory, which only its owner can read.
 
@@ -170,12 +192,7 @@ def export(
         os.makedirs(os.path.dirname(target), exist_ok=True)
         partial = mkdtemp(prefix=f"{os.path.basename(target)}.partial-", dir=os.path.dirname(target))
         try:
-            selecting = {
-                (service.key.namespace, service.key.name)
-                for service in services
-                if dig(service.object, "spec", "selector")
-            }
-            exported = _write(objects, selecting, partial, progress)
+            exported = _write(objects, services, partial, progress)
             os.rename(partial, target)
         except BaseException:
             shutil.rmtree(partial, ignore_errors=True)
@@ -186,9 +203,10 @@ def export(
 
 
 def _write(
-    objects: Iterable[Stored], selecting: set[tuple[str, str]], directory: str, progress: Callable[[str], None]
+    objects: Iterable[Stored], services: Sequence[Stored], directory: str, progress: Callable[[str], None]
 ) -> Exported:
-    exported = Exported()
+    exported = Exported(Caveats(services))
+    selecting = {(one.key.namespace, one.key.name) for one in services if dig(one.object, "spec", "selector")}
 
     def is_wanted(stored: Stored) -> bool:
         if reason := why_left_out(stored.key, stored.object, selecting):
@@ -199,14 +217,18 @@ def _write(
             exported.problems.append(f"{stored.key} is incomplete: {stored.lacks}")
         return not (reason or stored.problem)
 
-    for name, group in groupby(filter(is_wanted, objects), lambda stored: _file_name(stored.key)):
+    for name, group in groupby(filter(is_wanted, objects), _file_name):
         exported.has_definitions |= name == DEFINITIONS_FILE
         # Only the owner may read the files, because Secrets are among them.
         descriptor = os.open(os.path.join(directory, name), os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
         with open(descriptor, "w", encoding="utf-8") as file:
             for stored in group:
+                exported.caveats.note(stored)
                 make_portable(stored.object)
                 text = as_yaml(stored.object)
+                exported.caveats.note_manifest(stored.key, text)
+                if not stored.key.namespace:
+                    exported.cluster_wide.append(stored.key)
                 file.write(f"---\n{text}")
                 exported.written += 1
                 exported.has_large |= len(text) > _TOO_LARGE

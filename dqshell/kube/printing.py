@@ -10,6 +10,7 @@ from typing import Any
 
 import yaml
 
+from ..render.values import INVISIBLE, json_escape, unicode_escape
 from .protobuf import Object
 
 # Texts that some reader of YAML takes for something else. Go's reader knows more of them than PyYAML.
@@ -18,8 +19,11 @@ _AMBIGUOUS = re.compile(
     r"|[-+]?(\.[\d_]+|\d[\d_]*(:[0-5]?\d)*(\.[\d_]*)?)(e[-+]?[\d_]+)?|\d{4}-\d\d?-\d\d?([t ]\s*\d.*)?",
     re.IGNORECASE | re.ASCII,
 )
-_NEEDS_ESCAPES = re.compile("[\x85\u2028\u2029]")  # line breaks of YAML 1.1, which only quotes keep as they are
-_ESCAPED = re.compile("[<>&\x7f-\x9f\u2028\u2029]")  # as Go does, and characters that control terminals
+# Unlike kubectl, we escape what a reader cannot see. That is so in files, too, because they end up on terminals.
+# An escape changes no value, so even the soft hyphen and the joiners get one.
+_HIDDEN = f"{INVISIBLE}\xad\u200c\u200d"
+_NEEDS_ESCAPES = re.compile(f"[{_HIDDEN}]")
+_ESCAPED_IN_JSON = re.compile(f"[<>&{_HIDDEN}]")  # the first three as Go does
 
 
 class _Dumper(getattr(yaml, "CSafeDumper", yaml.SafeDumper)):  # type: ignore[misc]
@@ -42,6 +46,8 @@ _Dumper.add_representer(str, _Dumper.text)
 
 def as_yaml(value: object) -> str:
     text: str = yaml.dump(value, Dumper=_Dumper, allow_unicode=True, default_flow_style=False)
+    if not text.isascii():  # the dumper leaves some of them as they are, but it has put them all in double quotes
+        text = _NEEDS_ESCAPES.sub(lambda match: unicode_escape(match[0]), text)
     if text.endswith("\n...\n"):  # YAML's end of a document, which would also end the list that this is a part of
         return text.removesuffix("...\n")
     return text
@@ -49,7 +55,7 @@ def as_yaml(value: object) -> str:
 
 def as_json(value: object) -> str:
     text = json.dumps(value, indent=4, sort_keys=True, ensure_ascii=False)
-    return _ESCAPED.sub(lambda match: f"\\u{ord(match[0]):04x}", text) + "\n"
+    return _ESCAPED_IN_JSON.sub(lambda match: json_escape(match[0]), text) + "\n"
 
 
 def list_as_yaml(objects: Iterable[Object]) -> Iterator[str]:

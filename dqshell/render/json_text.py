@@ -11,7 +11,7 @@ from json.encoder import encode_basestring as _string
 
 from .renderer import Form, Page, Renderer, Write
 from .settings import Settings
-from .values import Value, sanitize
+from .values import Value, json_escape, sanitize
 
 Nested = Value | dict[str, Value] | tuple[Value, ...]
 
@@ -60,7 +60,7 @@ class Json(Renderer):
         if not text.isascii():
             text = _without_surrogates(text)
         if self._settings.for_terminal and not text.isprintable():
-            text = sanitize(text, keep="\n", form="\\u%04x")  # it still means the same
+            text = sanitize(text, keep="\n", escape=json_escape)  # it still means the same
         return text
 
     def nested(self, cell: Nested) -> str:

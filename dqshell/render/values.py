@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from binascii import b2a_base64
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
 Value = int | float | str | bytes | None
 
@@ -100,18 +100,24 @@ def _escape_for_markdown(match: re.Match[str]) -> str:
     return f"\\x{ord(text):02x}"
 
 
-# What could control a terminal, or change the order of what it shows: control characters (C0, DEL, C1), the marks,
-# overrides, embeddings and isolates of bidirectional text, line separators and lone surrogates (invalid UTF-8).
-_UNSAFE = "[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]"
+# Ranges for a regular expression: DEL and the C1 controls; the marks, overrides, embeddings and isolates of
+# bidirectional text; line separators; and format characters that show as nothing, such as a zero-width space or a tag.
+# The joiners U+200C and U+200D are not among them, because some scripts and emoji are written with those.
+INVISIBLE = (
+    "\x7f-\x9f\u061c\u180e\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufff9-\ufffb"
+    "\U0001bca0-\U0001bca3\U0001d173-\U0001d17a\U000e0000-\U000e007f"
+)
+# What could control a terminal, change the order of what it shows, or hide in it. Surrogates stand for invalid UTF-8.
+_UNSAFE = f"[\x00-\x1f{INVISIBLE}\ud800-\udfff]"
 
 # How many bytes of a blob are shown, if the format has no notation for blobs.
 _BLOB_SHOWN = 32
 
 
-def sanitize(text: str, keep: str = "", form: str = "") -> str:
+def sanitize(text: str, keep: str = "", escape: Callable[[str], str] | None = None) -> str:
     """Replace unsafe characters, except those in `keep`, by a visible form.
 
-    `form` is a %-format for their codes. By default, each gets its shortest escape.
+    `escape` makes that form of a character. By default, each gets its shortest escape.
     """
     if text.isprintable():
         return text
@@ -120,14 +126,26 @@ def sanitize(text: str, keep: str = "", form: str = "") -> str:
         char = match.group()
         if char in keep:
             return char
-        if form:
-            return form % ord(char)
+        if escape:
+            return escape(char)
         code = ord(char)
         if 0xDC80 <= code <= 0xDCFF:  # it stands for a byte that is not UTF-8 (PEP 383), so show that byte
             code -= 0xDC00
-        return f"\\x{code:02x}" if code < 0x100 else f"\\u{code:04x}"
+        return f"\\x{code:02x}" if code < 0x100 else unicode_escape(char)
 
     return re.sub(_UNSAFE, visible, text)
+
+
+def unicode_escape(char: str) -> str:
+    """A character as Python and YAML escape it."""
+    code = ord(char)
+    return f"\\u{code:04x}" if code < 0x10000 else f"\\U{code:08x}"
+
+
+def json_escape(char: str) -> str:
+    """A character as JSON escapes it: one beyond U+FFFF as a pair of surrogates."""
+    units = char.encode("utf-16-be", "surrogatepass").hex(" ", 2).split()
+    return "".join(f"\\u{unit}" for unit in units)
 
 
 def safe_rows(page: Iterable[Sequence[Value]], replace_blobs: bool) -> list[tuple[Value, ...]]:

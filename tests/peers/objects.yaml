@@ -100,6 +100,8 @@ spec: {schedule: "0 3 * * *", jobTemplate: {spec: {template: {spec: {restartPoli
 ---
 {apiVersion: v1, kind: Service, metadata: {name: web, namespace: shop}, spec: {type: NodePort, selector: {app: web}, ports: [{port: 80, targetPort: http}]}}
 ---
+{apiVersion: v1, kind: Service, metadata: {name: fixed, namespace: shop}, spec: {clusterIP: 192.0.2.138, ports: [{port: 53}]}}
+---
 {apiVersion: v1, kind: Service, metadata: {name: outside, namespace: shop}, spec: {clusterIP: None}}
 ---
 {apiVersion: v1, kind: Endpoints, metadata: {name: outside, namespace: shop}, subsets: [{addresses: [{ip: 192.0.2.1}], ports: [{port: 5432}]}]}

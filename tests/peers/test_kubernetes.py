@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator
 from contextlib import ExitStack
 from dataclasses import dataclass
@@ -17,7 +18,9 @@ from dqshell.kube.changes import differences
 from dqshell.kube.resources import BUILT_IN
 from tests.cli.program import Finished, within
 from tests.conftest import STEADY_LATENCY_MS, running_sandbox
-from tests.kube.table import INSERT, NEW_INDEX, SCHEMA
+from tests.facts import Facts
+from tests.kube.conftest import File, file  # noqa: F401
+from tests.kube.table import INSERT, NEW_INDEX, SCHEMA, thing
 from tests.peers.kubernetes import Kubectl, apiserver, etcd, etcd_keys
 
 pytestmark = [pytest.mark.peers, pytest.mark.slow]
@@ -106,6 +109,16 @@ def test_kubectl_reads_our_yaml_as_the_same_values(old: Old) -> None:
     assert read["data"] == _by_name(OBJECTS)["ConfigMap shop/settings"]["data"]
 
 
+@pytest.mark.parametrize("form", ["json", "yaml"])
+def test_kubectl_reads_escaped_characters_as_they_were(old: Old, file: File, form: str) -> None:  # noqa: F811
+    hidden = "\u202e\u2066\u200b\u200d\ufeff\xad\x9b\u2028\U000e0041"
+    data = {f"{ord(char)}-{len(text)}": text for char in hidden for text in (char, f"\\{char} a\n" * 40)}
+    file.put(thing("ConfigMap", "shop/hidden", data=data))
+    ours = file.kube("get", "cm", "hidden", "-n", "shop", "-o", form).stdout
+    assert ours.isascii()
+    assert json.loads(old.kubectl("create", "--dry-run=client", "-o", "json", "-f", "-", input=ours))["data"] == data
+
+
 def test_the_names_of_resources_are_those_of_the_server(old: Old) -> None:
     ours = {one.full_name: one for one in BUILT_IN.values()}
     for line in old.kubectl("api-resources", "--verbs=watch", "--no-headers").splitlines():
@@ -131,6 +144,36 @@ def test_a_new_cluster_takes_the_export_by_the_printed_steps(old: Old, tmp_path:
         if name.split()[0] in ("Job", "Service"):  # they have a new uid in their selector, or a new address
             was, now = (one["spec"].get("ports") or one["spec"].get("template", {}).get("spec") for one in (was, now))
         assert now == was, name
+    assert new["Service shop/fixed"]["spec"]["clusterIP"] == "192.0.2.138"
+
+
+def test_a_new_cluster_takes_the_export_of_one_namespace(old: Old, tmp_path: Path) -> None:
+    done = old.kube("export", str(tmp_path / "out"), "-n", "shop")
+    assert Facts("warning", "validatingwebhookconfigurations check") in done.stderr.splitlines()
+    with etcd(tmp_path / "etcd") as store, apiserver(tmp_path / "api", store) as kubectl:
+        for step in done.stdout.splitlines()[1:]:
+            kubectl(*step.split()[2:])
+        # The server refuses the widget without its definition, and the pod without its priority class.
+        assert len(kubectl("get", "-n", "shop", "widget/big", "pod/web-1", "-o", "name").split()) == 2
+
+
+def test_etcd_takes_a_large_value_once_it_has_the_advised_limit(
+    file: File,  # noqa: F811
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    # etcd itself refuses the second one, and gRPC the third.
+    values = {"/registry/a": bytes(1_500_000), "/registry/b": bytes(1_700_000), "/registry/c": bytes(3 * 2**20 - 50)}
+    for key, value in values.items():
+        file.write(key, value)
+    with etcd(tmp_path / "small") as store:
+        done = file.kube("export", "--etcd", store, code=1)
+        assert (re.findall(r"/registry/\w", done.stderr), etcd_keys(store)) == (["/registry/c", "/registry/b"], {})
+    [limit] = re.findall(r"--max-request-bytes=(\d+)", done.stderr)
+    monkeypatch.setenv("ETCD_MAX_REQUEST_BYTES", limit)
+    with etcd(tmp_path / "large") as store:
+        file.kube("export", "--etcd", store)
+        assert {key: value for key, (_, value, _) in etcd_keys(store).items()} == values
 
 
 def test_etcd_gets_every_key_with_its_lifetime(old: Old, tmp_path: Path) -> None:

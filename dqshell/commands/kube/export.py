@@ -4,20 +4,22 @@ from __future__ import annotations
 
 import os
 from contextlib import closing
-from itertools import chain
+from itertools import groupby
 
 import click
 
 from ...errors import Error, ExitCode, InterfaceError
 from ...kube import manifests
 from ...kube.catalog import ObjectCatalog
+from ...kube.caveats import MOST_NAMED
+from ...kube.dependencies import NamespaceExport
 from ...kube.etcd import Etcd
-from ...kube.resources import NAMESPACES, SERVICES
+from ...kube.resources import DEFINITIONS, NAMESPACES, SERVICES
 from ...kube.sources import Source
 from ...output.console import Console
 from ...output.steps import show_steps
 from ...system.shell_command import shell_command
-from ...wording import counted
+from ...wording import counted, listed
 from ..framework.call import Call
 from ..framework.options import connection_options
 from ..framework.parsing import Command, Kind
@@ -48,6 +50,7 @@ def export(
     """Write manifests for a new cluster into DIR, or copy all keys into an empty etcd. Prints the steps that remain.
 
     The manifests include Secrets, so only their owner can read them. Left out is what the new cluster makes itself.
+    With -n, the volumes, definitions and classes that the namespace needs are included.
     Exits with 1 if an object cannot be exported whole, as an encrypted one.
 
     Examples:
@@ -74,15 +77,23 @@ def export(
 def _to_manifests(console: Console, source: Source, path: str, namespace: str | None) -> bool:
     """Write the manifests, and say how to apply them. Returns whether every object was exported whole."""
     catalog = ObjectCatalog(source.kine)
-    objects = catalog.objects(None, namespace)
+    part = None
     if namespace is not None:
         namespace_object = catalog.object(NAMESPACES.key("", namespace))
         if namespace_object is None:
             raise Error(f"there is no namespace {namespace}")
-        objects = chain([namespace_object], objects)
-    exported = manifests.export(objects, catalog.objects(SERVICES, namespace), path, console.progress)
+        part = NamespaceExport(catalog, namespace_object)
+    objects = part.objects() if part else catalog.objects()
+    exported = manifests.export(objects, list(catalog.objects(SERVICES)), path, console.progress)
     for reason, count in exported.left_out.most_common():
         console.notice(f"left out {count:,}: {reason}")
+    if part:
+        _tell_about_the_rest(console, part, exported)
+    for is_warning, message in exported.caveats.messages():
+        if is_warning:
+            options.warn(console, message)
+        else:
+            console.notice(message)
     for problem in exported.problems:
         options.warn(console, problem)
     apply = ["kubectl", "apply"]
@@ -96,6 +107,21 @@ def _to_manifests(console: Console, source: Source, path: str, namespace: str | 
         steps[:0] = [shell_command(*apply, definitions), wait]
     show_steps(console, f"{path} has {counted(exported.written, 'object')}", steps)
     return not exported.problems
+
+
+def _tell_about_the_rest(console: Console, part: NamespaceExport, exported: manifests.Exported) -> None:
+    """Say what an export of one namespace has from outside it, and what it lacks."""
+    included = [key for key in exported.cluster_wide if key.path != NAMESPACES.path]
+    for resource, keys in groupby(included, lambda key: key.resource.name):
+        names = listed([key.name for key in keys], MOST_NAMED)
+        console.notice(f"included, because the namespace needs them: {resource} {names}")
+    if any(key.path == DEFINITIONS.path for key in included):
+        console.notice("the operators of these definitions are not included, unless they run in the namespace")
+    for stored in part.referring():
+        if not manifests.why_left_out(stored.key, stored.object, set()):
+            options.warn(console, f"{stored.key} refers to the namespace, but is not included")
+    for name, key in part.elsewhere.items():
+        options.warn(console, f"{key} refers to {name}, which is in another namespace and not included")
 
 
 def _to_etcd(console: Console, source: Source, etcd: Etcd) -> bool:

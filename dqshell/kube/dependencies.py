@@ -1,0 +1,100 @@
+"""Find what a namespace needs of the rest of its cluster, for an export of that namespace alone.
+
+References are recognized by their form, so that those in custom resources are found, too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from .catalog import ObjectCatalog, Stored
+from .protobuf import Object
+from .resources import DEFINITIONS, FLEETING, ObjectKey
+from .values import dig
+
+# The fields that have only the name of a cluster-wide object, and its kind.
+_NAMING_FIELDS = {
+    "volumeName": "PersistentVolume",
+    "storageClassName": "StorageClass",
+    "volumeAttributesClassName": "VolumeAttributesClass",
+    "priorityClassName": "PriorityClass",
+    "runtimeClassName": "RuntimeClass",
+    "ingressClassName": "IngressClass",
+    "deviceClassName": "DeviceClass",
+    "gatewayClassName": "GatewayClass",
+    "volumeSnapshotClassName": "VolumeSnapshotClass",
+    "volumeSnapshotContentName": "VolumeSnapshotContent",
+    "driver": "CSIDriver",
+    "provisioner": "CSIDriver",
+    "kubernetes.io/ingress.class": "IngressClass",
+    "cert-manager.io/cluster-issuer": "ClusterIssuer",
+}
+
+
+class NamespaceExport:
+    """The objects of a namespace, and the cluster-wide ones that they need. Everything raises Error.
+
+    The attributes are complete when `objects` has ended.
+    """
+
+    def __init__(self, catalog: ObjectCatalog, namespace: Stored) -> None:
+        self._catalog = catalog
+        self._namespace = namespace
+        self._name = namespace.key.name
+        # By kind and name. An object moves from here to `_needed` when a reference to it is found.
+        self._others = {
+            (catalog.at(stored.key.path).kind, stored.key.name): stored
+            for stored in catalog.objects(None, "")
+            if stored.key != namespace.key
+        }
+        self._needed: list[Stored] = []
+        self.elsewhere: dict[str, ObjectKey] = {}  # "namespace/name" of what is referred to, and one object that does
+
+    def objects(self) -> Iterator[Stored]:
+        yield self._namespace
+        for stored in self._catalog.objects(None, self._name):
+            if stored.key.path not in FLEETING:
+                self._follow(stored)
+            yield stored
+        # A volume may hold data of the namespace although no claim names it.
+        for (kind, name), stored in list(self._others.items()):
+            if kind == "PersistentVolume" and dig(stored.object, "spec", "claimRef", "namespace") == self._name:
+                self._need(kind, name)
+        for stored in self._needed:  # the list grows meanwhile: a volume needs its class
+            self._follow(stored)
+        yield from sorted(self._needed, key=lambda stored: stored.key)
+
+    def referring(self) -> Iterator[Stored]:
+        """Yield the other cluster-wide objects that refer to the namespace, such as a binding for its accounts."""
+        for stored in self._others.values():
+            if any(part.get("namespace") == self._name for part in _parts(stored.object)):
+                yield stored
+
+    def _follow(self, stored: Stored) -> None:
+        self._need(DEFINITIONS.kind, stored.key.resource.full_name)
+        for part in _parts(stored.object):
+            for field in _NAMING_FIELDS.keys() & part.keys():
+                self._need(_NAMING_FIELDS[field], dig(part, field, of=str))
+            kind, namespace, name = (dig(part, field, of=str) for field in ("kind", "namespace", "name"))
+            self._need(kind, name)
+            if name and namespace not in ("", self._name):
+                self.elsewhere.setdefault(f"{namespace}/{name}", stored.key)
+
+    def _need(self, kind: str, name: str) -> None:
+        if stored := self._others.pop((kind, name), None):
+            self._needed.append(stored)
+
+
+def _parts(obj: Object) -> Iterator[Object]:
+    """Yield all maps within an object that its manifest will have, and that may refer to other objects."""
+    waiting: list[Any] = [value for name, value in obj.items() if name not in ("metadata", "status")]
+    waiting.append(dig(obj, "metadata", "annotations"))
+    yield {name: value for name, value in obj.items() if name != "kind"}
+    while waiting:
+        value = waiting.pop()
+        if isinstance(value, dict):
+            yield value
+            waiting += value.values()
+        elif isinstance(value, list):
+            waiting += value
