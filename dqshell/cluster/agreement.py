@@ -91,10 +91,10 @@ def _has_a_new_address(node: Node, old: str) -> str:
     text = f"is listed under its old address {old}"
     if len(node.members) == 1:
         recover = shell_command("dqshell", "recover", "DIR", "--keep", old, "--move", f"{old}={node.address}")
-        return f"{text}. Stop it; {recover}; start it"
-    remove = shell_command("remove", old)
-    add = shell_command("add", node.address, "--id", hex(node.id or 0))
-    return f"{text}: {remove}, then {add}"
+        return f"{text}. Stop it; `{recover}`; start it"
+    remove = shell_command("dqshell", "remove", old)
+    add = shell_command("dqshell", "add", node.address, "--id", hex(node.id or 0))
+    return f"{text}: `{remove}`, then `{add}`"
 
 
 def _why_it_is_no_member(node: Node, authority: Node, view: View) -> str:
@@ -124,9 +124,9 @@ def _is_not_listed(node: Node, view: View) -> str:
     if len(missing) > 1:
         return text
     [old] = missing
-    steps = shell_command("add", node.address, "--id", str(old.id))
+    steps = f"`{shell_command('dqshell', 'add', node.address, '--id', str(old.id))}`"
     if old.id in answers:
-        steps = f"{shell_command('remove', old.address)}, then {steps}"
+        steps = f"`{shell_command('dqshell', 'remove', old.address)}`, then {steps}"
     return f"{text}. If it is {old.address} with a new address: {steps}"
 
 

@@ -8,6 +8,7 @@ from itertools import zip_longest
 from ..driver import STANDBY, VOTER
 from ..driver.node.restart_marker import RestartMark, how_to_mend
 from ..driver.routing.no_leader import ELECTION, if_lost, nobody_elected
+from ..system.shell_command import shell_command
 from .agreement import Remark, about, contradictions, leaders, outdated, several_clusters
 from .findings import Findings
 from .node import Node, View
@@ -213,7 +214,7 @@ def _how_to_restart(node: Node) -> str:
     if node.is_leader and may_be_damaged:
         steps.append("It leads, so it may have damaged the others: check with PRAGMA integrity_check.")
     if node.is_leader:
-        steps.append("Run dqshell transfer.")
+        steps.append(f"Run `{shell_command('dqshell', 'transfer')}`.")
     steps.append(how_to_mend(node.address) if may_be_damaged else f"Restart {node.address}")
     return " ".join(steps)
 
@@ -237,7 +238,8 @@ def for_a_majority(view: View) -> str:
     down = [node.address for node in view.voters if not node.is_online and not node.is_replaced]
     if sum(node.is_online for node in view.voters) + len(down) >= view.quorum:
         return f"start {' and '.join(down)}. {if_lost(down)}"
-    return "too many voters have lost their data, and dqshell recover makes a cluster of the others"
+    recover = shell_command("dqshell", "recover")
+    return f"too many voters have lost their data, and `{recover}` makes a cluster of the others"
 
 
 def about_expiry(days: float) -> str:

@@ -24,6 +24,7 @@ from ..errors import (
     Refused,
     TimedOut,
 )
+from ..system.shell_command import shell_command
 from .node import Node, View
 from .plan import AddStep, AssignStep
 from .quorum import Standing
@@ -202,7 +203,8 @@ class MemberChange:
         elif isinstance(self._cause, MembershipChanging):
             advice += f" {_TRANSFER}"
         if self._outdated:
-            advice = f"If `dqshell nodes` goes on saying so: transfer the leadership to another voter. {advice}"
+            nodes = shell_command("dqshell", "nodes")
+            advice = f"If `{nodes}` goes on saying so: transfer the leadership to another voter. {advice}"
         if self._doubt:
             return type(self._doubt)(message, advice=advice)
         return TimedOut(message, advice=advice)

@@ -47,6 +47,7 @@ from ..storage.header import MAGIC
 from ..system.atomic_file import AtomicFile, cannot, explained
 from ..system.interrupts import sleep
 from ..system.progress import PREPARING, ReportProgress
+from ..system.shell_command import shell_command
 from ..wire.messages import Failure, QuerySql
 from ..wording import readable_size
 from .by_sql import copy_pages, copy_rows, sends_pages
@@ -168,7 +169,8 @@ def _not_leading(connection: Connection, doubt: str) -> NotLeader:
     return NotLeader(
         f"a copy might lack the latest changes, so none was made: {doubt}",
         node=connection.address,
-        advice="Run it again, or name the node to copy from, as dqshell backup --node does.",
+        advice="Run it again, or name the node to copy from: "
+        + shell_command("dqshell", "backup", "DATABASE", "FILE", "--node", "NODE"),
     )
 
 

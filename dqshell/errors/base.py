@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, TypedDict, TypeVar
+from typing import TYPE_CHECKING, ClassVar, TypedDict, TypeVar
 
 from .facts import NOTHING_OF_TRANSACTION_APPLIED, Effect, ExitCode, Outcome, Partial, describe
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from typing_extensions import Unpack
 
     class _Replaced(TypedDict, total=False):
@@ -34,6 +36,28 @@ _DETAIL_NAMES = {
     "BUSY": "RECOVERY SNAPSHOT TIMEOUT",
     "CONSTRAINT": "CHECK COMMITHOOK FOREIGNKEY FUNCTION NOTNULL PRIMARYKEY TRIGGER UNIQUE VTAB ROWID PINNED DATATYPE",
 }
+
+
+def _plain_command(*words: str) -> str:
+    return " ".join(words)
+
+
+class LateAdvice(str):
+    """The advice of a class, if it names a command. It is written anew each time that the attribute is read.
+
+    So the command has the user's options, which are not known yet when the class is made. `write` gets `shell_command`.
+    """
+
+    shell_command: ClassVar[Callable[..., str]] = _plain_command
+    _write: Callable[[Callable[..., str]], str]
+
+    def __new__(cls, write: Callable[[Callable[..., str]], str]) -> LateAdvice:
+        advice = super().__new__(cls, write(_plain_command))
+        advice._write = write
+        return advice
+
+    def __get__(self, *_: object) -> str:
+        return self._write(LateAdvice.shell_command)
 
 
 class Error(Exception):

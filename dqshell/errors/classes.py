@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from .base import Error
+from .base import Error, LateAdvice
 from .facts import NOTHING_CHANGED, Effect, ExitCode, Outcome, Partial
 
 
@@ -40,7 +40,7 @@ class Refused(InterfaceError):
 class EndangersServer(Refused):
     """This is known to crash or block the server that runs it."""
 
-    advice = "dqshell sql --unsafe sends it all the same."
+    advice: str = LateAdvice(lambda command: f"`{command('dqshell', 'sql', '--unsafe')}` sends it all the same.")
 
 
 class SandboxError(InterfaceError):
@@ -96,10 +96,13 @@ class OperationalError(DatabaseError):
 class Busy(OperationalError):
     """Another writer holds the database. Servers wait only if their program has configured that."""
 
-    advice = (
-        "Another connection has an open transaction; it must end first (see dqshell sql --busy-timeout). "
-        "If the network has lost that connection, dqshell transfer ends it; "
-        "from dqlite 1.18.2 on, restart the former leader afterwards."
+    advice: str = LateAdvice(
+        lambda command: (
+            "Another connection has an open transaction; it must end first "
+            f"(see `{command('dqshell', 'sql', '--busy-timeout', 'SECONDS')}`). "
+            f"If the network has lost that connection, `{command('dqshell', 'transfer')}` ends it; "
+            "from dqlite 1.18.2 on, restart the former leader afterwards."
+        )
     )
 
 
@@ -263,10 +266,13 @@ class TransactionLost(NotApplied):
 
 # While the same node leads, a request may still be in the network, in a proxy, or unread in the node's socket. A node
 # that has given the leadership up refuses it.
-MAY_STILL_ARRIVE = (
-    "It may or may not have been applied, and was not repeated. It may still arrive or be running, so looking is not "
-    "enough yet. Run dqshell transfer (with a single voter, restart the node). Then check its effect with a SELECT "
-    "after another write has succeeded. dqshell sql --exactly-once settles such cases by itself."
+MAY_STILL_ARRIVE: str = LateAdvice(
+    lambda command: (
+        "It may or may not have been applied, and was not repeated. It may still arrive or be running, so looking is "
+        f"not enough yet. Run `{command('dqshell', 'transfer')}` (with a single voter, restart the node). "
+        "Then check its effect with a SELECT after another write has succeeded. "
+        f"`{command('dqshell', 'sql', '--exactly-once')}` settles such cases by itself."
+    )
 )
 
 

@@ -10,6 +10,7 @@ from difflib import get_close_matches
 from functools import cached_property
 
 from ..errors import InterfaceError, ProgrammingError
+from ..system.shell_command import shell_command
 from .kine import END, Kine, NewestRow
 from .protobuf import Object, Undecodable
 from .resources import BUILT_IN, DEFINITIONS, INTERNAL, ROOT, ObjectKey, Resource, resource_at, split
@@ -84,7 +85,7 @@ class ObjectCatalog:
             names = " or ".join(resource.name for resource in matches)
             raise InterfaceError(f"{word!r} is ambiguous", advice=f"Use {names}.")
         if not matches:
-            advice = "`dqshell kube top` lists the largest ones."
+            advice = f"`{shell_command('dqshell', 'kube', 'top')}` lists the largest ones."
             if similar := get_close_matches(word.lower(), {resource.plural for resource in known}, 2):
                 advice = f"Did you mean {' or '.join(similar)}?"
             raise ProgrammingError(f"there is no resource {word!r}", advice=advice)

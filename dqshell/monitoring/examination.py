@@ -17,6 +17,7 @@ from ..driver import Connection, Network
 from ..driver.routing.databases import exists
 from ..driver.transport import certificate
 from ..errors import ConfigurationError, DatabaseError, Error, Interrupted
+from ..system.shell_command import exact_command
 from .context import Context
 
 
@@ -98,7 +99,9 @@ def _check_our_certificates(context: Context, view: View, findings: ProductFindi
         shared = "cert" if chosen["pin"] is None else "pin"
         cures[shared] = "Put a new one and its key there on every member, and restart them."
     if chosen["pin"] is not None and not findings.days:
-        cures["cert"] = "The others refuse this member. Run `dqshell health` on one of them for the cure."
+        # Another member has its own files, so of our options only the product's name applies there.
+        health = exact_command("dqshell", "health", *(("-C", chosen.name) if chosen.name else ()))
+        cures["cert"] = f"The others refuse this member. Run `{health}` on one of them for the cure."
     for key, cure in cures.items():
         path = chosen.text(key)
         if path and chosen.origin(key).startswith("profile "):

@@ -14,6 +14,7 @@ from ..cluster.target import Target
 from ..driver import ROLE_NAMES
 from ..errors import NoLeader, Unavailable
 from ..output.console import Cell, Console
+from ..system.shell_command import shell_command
 
 Row = dict[str, Cell]
 
@@ -122,7 +123,8 @@ def why_no_leader(view: View) -> str:
     answering = sum(node.is_online for node in view.voters)
     if answering < view.quorum:
         return f"no leader: {voters - answering} of {voters} voters unreachable, no majority"
-    return f"no leader now, though {answering} of {voters} voters answer: dqshell health waits for an election"
+    health = shell_command("dqshell", "health")
+    return f"no leader now, though {answering} of {voters} voters answer: `{health}` waits for an election"
 
 
 def unconfirmed(leader: Node) -> str:

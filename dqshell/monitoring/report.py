@@ -26,6 +26,7 @@ from ..past.lines import lines_of
 from ..past.log import open_log
 from ..render.values import markdown_cell, sanitize
 from ..sandbox.installed import installed_version
+from ..system.shell_command import shell_command
 from ..wording import readable_size
 from .anonymous import anonymized
 from .context import Context
@@ -231,7 +232,8 @@ class Report:
         with find_data(self._directories()) as places:
             for place in places:
                 if _too_large(place) or self._is_late:
-                    yield f"- {_escaped(place.shown)}: not read, for lack of time; `dqshell inspect` does it"
+                    command = shell_command("dqshell", "inspect", "DIR")
+                    yield f"- {_escaped(place.shown)}: not read, for lack of time; `{command}` does it"
                     continue
                 inspection = inspect(place)
                 state = {False: "stopped", None: "runs, or is a copy", True: "runs"}[inspection.running]
@@ -246,7 +248,8 @@ class Report:
     def _events(self) -> Lines:
         with find_data(self._directories()) as places:
             if _too_large(places[0]):
-                raise ConfigurationError("the log is too large; `dqshell history` reads it")
+                command = shell_command("dqshell", "history", "--directory", places[0].shown)
+                raise ConfigurationError(f"the log is too large; `{command}` reads it")
             with open_log(places[0]) as log:
                 steps = list(cluster_history(log))[-_MOST_EVENTS:]
         for step in steps:

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 
 Row = tuple[str | int | float, ...]
 
-_COMMANDS = ("  ssh ", "  --via ", "  dqshell sql ", "  sqlite3 ")  # how the lines begin that users copy
+_COMMANDS = ("  ssh ", "  --via ", "  dqshell sql ", "  sqlite3 ", "  kubectl ")  # begin the lines that users copy
+# A command within a sentence, up to its end. Quoted words may contain anything.
+_OUR_COMMAND = r"\bdqshell (?:'[^']*'|[^`'])*?(?=`|[.,;] |$)"
+_GLUE = "\0"  # stands for a blank at which no line may end; a text for a terminal has no NUL
 
 
 def between_words(text: str, width: int) -> str:
@@ -20,8 +24,15 @@ def between_words(text: str, width: int) -> str:
         from textwrap import wrap
 
         indent = line[: len(line) - len(line.lstrip())] + "  "
-        lines += wrap(line, width - 1, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
+        glued = re.sub(_OUR_COMMAND, _glued, line)
+        parts = wrap(glued, width - 1, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
+        lines += [part.replace(_GLUE, " ") for part in parts]
     return "\n".join(lines)
+
+
+def _glued(command: re.Match[str]) -> str:
+    """Keep a command and its options on one line. Pasted without them, it could go to another cluster."""
+    return command[0].replace(" ", _GLUE) if " -" in command[0] else command[0]
 
 
 def fitted(names: Sequence[str], rows: Sequence[Row], width: int) -> tuple[list[str], list[Row], list[str]]:

@@ -60,7 +60,8 @@ class _Canonical(Kubernetes):
         return "k8s get-join-token"
 
     def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[str]:
-        yield "Canonical Kubernetes has a second cluster. For its command, run: dqshell -C k8sd inspect"
+        command = shell_command("dqshell", "-C", "k8sd", "inspect")
+        yield f"Canonical Kubernetes has a second cluster. For its command, run: {command}"
 
 
 K8S_DQLITE = "/var/snap/k8s/common/var/lib/k8s-dqlite"

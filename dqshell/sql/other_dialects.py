@@ -7,12 +7,13 @@ from collections.abc import Sequence
 
 from ..sqltext.patterns import NO_CODE
 from ..sqltext.splitter import SplitStatement, UnreadableScript
+from ..system.shell_command import shell_command
 
-_IMPORT = "Create the tables manually, export their rows ({}), and run dqshell import {}."
+# How each product exports a table, and the arguments with which we import that.
 _ADVICE = {
-    "MySQL": _IMPORT.format("mysqldump --tab=DIR", "DATABASE DIR/TABLE.txt --table TABLE -f tsv"),
-    "PostgreSQL": _IMPORT.format("\\copy TABLE TO FILE", "DATABASE FILE --table TABLE -f tsv"),
-    "SQL Server": _IMPORT.format("bcp TABLE out FILE -c -t,", "DATABASE FILE --table TABLE"),
+    "MySQL": ("mysqldump --tab=DIR", "DATABASE DIR/TABLE.txt --table TABLE -f tsv"),
+    "PostgreSQL": ("\\copy TABLE TO FILE", "DATABASE FILE --table TABLE -f tsv"),
+    "SQL Server": ("bcp TABLE out FILE -c -t,", "DATABASE FILE --table TABLE"),
 }
 # What the comment at the beginning of a dump says ...
 _HEADERS = {
@@ -121,9 +122,10 @@ def _has_escapes(sql: str) -> bool:
 
 def _foreign_script_error(product: str, line: int, is_first: bool) -> UnreadableScript:
     subject = "this script is" if is_first else "the rest of this script is"
-    return UnreadableScript(
-        f"{subject} for {product}, and was not run: SQLite would misread it", line, _ADVICE[product]
-    )
+    export, arguments = _ADVICE[product]
+    command = shell_command("dqshell", "import", *arguments.split())
+    advice = f"Create the tables manually, export their rows ({export}), and run: {command}"
+    return UnreadableScript(f"{subject} for {product}, and was not run: SQLite would misread it", line, advice)
 
 
 def _product_with_signs(signs: dict[str, str], text: str) -> str:

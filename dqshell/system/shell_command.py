@@ -3,7 +3,36 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable, Mapping, Sequence
 from shlex import quote
+from typing import Any
+
+from ..errors.base import LateAdvice
+
+
+class GivenOptions:
+    """How the user has chosen the cluster or the files. The commands that we suggest repeat that.
+
+    `values` are those of the command line's options, by name. `missing` tells which of them a command needs. It comes
+    from above, where the commands are known. Both are unset in a program that uses the library.
+    """
+
+    def __init__(self) -> None:
+        self.values: dict[str, Any] = {}
+        self.missing: Callable[[Mapping[str, Any], Sequence[str]], list[str]] | None = None
+        self._depth = 0
+
+    def __enter__(self) -> None:
+        self._depth += 1
+
+    def __exit__(self, *_: object) -> None:
+        """The options are forgotten when the outermost `with` ends."""
+        self._depth -= 1
+        if not self._depth:
+            self.values, self.missing = {}, None
+
+
+GIVEN = GivenOptions()  # one for the process, because messages are made in every layer and in every thread
 
 
 def shell_command(*words: str) -> str:
@@ -11,12 +40,28 @@ def shell_command(*words: str) -> str:
 
     Options come first, then "--", then arguments that may be arbitrary text. "--" is left out unless one of them looks
     like an option.
+
+    A command of dqshell also gets the options that lead it to the user's cluster or files. So call this when the
+    message is made, and not for a constant.
     """
+    if words[0] == "dqshell" and (missing := GIVEN.missing):
+        words = _without_needless_dashes(words)
+        end = words.index("--") if "--" in words else len(words)
+        words = (*words[:end], *missing(GIVEN.values, words[1:]), *words[end:])
+    return exact_command(*words)
+
+
+def exact_command(*words: str) -> str:
+    """Like `shell_command`, but nothing is added: for a line that already has all the options that it needs."""
+    return " ".join(map(_quoted, _without_needless_dashes(words)))
+
+
+def _without_needless_dashes(words: tuple[str, ...]) -> tuple[str, ...]:
     if "--" in words:
         separator = words.index("--")
         if not any(word.startswith("-") for word in words[separator + 1 :]):
-            words = words[:separator] + words[separator + 1 :]
-    return " ".join(map(_quoted, words))
+            return words[:separator] + words[separator + 1 :]
+    return words
 
 
 def _quoted(word: str) -> str:
@@ -26,3 +71,6 @@ def _quoted(word: str) -> str:
     data = word.encode("utf-8", "surrogateescape")
     escaped = re.sub(rb"[^\w@%+=:,./ -]", lambda match: b"\\%03o" % ord(match[0]), data)
     return f"$'{escaped.decode('ascii')}'"
+
+
+LateAdvice.shell_command = shell_command  # errors/ stands below this module, so it cannot import it

@@ -290,7 +290,7 @@ def test_swapped_arguments_are_noticed(cluster: Sandbox, tmp_path: Path) -> None
     for done, order in ((restore, "restore FILE DATABASE"), (load, "import DATABASE FILE --table TABLE")):
         assert done.code == 2
         assert done.first.startswith("error: there is no file 'library', but ")
-        assert f"hint: The order is: dqshell {order}\n" in done.stderr
+        assert f"hint: The order is: dqshell {order} -s {servers[1]}\n" in done.stderr
 
 
 def test_a_file_is_no_database(cluster: Sandbox, tmp_path: Path) -> None:

@@ -90,7 +90,7 @@ def _resume_turn(
         if node.drained:
             raise Refused(
                 f"not done: {turn.address} is still drained by an earlier rolling restart",
-                advice=f"Name it, too; or run {shell_command('undrain', turn.address)}.",
+                advice=f"Name it, too; or run `{shell_command('dqshell', 'undrain', turn.address)}`.",
             )
         return None
     if turn.started:

@@ -19,6 +19,7 @@ from typing import Any
 from ...errors import ConfigurationError, Error, Refused
 from ...system import directories, small_files
 from ...system.atomic_file import AtomicFile, explained, lock, sync_directory
+from ...system.shell_command import shell_command
 from ..drains import digest, is_same_cluster
 from ..quorum import Member
 
@@ -127,7 +128,8 @@ def load(members: Sequence[Member]) -> RunState | None:
     if state is None:
         raise Refused(
             f"not done: {path} is damaged or from a newer dqshell, so it is unknown which nodes were restarted",
-            advice="Undrain any node that dqshell health shows as drained. Then use --start-over.",
+            advice=f"Undrain any node that `{shell_command('dqshell', 'health')}` shows as drained. "
+            "Then use --start-over.",
         )
     return state
 

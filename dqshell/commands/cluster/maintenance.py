@@ -175,9 +175,9 @@ def _decide_undrain(operator: Operator, wanted: str) -> Undrain:
     if record is None and node.role != VOTER:
         raise Error(
             f"this machine has no record of a drain of {node.address}; it is a {ROLE_NAMES[node.role]}",
-            advice="Undrain it on the machine where it was drained; or, if it was a voter, say "
-            f"{shell_command('weight', node.address, '0')}, which takes the drain marker away, and then "
-            f"{shell_command('assign', node.address, 'voter')}.",
+            advice="Undrain it on the machine where it was drained; or, if it was a voter, run "
+            f"`{shell_command('dqshell', 'weight', node.address, '0')}`, which takes the drain marker away, "
+            f"and then `{shell_command('dqshell', 'assign', node.address, 'voter')}`.",
         )
     if not operator.dry_run:
         operator.policy.awaited.add(node.address)
@@ -249,5 +249,5 @@ def _report_what_is_unknown(operator: Operator, record: DrainRecord, back: Undra
     if role != VOTER and (before is None or time() - record.when > _OLD):
         operator.console.notice(
             f"{node.address} stays a {ROLE_NAMES[role]}. If it voted before it was drained: "
-            + shell_command("assign", node.address, "voter")
+            + shell_command("dqshell", "assign", node.address, "voter")
         )

@@ -8,6 +8,7 @@ from ...cluster.lookup import connect_to_leader, look_briefly
 from ...config.schema import MILLISECONDS, number
 from ...errors import Cancelled, ConfigurationError, ExitCode, NoLeader, Refused
 from ...monitoring.node_table import show_nodes, unconfirmed, why_no_leader
+from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import connection_options, show_options, yes_option
 from ..framework.parsing import Command, Kind
@@ -155,7 +156,8 @@ def health(
     if write:
         request.write_to = database or call.database
         if not request.write_to:
-            raise ConfigurationError("--write needs a database that exists", advice="dqshell health --write DATABASE")
+            advice = shell_command("dqshell", "health", "--write", "DATABASE")
+            raise ConfigurationError("--write needs a database that exists", advice=advice)
     else:
         request.product_database = database
     if prove and call.readonly:

@@ -6,6 +6,7 @@ import click
 
 from ...errors import Error, Refused
 from ...monitoring.report import Report
+from ...system.shell_command import GIVEN
 from ..framework.call import Call
 from ..framework.options import connection_options
 from ..framework.parsing import Command, Kind
@@ -35,5 +36,7 @@ def report(call: Call, *, directory: str | None, anonymous: bool) -> None:
         raise
     except Error:
         pass  # the parts that need the cluster say why
+    if anonymous:
+        GIVEN.values.clear()  # advice would repeat the names of the cluster and its files
     for line in Report(call, directory).page(anonymous):
         call.console.line(line)

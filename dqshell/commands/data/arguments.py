@@ -8,15 +8,17 @@ from typing import TYPE_CHECKING
 
 from ...driver.transport.dial import check_address
 from ...errors import ConfigurationError
+from ...system.shell_command import shell_command
 
 if TYPE_CHECKING:
     from ...datadir.data_places import DataPlace
 
 
-def check_order(file: str, database: str, order: str) -> None:
-    """Raise ConfigurationError if these two arguments of a command were swapped."""
+def check_order(file: str, database: str, *order: str) -> None:
+    """Raise ConfigurationError if these two arguments of a command were swapped. `order` is its usage."""
     if file != "-" and os.path.isfile(database) and not os.path.exists(file):
-        raise ConfigurationError(f"there is no file {file!r}, but {database!r} is one", advice=f"The order is: {order}")
+        advice = f"The order is: {shell_command('dqshell', *order)}"
+        raise ConfigurationError(f"there is no file {file!r}, but {database!r} is one", advice=advice)
 
 
 def only_one(places: Sequence[DataPlace], directory: str) -> DataPlace:

@@ -92,7 +92,7 @@ def _compare_nodes(call: Call, database: str | None) -> Iterator[Compared]:
         with leader() as connection:
             databases = call.known_databases().names(connection.cluster())
     if not databases:
-        raise InterfaceError("name the database", advice="dqshell compare DATABASE")
+        raise InterfaceError("name the database", advice=shell_command("dqshell", "compare", "DATABASE"))
     for name in databases:
         with closing(Comparison(target, name, leader, console.progress, console, call.readonly)) as comparison:
             others = comparison.others()
@@ -150,6 +150,6 @@ def _advice(results: Sequence[Compared], are_stopped: bool) -> str:
     remove = shell_command("dqshell", "remove", address)
     add = shell_command("dqshell", "add", address, "--role", "voter")
     return (
-        f"back up first. Then give {culprit} new data: {remove}, delete its data directory, start it as a "
-        f"new node, {add} (or its former role)"
+        f"back up first. Then give {culprit} new data: `{remove}`, delete its data directory, start it as a "
+        f"new node, `{add}` (or its former role)"
     )

@@ -205,7 +205,7 @@ def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool)
     from ...copies import backup, restore
     from ...copies.sqlite_file import SqliteFile
 
-    check_order(file, database, "dqshell restore FILE DATABASE")
+    check_order(file, database, "restore", "FILE", "DATABASE")
     console, target = call.console, call.target
     if backup.has_manifest(file):
         backup.verify(file, console.progress)

@@ -13,7 +13,7 @@ from ...driver.sessions.exactly_once.journal import Doubt
 from ...driver.sessions.exactly_once.token import TABLE, TABLE_EXISTS, Fate
 from ...errors import ConfigurationError, Error, ExitCode, InterfaceError, Interrupted
 from ...output.console import Cell
-from ...system.shell_command import shell_command
+from ...system.shell_command import exact_command
 from ...wording import counted
 from ..framework.call import Call
 from ..framework.journal_location import journal, words_of
@@ -149,7 +149,7 @@ def _recorded_target(call: Call, doubt: Doubt, targets: dict[str, Target]) -> Ta
         again = Call(call.environment, {**call.values, **given}, changes=call.changes)
         # Some settings were not recorded, such as keys that were not files. The user must give those again.
         if not all(again.chosen[name] for name in left_out):
-            command = shell_command("dqshell", *words_of(given, left_out), "settle")
+            command = exact_command("dqshell", *words_of(given, left_out), "settle")
             raise ConfigurationError(f"some settings for reaching the cluster are not stored; type: {command}")
         targets[key] = again.target
     return targets[key]

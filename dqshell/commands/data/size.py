@@ -7,6 +7,7 @@ import click
 from ...errors import InterfaceError
 from ...past.opened import is_sqlite_file, session_on
 from ...sql.executor import check_reads
+from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import show_options
 from ..framework.parsing import Command, Kind
@@ -36,7 +37,7 @@ def size(call: Call, database: str | None = None, *, directory: str | None) -> N
         database = call.database
     # An SQLite file holds only one database, so that needs no name.
     if database is None and not (directory is not None and is_sqlite_file(directory)):
-        raise InterfaceError("name the database", advice="dqshell size DATABASE")
+        raise InterfaceError("name the database", advice=shell_command("dqshell", "size", "DATABASE"))
     if directory is not None:
         with (
             open_offline(console, directory, database or "", None) as data,

@@ -20,6 +20,7 @@ from ...output.console import Console
 from ...output.output_file import kind_of
 from ...render.settings import Settings
 from ...sql.executor import check_reads
+from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import (
     busy_timeout_option,
@@ -123,10 +124,10 @@ def import_(
       dqshell import library books.csv --table books -H
       generate | dqshell import library - --table events -f jsonl --reject bad.jsonl
     """
-    usage = "dqshell import DATABASE FILE --table TABLE"
+    usage = "import", "DATABASE", "FILE", "--table", "TABLE"
     if table is None:
-        raise InterfaceError("--table is missing", advice=usage)
-    check_order(file, database, usage)
+        raise InterfaceError("--table is missing", advice=shell_command("dqshell", *usage))
+    check_order(file, database, *usage)
     form = form_of(
         file,
         format or "",

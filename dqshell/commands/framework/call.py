@@ -19,7 +19,7 @@ from ...errors import ConfigurationError, InterfaceError, Refused
 from ...output.console import Console, Verbosity
 from ...render.settings import Settings
 from ...system.environment import Environment
-from ...system.shell_command import shell_command
+from ...system.shell_command import GIVEN, shell_command
 from .options import choose, is_to_be_run
 from .parsing import Command, Values, read
 
@@ -116,6 +116,7 @@ class Call:
             file = settings.load(variables)
             if name := self._offered(file):
                 chosen = select({**self.values, "cluster": name}, variables, file)
+                GIVEN.values["cluster"] = name
         self._check_readonly(chosen)
         return chosen
 

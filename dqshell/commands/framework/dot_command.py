@@ -17,6 +17,7 @@ from ...output.recent import Recent
 from ...sql.failures import Failures, Position
 from ...sql.parameters import Parameters
 from ...sql.switches import RunOptions
+from ...system.shell_command import shell_command
 from .catalog import COMMANDS as PROGRAM_COMMANDS
 from .options import dot_option
 from .parsing import Values, given_options, long
@@ -143,7 +144,7 @@ class DotCommandSpec:
         """Run the command. Returns False if input must stop, because a script that it ran was stopped by an error."""
         options, arguments = self.given(words, shell.console.notice)
         if self.changes and not options.get("dry_run") and shell.session.readonly:
-            advice = "dqshell --no-readonly allows changes."
+            advice = f"`{shell_command('dqshell', '--no-readonly')}` allows changes."
             raise Refused(f".{self.name} refused: this session is read-only", advice=advice)
         return self.action(shell, *arguments, **options) is not False
 
@@ -201,8 +202,9 @@ def named(commands: Mapping[str, DotCommandSpec], name: str) -> DotCommandSpec:
     if len(meant) == 1:
         return commands[meant[0]]
     if not found and name in PROGRAM_COMMANDS:
-        advice = f"Type it in a shell; dqshell {name} --help explains it.{_NEARER.get(name, '')}"
-        raise InterfaceError(f".{name} is not a command of the prompt, but `dqshell {name}` is one", advice=advice)
+        command, help = shell_command("dqshell", name), shell_command("dqshell", name, "--help")
+        advice = f"Type it in a shell; {help} explains it.{_NEARER.get(name, '')}"
+        raise InterfaceError(f".{name} is not a command of the prompt, but `{command}` is one", advice=advice)
     near = found or difflib.get_close_matches(name, commands, n=3)
     hint = f"Did you mean {' or '.join('.' + known for known in near)}? " if near else ""
     what = "is short for several commands" if found else "is not a command"

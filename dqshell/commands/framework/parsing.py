@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from ...errors import Cancelled, Error, InterfaceError
+from ...system.shell_command import GIVEN
 
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem
@@ -120,6 +121,8 @@ class Command(click.Command):
         for index, argument in enumerate(self.positional[: len(words)]):
             if argument.type.name == "DATABASE":
                 words[index] = call.database_named(words[index])
+                if not call.at_prompt:
+                    GIVEN.values["opened"] = words[index]
         try:
             return self.callback(call, *words, **{name: call.values[name] for name in keywords})
         except (Error, Cancelled):

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Sequence
 
 from ...errors import ConfigurationError, InterfaceError
 from ...output.report import shortened
-from ...system.shell_command import shell_command
+from ...system.shell_command import exact_command, shell_command
 from .catalog import COMMANDS
 from .options import VERBS, is_address, is_to_be_run
 
@@ -66,7 +66,7 @@ def mistaken_words(words: Sequence[str], typed: Sequence[str]) -> ConfigurationE
         options.remove(word)
     return ConfigurationError(
         f"{shortened(first)!r} is not a command, and {shortened(second)!r} is not SQL",
-        advice=f"Type: {shell_command('dqshell', *reversed(options), *better)}",
+        advice=f"Type: {exact_command('dqshell', *reversed(options), *better)}",
     )
 
 

@@ -17,6 +17,7 @@ from ...kube.catalog import ObjectCatalog
 from ...kube.changes import CHANGED, Choice, Difference, ObjectChange, changes
 from ...kube.sources import Past, moment
 from ...output.console import Console
+from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import one_of, show_options
 from ..framework.parsing import Command, Kind
@@ -65,7 +66,8 @@ def history(
     begin = None if since is None else moment(since)
     with options.chosen_source(call, Past(since=begin)) as source:
         if not source.has_revisions:
-            raise InterfaceError("a backup of `microk8s dbctl` has no history", advice="Use dqshell kube get.")
+            advice = f"This lists its objects: {shell_command('dqshell', 'kube', 'get')}"
+            raise InterfaceError("a backup of `microk8s dbctl` has no history", advice=advice)
         resources, names = options.resources_and_names(ObjectCatalog(source.kine), words)
         namespace = options.chosen_namespace(call, resources)
         rows = Choice(tuple(resources), namespace, next(iter(names), None), all).rows(source.kine, last)

@@ -17,6 +17,7 @@ from ...kube.protobuf import Object
 from ...kube.resources import Resource, split
 from ...kube.values import Encrypted, dig, seconds
 from ...output.console import Cell, Console
+from ...system.shell_command import shell_command
 from ...wording import counted, readable_size
 from ..framework.call import Call
 from ..framework.options import one_of, show_options
@@ -96,9 +97,11 @@ def _objects_named(
         stored = catalog.object(key)
         if stored is None:
             advice = ""
-            if catalog.kine.latest(key) is not None:  # a tombstone
-                advice = "It was deleted: see dqshell kube undelete."
-            raise Error(f"{split(key)} not found", advice=advice)
+            missing = split(key)
+            if missing and catalog.kine.latest(key) is not None:  # a tombstone
+                undelete = shell_command("dqshell", "kube", "undelete", *missing.words)
+                advice = f"It was deleted. To bring it back: {undelete}"
+            raise Error(f"{missing} not found", advice=advice)
         objects.append(stored)
     return objects
 

@@ -18,6 +18,7 @@ from ...driver.routing.reply import are_compiled
 from ...errors import ConfigurationError, Error, ExitCode
 from ...sandbox.node import NodeError, library_version
 from ...system import directories
+from ...system.shell_command import shell_command
 from ..framework.call import Call
 from ..framework.options import connection_options, format_option
 from ..framework.parsing import Command
@@ -161,7 +162,7 @@ def _check_cluster(call: Call) -> Finding:
     health = Health(view, target.listed, None)
     if health.state == GREEN:
         return Finding(OK, health.summary)
-    more = "`dqshell health` tells more."
+    more = f"`{shell_command('dqshell', 'health')}` tells more."
     if any(node.is_online for node in view.nodes):
         return Finding(WARNING, str(health), more)
     advice = next((node.error.advice for node in view.nodes if node.error and node.error.advice), more)

@@ -9,7 +9,7 @@ from ...config.schema import number
 from ...driver import ROLE_NAMES, Session
 from ...errors import InterfaceError
 from ...sandbox.local import Sandbox
-from ...system.shell_command import shell_command
+from ...system.shell_command import GIVEN, shell_command
 from ..framework.call import Call
 from ..framework.catalog import COMMANDS as DECLARED
 from ..framework.dot_command import DotCommandSpec as DotCommand
@@ -58,6 +58,9 @@ def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool)
     console = sql.console(sql_call, [])
     console.notice(f"starting {nodes + spares} dqlite nodes on this machine ...")
     with Sandbox.private(nodes, port=port, latency_ms=LATENCY, spares=spares, tls=tls) as cluster:
+        GIVEN.values["servers"] = ",".join(cluster.addresses)
+        if tls:
+            GIVEN.values.update(cert=cluster.cert, key=cluster.key)
         session = Session(cluster.addresses, DATABASE, network=cluster.network, listener=console, create=True)
         interpreter = Interpreter(session, console, commands={**COMMANDS, **playground(cluster.directory)})
         console.notice(

@@ -173,7 +173,8 @@ def _copy(shell: Shell, rest: str) -> str:
     if copy is None or not (copy["csv"] or copy["delimiter"] in (None, "\t", "\\t")):  # only csv has another delimiter
         raise InterfaceError(
             r"usage: \copy TABLE from|to FILE [csv [delimiter 'CHAR']] [header]",
-            advice="dqshell import and dqshell export have more options.",
+            advice=f"`{shell_command('dqshell', 'import')}` and `{shell_command('dqshell', 'export')}` "
+            "have more options.",
         )
     file = copy["file"]
     if file.startswith("'"):

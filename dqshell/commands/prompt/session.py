@@ -14,6 +14,7 @@ from ...output.report import shortened
 from ...sql.parameters import argument
 from ...sqltext.parameters import parameter_names
 from ...system.interrupts import sleep
+from ...system.shell_command import GIVEN
 from ...wording import counted
 from ..framework.call import run_at_prompt
 from ..framework.dot_command import Shell, check_free, dot_command
@@ -123,6 +124,9 @@ def _connect(shell: Shell, addresses: str | None = None, database: str | None = 
         if not shell.reads_script:  # if a failure went unnoticed, the following statements would go to the old cluster
             session.connect()
         shell.use(session)
+        GIVEN.values["connected"] = ",".join(session.addresses)
+        if shell.console.cluster:  # its settings still apply, but -s would override a name in the environment
+            GIVEN.values["cluster"] = shell.console.cluster
         # The name and the colour in the prompt belong to the old cluster.
         shell.console.cluster = ""
         shell.console.prompt_color = "none"

@@ -28,6 +28,7 @@ from ...sqltext.splitter import IncompleteStatement, UnreadableScript
 from ...sqltext.statement import COMMIT, Statement, is_setting
 from ...system.environment import OutputFailed
 from ...system.interrupts import forget
+from ...system.shell_command import GIVEN
 from ...wording import counted, plural
 from ..framework.call import Quit
 from .kubernetes import Guard, Page, labels
@@ -130,6 +131,7 @@ class Interpreter:
             self.console.notice(f"lost with the last connection: {temporary.lost}")
         self.session.close()
         self._executor.session = session
+        GIVEN.values["opened"] = session.database
         self.console.attend(session)
 
     # Read input.

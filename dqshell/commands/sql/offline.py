@@ -19,6 +19,7 @@ from ...past.log import Log, open_newest
 from ...past.log_writer import Amendment
 from ...past.opened import FileNode, is_sqlite_file, open_file, open_moment
 from ...past.selection import ESTIMATE, during, entry_of
+from ...system.shell_command import shell_command
 from ..framework.dot_command import DotCommandSpec, Shell
 from ..prompt.catalog import COMMANDS, ClusterCommand
 
@@ -107,7 +108,8 @@ def _report_moment(console: Console, log: Log, database: str, index: int, is_est
 def _why_unchangeable(log: Log) -> str:
     """Why nothing can be added to this log; "" if it can."""
     if isinstance(log.files, PackedFolder):
-        return f"{log.place.shown} is an archive; `dqshell recover` makes a node's data of a copy"
+        recover = shell_command("dqshell", "recover", "COPY")
+        return f"{log.place.shown} is an archive; `{recover}` makes a node's data of a copy"
     if not log.place.path:
         return f"{log.place.shown} is in an archive"
     if reason := why_running(log.place.path, ()):
@@ -145,7 +147,8 @@ class Offline:
             console.notice(f"no row changes, but {len(amendment.pages)} pages do")
         if amendment.shrinks and not may_shrink:
             raise Refused(f"not done: {_SHRUNK}", advice="If no node is that old, use --unsafe.")
-        console.notice("what only other nodes have will be lost; `dqshell inspect DIR...` finds the newest data")
+        inspect = shell_command("dqshell", "inspect", "DIR...")
+        console.notice(f"what only other nodes have will be lost; `{inspect}` finds the newest data")
         console.confirm(f"Add this to the log in {directory}")
         backup, voters = amendment.write(log.place)
         show_steps(console, f"written: {directory}", _restart_steps(directory, voters))

@@ -16,7 +16,7 @@ from ...output.console import Console
 from ...output.report import shortened
 from ...sql.script_file import check_script
 from ...sqltext.parameters import parameter_names
-from ...system.shell_command import shell_command
+from ...system.shell_command import GIVEN, shell_command
 from ..framework import parsing
 from ..framework.call import Call, Quit, open_console
 from ..framework.catalog import COMMANDS
@@ -69,7 +69,7 @@ def sql(call: Call, *words: str) -> int:
         return _run_offline(call, words)
     if words and not call.named and _is_server(call, words):
         _check_behind_server(words)
-        call.values["servers"] = words[0]
+        call.values["servers"] = GIVEN.values["servers"] = words[0]
         words = words[1:]
     may_be_command = bool(words) and not call.named  # without the word "sql", the first word may be a mistyped command
     if may_be_command:
@@ -92,6 +92,7 @@ def _run_on_cluster(call: Call, database: str | None, statements: Sequence[str],
     output.prompt_color = chosen.text("prompt_color") or "none"
     if call.database != database:
         output.usual_database = call.database or ""
+    GIVEN.values["opened"] = database
     session = call.session(database)
     interpreter = _interpreter(call, statements, session)
     is_prompt = _is_prompt(call, statements)

@@ -8,6 +8,7 @@ BEGIN and ROLLBACK. Work that the user wants to outlast a leader (batches of row
 from __future__ import annotations
 
 from ...errors import Error, ReadCutOff
+from ...system.shell_command import shell_command
 
 
 def may_ask_another(error: Error) -> bool:
@@ -20,7 +21,7 @@ def suspected(request: str, error: Error) -> ReadCutOff:
     verdict = ReadCutOff(
         f"{error.message}; {request} may have crashed the node, so no other node was asked",
         node=error.node,
-        advice="Nothing was changed. Check with `dqshell nodes` whether the node runs. If not, read its log before "
-        "you try again.",
+        advice=f"Nothing was changed. Check with `{shell_command('dqshell', 'nodes')}` whether the node runs. "
+        "If not, read its log before you try again.",
     )
     return verdict.amended(may_have_crashed=True)

@@ -16,6 +16,7 @@ from time import monotonic
 from ...errors import Cancelled, ConnectionLost, Error, Interrupted, NoAnswer
 from ...sqltext.result_size import has_small_result, is_constant, may_be_recursive
 from ...system.interrupts import note
+from ...system.shell_command import shell_command
 from .connection import Connection
 from .limits import SILENCE, Limits
 from .listener import Listener
@@ -105,7 +106,7 @@ class Cleanup:
         if connection.is_streaming or self._has_lock() or goes_on:
             self._warn(
                 f"the connection to {connection.address} failed before the end of a result. If that node is still "
-                f"running, restart it; if it leads, run dqshell transfer first. {_HARM}"
+                f"running, restart it; if it leads, run `{shell_command('dqshell', 'transfer')}` first. {_HARM}"
             )
 
     def _discard(self, connection: Connection, begun: float) -> None:
@@ -136,7 +137,7 @@ class Cleanup:
 
     def _give_up(self, connection: Connection, why: str) -> None:
         node = connection.address
-        restart = f"dqshell transfer, and then restart {node}"
+        restart = f"`{shell_command('dqshell', 'transfer')}`, and then restart {node}"
         if connection.is_streaming:
             with suppress(Error, KeyboardInterrupt), Connection.connect(node, _STEP, connection.dial) as another:
                 set_mark(another, RestartMark.CUT_RESULT)

@@ -11,7 +11,6 @@ from typing import Any, Protocol
 from weakref import WeakSet
 
 from ...errors import (
-    MAY_STILL_ARRIVE,
     ConnectionDropped,
     ConnectionLost,
     Error,
@@ -341,7 +340,7 @@ class Exchange:
         else:
             what = "the node closed the connection"
         # A tunnel may still deliver what it has taken from us.
-        return ConnectionLost(what, node=self.address, advice=MAY_STILL_ARRIVE if is_relayed else None)
+        return ConnectionLost(what, node=self.address, advice=NoAnswer.advice if is_relayed else None)
 
     # Answers that nobody reads.
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from enum import Enum
 
+from ...system.shell_command import shell_command
 from .connection import Connection
 
 _WEIGHT_BITS = 53
@@ -42,8 +43,8 @@ class RestartMark(Enum):
 def how_to_mend(node: str) -> str:
     """The advice for a node that may have kept a lost commit. Its next snapshot would make that permanent."""
     return (
-        f"Restart {node} now, before it leads again. Then run dqshell compare: if that node differs, it has stored "
-        "these changes in a snapshot, and must be replaced"
+        f"Restart {node} now, before it leads again. Then run `{shell_command('dqshell', 'compare')}`: "
+        "if that node differs, it has stored these changes in a snapshot, and must be replaced"
     )
 
 

@@ -11,12 +11,15 @@ from contextlib import suppress
 from time import localtime, strftime, time
 
 from ...errors import Busy
+from ...system.shell_command import shell_command
 
 _LONGEST = 24 * 3600.0  # seconds after which a loss is no likely cause any more
 
-HOW_TO_RELEASE = "run dqshell transfer; with a single voter, or on dqlite 1.18.2, restart the node"
-
 _of_this_process: dict[tuple[str, str], float] = {}  # the time of each loss, by node and database
+
+
+def how_to_release() -> str:
+    return f"run `{shell_command('dqshell', 'transfer')}`; with a single voter, or on dqlite 1.18.2, restart the node"
 
 
 class LostLocks:
@@ -60,5 +63,5 @@ class LostLocks:
         clock = strftime("%X", localtime(lost_at))
         return error.amended(
             reason=f"{error.reason}, probably by our own connection that was lost at {clock}",
-            advice=f"{node} keeps its transaction open. To end it, {HOW_TO_RELEASE}.",
+            advice=f"{node} keeps its transaction open. To end it, {how_to_release()}.",
         )

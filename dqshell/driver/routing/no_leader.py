@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from ...errors import Error, NoLeader, Unavailable
+from ...system.shell_command import shell_command
 from ...wire.messages import VOTER, Server, ServerInfo
 from ...wording import plural
 from ..transport.via import Via
@@ -142,12 +143,14 @@ def nobody_elected(voters: Sequence[str], lists: Mapping[str, Sequence[ServerInf
     cause = f"The vote of {' and '.join(unaware)} is missing. It does not know that it is a voter."
     if 2 * len(unaware) < len(voters):
         return f"{cause} Start {' and '.join(address for address in voters if address not in up)}."
-    return f"{cause} A restart does not help. Stop the nodes, and run dqshell recover on their directories."
+    recover = shell_command("dqshell", "recover")
+    return f"{cause} A restart does not help. Stop the nodes, and run `{recover}` on their directories."
 
 
 def if_lost(down: Sequence[str]) -> str:
     """The alternative to starting these voters."""
-    return f"If {plural(len(down), 'it is', 'they are')} lost for good, dqshell recover makes a cluster of the others"
+    recover = shell_command("dqshell", "recover")
+    return f"If {plural(len(down), 'it is', 'they are')} lost for good, `{recover}` makes a cluster of the others"
 
 
 def out_of_reach(leader: str, naming: int, voters: int) -> str:

@@ -36,6 +36,7 @@ from ...errors import (
 from ...sqltext.quoting import unquoted
 from ...sqltext.statement import COMMIT
 from ...system.interrupts import MOMENT
+from ...system.shell_command import shell_command
 from ...wire.messages import VOTER, Result, ServerInfo
 from ...wire.values import Params
 from ..node.connection import Connection, Unsent
@@ -135,7 +136,7 @@ class LargeCommits:
             return
         raise Refused(
             f"{node} leads, and may have kept a commit that failed; a write there may damage the data on all nodes",
-            advice=f"Run dqshell transfer. {how_to_mend(node)}.",
+            advice=f"Run `{shell_command('dqshell', 'transfer')}`. {how_to_mend(node)}.",
         )
 
     def count(self, rows: int) -> None:

@@ -12,7 +12,7 @@ from ..node.connection import Connection
 from ..quirks.declared_types import FIRST_LOOK, DeclaredTypes
 from ..quirks.releases import KEEPS_TRANSACTIONS
 from ..routing.link import Link
-from ..routing.lost_locks import HOW_TO_RELEASE
+from ..routing.lost_locks import how_to_release
 from ..routing.reply import ReplyTimeout
 from ..routing.stale_reads import BEFORE_READING, QUICK
 from .counters import Counters
@@ -184,7 +184,7 @@ class State:
             self.link.network.lost_locks.note(connection.address, self.link.database)
             self.link.listener.notice(
                 f"{connection.address} may not learn that our connection is gone, and keep the database locked. "
-                f"If so, {HOW_TO_RELEASE}"
+                f"If so, {how_to_release()}"
             )
         if self.reads.unconfirmed and not quietly:
             node = self.link.before

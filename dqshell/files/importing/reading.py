@@ -8,6 +8,7 @@ from typing import Any
 
 from ...errors import InterfaceError
 from ...sqltext.quoting import fold
+from ...system.shell_command import shell_command
 from ..exporting import format_of
 from . import dialect
 from .backslashes import is_like_csv, open_delimited
@@ -32,7 +33,8 @@ def form_of(file: str, format: str = "", **known: Any) -> Form:
         name = name.removesuffix(ending)
     ending = name.rpartition(".")[2]
     if ending == "sql":
-        raise InterfaceError("a script must be run, not imported", advice="dqshell DATABASE --read FILE")
+        advice = shell_command("dqshell", "DATABASE", "--read", "FILE")
+        raise InterfaceError("a script must be run, not imported", advice=advice)
     guessed = "xlsx" if ending == "xlsm" else format_of(name)
     if guessed not in FORMATS:  # an export in another format
         raise InterfaceError(

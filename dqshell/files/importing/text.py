@@ -15,20 +15,21 @@ from zipfile import BadZipFile, ZipFile
 
 from ...errors import InterfaceError
 from ...sql.script_file import wide_encoding
+from ...system.shell_command import shell_command
 from .records import Readable, Tell
 from .source import ImportSource
 
 # The first bytes of files that are not text, their names, and advice.
 _KINDS = (
-    (b"SQLite format 3\0", "an SQLite database", "dqshell restore FILE DATABASE copies it into the cluster."),
+    (b"SQLite format 3\0", "an SQLite database", "`{restore}` copies it into the cluster."),
     (b"PAR1", "a Parquet file", "Convert it to csv, for example with DuckDB."),
     (b"ARROW1", "an Arrow file", "Convert it to csv, for example with DuckDB."),
     (b"\xd0\xcf\x11\xe0", "an old spreadsheet (.xls), or an encrypted one", "Save it as .xlsx or csv."),
     (b"%PDF", "a PDF", "Export the table as csv."),
     (b"{\\rtf", "a text document (RTF)", "Save it as plain text."),
     (b"PGDMP", "an archive of pg_dump", "pg_restore -f - converts it to SQL, which needs changes for SQLite."),
-    (b"\x28\xb5\x2f\xfd", "compressed with zstd", "Unpack it: zstd -dc FILE | dqshell import DATABASE -"),
-    (b"\x04\x22\x4d\x18", "compressed with lz4", "Unpack it: lz4 -dc FILE | dqshell import DATABASE -"),
+    (b"\x28\xb5\x2f\xfd", "compressed with zstd", "Unpack it: zstd -dc FILE | {import_stdin}"),
+    (b"\x04\x22\x4d\x18", "compressed with lz4", "Unpack it: lz4 -dc FILE | {import_stdin}"),
     (b"7z\xbc\xaf\x27\x1c", "an archive of 7-Zip", "Unpack it first."),
     (b"Rar!", "an archive of RAR", "Unpack it first."),
 )
@@ -87,7 +88,11 @@ def unpacked(source: ImportSource) -> Peeked:
     head = peeked.head
     for beginning, kind, advice in _KINDS:
         if head.startswith(beginning):
-            raise InterfaceError(f"{name} is {kind}, not a text", advice=advice)
+            restore = shell_command("dqshell", "restore", "FILE", "DATABASE")
+            import_stdin = shell_command("dqshell", "import", "DATABASE", "-", "--table", "TABLE")
+            raise InterfaceError(
+                f"{name} is {kind}, not a text", advice=advice.format(restore=restore, import_stdin=import_stdin)
+            )
     if head[:1000].lstrip(b"\xef\xbb\xbf \t\r\n").lower().startswith(_WEB_PAGES):
         raise InterfaceError(f"{name} is a web page or XML, not a table", advice="Export the table as csv.")
     for beginning, module in _COMPRESSED:

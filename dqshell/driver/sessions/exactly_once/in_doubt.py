@@ -45,11 +45,12 @@ class Doubts:
         if self._journal is None:
             return (
                 "Do not run it again until you know: this session finds out as soon as it finds a leader. If it has "
-                "ended, run dqshell transfer, then check the effect with a SELECT after another write has succeeded."
+                f"ended, run `{shell_command('dqshell', 'transfer')}`, then check the effect with a SELECT "
+                "after another write has succeeded."
             )
         return (
-            "Do not run it again until you know: 'dqshell settle' finds out as soon as the cluster has a leader; so "
-            "does the next session with exactly_once."
+            f"Do not run it again until you know: `{shell_command('dqshell', 'settle')}` finds out as soon as "
+            "the cluster has a leader; so does the next session with exactly_once."
         )
 
     def keep(self, doubt: Doubt) -> None:

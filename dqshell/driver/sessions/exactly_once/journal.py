@@ -9,6 +9,7 @@ from time import localtime, time
 
 from ....errors import ConfigurationError, reason_of
 from ....system import small_files
+from ....system.shell_command import shell_command
 from .token import CommitToken
 
 _SUFFIX = ".json"
@@ -138,11 +139,12 @@ def _read(path: str) -> list[Doubt]:
     except FileNotFoundError:
         return []
     except OSError as error:
-        problem, advice = reason_of(error), "Run 'dqshell settle' as a user who may read it."
+        problem, advice = reason_of(error), f"Run `{shell_command('dqshell', 'settle')}` as a user who may read it."
     except (ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError):
         problem = "it is not a record of a transaction in doubt, or it is damaged"
         advice = (
-            "It is named after the session and the transaction's number: where 'dqshell sessions DATABASE' shows that "
-            "number as applied, it was. Remove the file when you know."
+            "It is named after the session and the transaction's number: where "
+            f"`{shell_command('dqshell', 'sessions', 'DATABASE')}` shows that number as applied, it was. "
+            "Remove the file when you know."
         )
     raise ConfigurationError(f"cannot read {path}: {problem}", advice=advice)

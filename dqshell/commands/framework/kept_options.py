@@ -1,0 +1,121 @@
+"""Choose which of the user's options a suggested command must repeat, to reach the same cluster or files.
+
+Permissions, such as --yes, --force and --no-readonly, are never repeated. Neither is what the environment sets, which
+the next command has, too.
+
+Beside the options, the given values have:
+
+    command    the name of the command that runs
+    opened     the database that it works on, if that was an argument
+    connected  the servers that .connect has gone to
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+from urllib.parse import quote, unquote
+
+from ...config import servers
+from ...driver.transport.certificate import is_text
+from ...errors import ConfigurationError
+from .catalog import COMMANDS, split
+from .parsing import ORDER, peek
+
+_FILES = ("cert", "key", "ca", "pin")
+_TO_CLUSTER = ("cluster", "servers", "via", "transport", *_FILES, "server_name", "insecure")
+_SHORT = {"cluster": "-C", "servers": "-s", "cert": "-c", "key": "-k"}
+
+# These read --directory beside the cluster. The other commands that have the option read it in place of the cluster.
+_EXAMINE_BOTH = ("health", "report", "compare")
+_READ_BOTH = (*_EXAMINE_BOTH, "kube undelete")
+
+
+def missing_options(given: Mapping[str, Any], words: Sequence[str]) -> list[str]:
+    """The options to add to the words of a command of dqshell."""
+    name, rest = split(words)
+    if "--help" in rest or name.startswith("config"):
+        return []
+    options = COMMANDS[name].load().options
+    takes = {option.name for option in options}
+    read = peek(options, rest)
+    own = {option: read.params[option] for option in read.meta[ORDER]}
+    names_files = "directory" in own and name not in _READ_BOTH
+    if "servers" not in takes and "directory" not in takes:  # as for `inspect`, its arguments are directories
+        names_files = bool(read.args)
+    if names_files:
+        return []
+    if "servers" not in takes and given.get("connected"):  # -C would lead to the files of the former cluster
+        return []
+    wanted = _way_to_cluster(given)
+    if _names_another_cluster(own, wanted):
+        return []
+    if "directory" not in own and _reads_same_files(given.get("command", ""), name, own):
+        wanted |= {option: given.get(option) for option in ("directory", "at") if "directory" in given}
+    if name.startswith("kube"):
+        wanted["database"] = _database_of_kubernetes(given)
+    added = [option for option in wanted if option in takes and option not in own]
+    return [word for option in added for word in _words(option, wanted[option])]
+
+
+def _way_to_cluster(given: Mapping[str, Any]) -> dict[str, Any]:
+    way = {option: given.get(option) for option in _TO_CLUSTER}
+    text, connected = way["servers"] or "", given.get("connected")
+    if text.startswith(servers.SCHEME):
+        way["servers"] = _shown_dsn(text, connected)
+    elif connected:
+        way["servers"] = connected  # it overrides the servers of -C, whose certificates .connect goes on using
+    return way
+
+
+def _names_another_cluster(own: Mapping[str, Any], way: Mapping[str, Any]) -> bool:
+    if not (way["cluster"] or way["servers"]):
+        return False
+    return any(own[option] != way[option] for option in ("cluster", "servers") if option in own)
+
+
+def _reads_same_files(running: str, suggested: str, own: Mapping[str, Any]) -> bool:
+    """Whether --directory means to the suggested command what it means to the one that runs."""
+    if suggested == running:
+        return True
+    if running in _READ_BOTH or suggested in _EXAMINE_BOTH:
+        return False
+    return suggested != "sql" or "at" in own  # other SQL is meant for the cluster, and must not change a node's files
+
+
+def _database_of_kubernetes(given: Mapping[str, Any]) -> str | None:
+    opened = given.get("opened")
+    return given.get("database") or (None if opened == "k8s" else opened)
+
+
+def _words(option: str, value: Any) -> Iterator[str]:
+    flag = _SHORT.get(option) or f"--{option.replace('_', '-')}"
+    if value is True:
+        yield flag
+    elif value:
+        for text in value if isinstance(value, tuple) else [value]:  # some options can be repeated
+            yield from (flag, _shown_file(text) if option in _FILES else text)
+
+
+def _shown_file(text: str) -> str:
+    """A placeholder for PEM text, which may be a private key, and for a pipe, which cannot be read again."""
+    if is_text(text) or text.startswith(("/dev/fd/", "/proc/self/fd/", "/dev/stdin")):
+        return "FILE"
+    return text
+
+
+def _shown_dsn(text: str, connected: str | None) -> str:
+    """A DSN without secrets, and with the servers that are used now."""
+    try:
+        servers.read_dsn(text, "-s")
+    except ConfigurationError:  # it may have a password
+        return "SERVERS"
+    place, mark, query = text.partition("?")
+    if connected:
+        place = servers.SCHEME + quote(connected, safe=":,[]")
+    parameters = []
+    for pair in query.split("&"):
+        name, _, value = pair.partition("=")
+        is_hidden = _shown_file(unquote(value)) != unquote(value)
+        parameters.append(f"{name}=FILE" if is_hidden else pair)
+    return place + mark + "&".join(parameters)

@@ -1,0 +1,202 @@
+"""A command that we suggest works as it is printed, and goes to the cluster or the files that the user has chosen."""
+
+from __future__ import annotations
+
+import ast
+import re
+import shlex
+from collections.abc import Iterator
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import pytest
+
+from dqshell.commands.framework.catalog import COMMANDS
+from dqshell.commands.framework.kept_options import missing_options
+from dqshell.driver import Session
+from dqshell.errors import Busy
+from dqshell.output.wrapping import between_words
+from tests.cli.program import Finished, within
+from tests.commands.hints import PACKAGE
+from tests.kube.conftest import File, Running, file, live  # noqa: F401
+from tests.kube.table import thing
+from tests.repl.terminal import CTRL_D, Terminal
+
+if TYPE_CHECKING:
+    from dqshell.sandbox.local import Sandbox
+
+# Commands that take no cluster may be plain text.
+_NAMES = "|".join(name for name in COMMANDS if not name.startswith(("config", "errors", "profiles", "sandbox")))
+_LITERAL = re.compile(rf"\bdqshell (?:(?:{_NAMES})\b|-(?!-help)|[A-Z]{{2}})")
+
+# How the texts begin that name a command, but are no advice.
+NOT_ADVICE = {
+    "commands/framework/help.py": "",
+    "commands/kube/watch.py": "dqshell kube top, every",  # titles
+    "monitoring/report.py": "# dqshell report,",
+    "monitoring/watch.py": "dqshell nodes, every",
+    "monitoring/metrics.py": "Whether dqshell health is green",
+    "commands/sql/run.py": "To begin:",  # examples
+    "output/wrapping.py": "  dqshell sql ",
+}
+NOT_CONVERTED = (
+    "commands/kube/top.py",
+    "commands/past/archive.py",
+    "datadir/app_files.py",
+    "datadir/packed.py",
+    "kube/compaction.py",
+    "kube/guards.py",
+    "kube/plans.py",
+    "past/log.py",
+    "past/log_writer.py",
+    "past/moment.py",
+    "past/selection.py",
+)
+
+
+def _mistakes(node: ast.AST, is_in_function: bool = False) -> Iterator[str]:
+    """Yield the commands that are plain text, or are made before the user's options are known."""
+    match node:
+        case ast.Expr(ast.Constant()) | ast.keyword("help"):
+            return
+        case ast.Constant(str(text)) if _LITERAL.search(text):
+            yield text
+        case ast.Call(ast.Name("shell_command"), [ast.Constant("dqshell"), *_]) if not is_in_function:
+            yield ast.unparse(node)
+        case ast.Call(ast.Name("shell_command"), [ast.Constant(name), *_]) if name in COMMANDS:
+            yield ast.unparse(node)
+    for child in ast.iter_child_nodes(node):
+        yield from _mistakes(child, is_in_function or isinstance(node, (ast.FunctionDef, ast.Lambda)))
+
+
+def test_every_command_in_a_message_is_made_by_shell_command() -> None:
+    wrong = []
+    for path in sorted(PACKAGE.rglob("*.py")):
+        name = str(path.relative_to(PACKAGE))
+        source = path.read_text("utf-8")
+        if name not in NOT_CONVERTED and ("dqshell" in source or "shell_command" in source):
+            found = _mistakes(ast.parse(source))
+            wrong += [f"{name}: {text}" for text in found if not text.startswith(NOT_ADVICE.get(name, ()))]
+    assert not wrong, "\n".join([*wrong, 'Call shell_command("dqshell", ...) where the message is made.'])
+
+
+@pytest.mark.parametrize(
+    "source",
+    ['f"Run dqshell transfer {x}."', 'A = shell_command("dqshell", "nodes")', 'lambda: shell_command("remove", x)'],
+)
+def test_the_search_finds_such_commands(source: str) -> None:
+    assert len(list(_mistakes(ast.parse(source)))) == 1
+
+
+TLS = {"servers": "a:1", "cert": "c.pem", "key": "k.pem"}
+FILES = {"command": "kube get", "directory": "d", "at": "5"}
+KEY = "-----BEGIN PRIVATE KEY-----\nsecret"
+
+
+@pytest.mark.parametrize(
+    ("given", "words", "added"),
+    [
+        ({}, "transfer", ""),
+        ({"cluster": "prod", "yes": True, "force": True, "no_readonly": True}, "remove a:1", "-C prod"),
+        (TLS, "transfer", "-s a:1 -c c.pem -k k.pem"),
+        ({"via": ("a:1=b:1", "a:2=b:2"), "insecure": True}, "nodes", "--via a:1=b:1 --via a:2=b:2 --insecure"),
+        ({**TLS, "cert": "/dev/fd/63", "key": KEY}, "nodes", "-s a:1 -c FILE -k FILE"),
+        ({"servers": "dqlite://a:1/db?cert=c&key=%2D----BEGIN%20x"}, "nodes", "-s dqlite://a:1/db?cert=c&key=FILE"),
+        ({"servers": "dqlite://ada:secret@a:1"}, "nodes", "-s SERVERS"),
+        ({"servers": "dqlite://a:1/db?cert=c", "connected": "b:1"}, "nodes", "-s dqlite://b:1?cert=c"),
+        ({"cluster": "lxd", "connected": "b:1"}, "nodes", "-C lxd -s b:1"),
+        ({"cluster": "lxd", "connected": "b:1"}, "recover", ""),
+        ({"cluster": "lxd", "servers": "a:1"}, "-C lxd remove x", "-s a:1"),
+        ({"cluster": "k8s", **TLS}, "-C k8sd nodes", ""),
+        ({"cluster": "lxd", **TLS}, "recover", "-C lxd"),
+        ({"cluster": "lxd"}, "inspect DIR", ""),
+        ({"cluster": "lxd"}, "backup db FILE --directory d", ""),
+        ({"cluster": "lxd"}, "config check", ""),
+        ({"cluster": "lxd"}, "sandbox up", ""),
+        (FILES, "kube top", "--directory d --at 5"),
+        (FILES, "history", "--directory d"),
+        (FILES, "sql --at 4", "--directory d"),
+        (FILES, "sql k8s VACUUM", ""),
+        (FILES, "kube delete pod a", ""),
+        ({"command": "health", "directory": "d", "opened": "other"}, "kube top", "--database other"),
+        ({"command": "kube undelete", "directory": "d", "cluster": "k"}, "kube undelete ns a", "-C k --directory d"),
+        ({"command": "kube undelete", "directory": "d", "cluster": "k"}, "kube get pods", "-C k"),
+        ({"command": "kube restore", "at": "5", "cluster": "k"}, "kube undelete ns a", "-C k"),
+    ],
+)
+def test_which_options_are_repeated(given: dict[str, object], words: str, added: str) -> None:
+    assert missing_options(given, words.split()) == added.split()
+
+
+def printed(done: Finished, name: str) -> list[str]:
+    """The arguments of the command with this name in a message."""
+    [command] = re.findall(rf"dqshell ({name}[^`\n]*)", done.stderr)
+    return shlex.split(command)
+
+
+@pytest.mark.parametrize("way", ["options", "dsn", "name", "first word"])
+def test_advice_reaches_a_cluster_with_tls(tls_cluster: Sandbox, database: str, tmp_path: Path, way: str) -> None:
+    address, cert, key = tls_cluster.addresses[0], tls_cluster.cert, tls_cluster.key
+    config = tmp_path / "config.toml"
+    config.write_text(f'[clusters."my own"]\nservers = "{address}"\ncert = "{cert}"\nkey = "{key}"\n')
+    words = {
+        "options": [f"--servers={address}", "-c", cert, f"-k{key}"],
+        "dsn": ["-s", f"dqlite://{address}?cert={cert}&key={key}"],
+        "name": ["-C", "my own"],
+        "first word": ["-c", cert, "-k", key, address],
+    }[way]
+    variables = {"DQSHELL_CONFIG": str(config)}
+    done = within(*words, database, ".report", **variables)
+    assert address in within(*printed(done, "report(?! --help)"), **variables).stdout
+
+
+def test_a_private_key_is_not_repeated(tls_cluster: Sandbox) -> None:
+    key = Path(tls_cluster.key).read_text()
+    done = within("size", "-s", tls_cluster.addresses[0], "-c", tls_cluster.cert, f"--key={key}")
+    assert printed(done, "size")[-2:] == ["-k", "FILE"]
+
+
+def test_the_advice_of_a_class_has_the_options_but_not_in_the_library(cluster: Sandbox, database: str) -> None:
+    with Session(cluster.addresses, database, create=True) as session:
+        session.run("BEGIN IMMEDIATE")
+        done = within("-s", cluster.addresses[0], database, "CREATE TABLE t(a)", "--busy-timeout", "0")
+    assert printed(done, "transfer") == ["transfer", "-s", cluster.addresses[0]]
+    assert within(*printed(done, "transfer"), "--dry-run").code == 0
+    assert "`dqshell transfer` ends it" in Busy("locked").advice
+
+
+def test_advice_follows_the_session_to_another_cluster(cluster: Sandbox, database: str, free_port: int) -> None:
+    done = within("-s", f"127.0.0.1:{free_port}", database, f".connect {cluster.addresses[1]}", ".report")
+    assert printed(done, "report(?! --help)") == ["report", "-s", cluster.addresses[1]]
+
+
+@pytest.mark.slow
+def test_advice_in_a_sandbox_does_not_lead_to_the_cluster_of_the_environment(free_port: int, tmp_path: Path) -> None:
+    words = "sandbox", "--nodes", "1", "--port", str(free_port)
+    with Terminal(*words, home=tmp_path, TMPDIR=str(tmp_path), DQSHELL_SERVERS="prod.invalid:1") as terminal:
+        terminal.prompt()
+        assert f"`dqshell report -s 127.0.0.1:{free_port}`" in "".join(terminal.run(".report"))
+        terminal.type(CTRL_D)
+        assert terminal.wait_for_end() == 0
+
+
+def test_advice_reads_the_same_files(file: File) -> None:  # noqa: F811
+    file.put(thing("ConfigMap", "shop/a"))
+    assert "configmaps" in within(*printed(file.kube("get", "zzz", code=1), "kube top")).stdout
+
+
+def test_advice_changes_the_same_database(live: Running) -> None:  # noqa: F811
+    deleted = thing("ConfigMap", "shop/a")
+    live.put(thing("Namespace", "shop"), deleted)
+    live.delete(deleted)
+    done = live.kube("get", "cm", "a", "-n", "shop", code=1)
+    assert within(*printed(done, "kube undelete"), "--yes").code == 0
+    live.kube("get", "cm", "a", "-n", "shop")
+
+
+def test_a_line_is_not_broken_between_a_command_and_its_options() -> None:
+    command = "dqshell remove 10.0.0.1:9001 -C 'my cluster. Yes'"
+    for text in (f"First run `{command}`, and then wait.", f"First of all, run: {command}"):
+        lines = between_words(text, 30).split("\n")
+        assert len(lines) > 1
+        assert any(command in line for line in lines)
