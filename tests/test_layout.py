@@ -307,9 +307,11 @@ NOT_DIALLED = {
     "driver/transport/test_certificate.py": "10.0.0.1",
     "driver/transport/test_dial.py": "10.0.0.1 10.0.0.1:9001 [::1]:65535 [fe80::1%eth0]:9001",
     "driver/transport/test_tls.py": "10.0.0.1",
+    "kube/test_export.py": "192.0.2.1 192.0.2.10 192.0.2.11 192.0.2.12 192.0.2.13 192.0.2.130",
     "kube/test_write.py": "192.0.2.1",
     "kube/test_values.py": "web:1",
     "peers/kubernetes.py": "192.0.2.128",
+    "peers/test_kubernetes.py": "192.0.2.138",
     "products/test_knowledge.py": "[2001:db8::3]:19001 [::1]:17666",
     "sandbox/test_local.py": "10.0.0.1:9001 127.0.0.1:99999",
     # Those in the manual, and what they are replaced with.

@@ -28,7 +28,7 @@ _NEW_ADDRESS = "these Services get new cluster addresses"
 _BALANCED = "the addresses that a load balancer gave to these Services are not kept"
 _HAS_OLD_ADDRESS = "these objects contain the old address of a Service that gets a new one"
 _VOLUMES = "the data in these volumes are not copied, so the new nodes must reach the same storage"
-_RETAINED = "these get the policy Retain, so that the new cluster never erases their data"
+_RETAINED = "these volumes get the policy Retain, so that the new cluster never erases their data"
 _NO_VOLUME = "the volumes of these claims are not exported, so the claims will stay Pending"
 _UNFINISHED = "these had not finished, and will run again from the beginning"
 _FINISHED = "these had finished, but their status is not exported, so their operators may run them again"
@@ -79,7 +79,7 @@ class Caveats:
                 self._volumes.add(key.name)
                 self._concerned[_VOLUMES].append(key.name)
                 if spec.get("persistentVolumeReclaimPolicy", "Retain") != "Retain":
-                    self._concerned[_RETAINED].append(str(key))
+                    self._concerned[_RETAINED].append(key.name)
             case "volumesnapshotcontents.snapshot.storage.k8s.io" if spec.get("deletionPolicy") != "Retain":
                 self._concerned[_RETAINED].append(str(key))
             case "persistentvolumeclaims":

@@ -88,7 +88,7 @@ def test_the_search_finds_such_commands(source: str) -> None:
     assert len(list(_mistakes(ast.parse(source)))) == 1
 
 
-TLS = {"servers": "a:1", "cert": "c.pem", "key": "k.pem"}
+TLS = {"servers": "a.invalid:1", "cert": "c.pem", "key": "k.pem"}
 FILES = {"command": "kube get", "directory": "d", "at": "5"}
 KEY = "-----BEGIN PRIVATE KEY-----\nsecret"
 
@@ -97,16 +97,28 @@ KEY = "-----BEGIN PRIVATE KEY-----\nsecret"
     ("given", "words", "added"),
     [
         ({}, "transfer", ""),
-        ({"cluster": "prod", "yes": True, "force": True, "no_readonly": True}, "remove a:1", "-C prod"),
-        (TLS, "transfer", "-s a:1 -c c.pem -k k.pem"),
-        ({"via": ("a:1=b:1", "a:2=b:2"), "insecure": True}, "nodes", "--via a:1=b:1 --via a:2=b:2 --insecure"),
-        ({**TLS, "cert": "/dev/fd/63", "key": KEY}, "nodes", "-s a:1 -c FILE -k FILE"),
-        ({"servers": "dqlite://a:1/db?cert=c&key=%2D----BEGIN%20x"}, "nodes", "-s dqlite://a:1/db?cert=c&key=FILE"),
-        ({"servers": "dqlite://ada:secret@a:1"}, "nodes", "-s SERVERS"),
-        ({"servers": "dqlite://a:1/db?cert=c", "connected": "b:1"}, "nodes", "-s dqlite://b:1?cert=c"),
-        ({"cluster": "lxd", "connected": "b:1"}, "nodes", "-C lxd -s b:1"),
-        ({"cluster": "lxd", "connected": "b:1"}, "recover", ""),
-        ({"cluster": "lxd", "servers": "a:1"}, "-C lxd remove x", "-s a:1"),
+        ({"cluster": "prod", "yes": True, "force": True, "no_readonly": True}, "remove a.invalid:1", "-C prod"),
+        (TLS, "transfer", "-s a.invalid:1 -c c.pem -k k.pem"),
+        (
+            {"via": ("a.invalid:1=b.invalid:1", "a.invalid:2=b.invalid:2"), "insecure": True},
+            "nodes",
+            "--via a.invalid:1=b.invalid:1 --via a.invalid:2=b.invalid:2 --insecure",
+        ),
+        ({**TLS, "cert": "/dev/fd/63", "key": KEY}, "nodes", "-s a.invalid:1 -c FILE -k FILE"),
+        (
+            {"servers": "dqlite://a.invalid:1/db?cert=c&key=%2D----BEGIN%20x"},
+            "nodes",
+            "-s dqlite://a.invalid:1/db?cert=c&key=FILE",
+        ),
+        ({"servers": "dqlite://ada:secret@a.invalid:1"}, "nodes", "-s SERVERS"),
+        (
+            {"servers": "dqlite://a.invalid:1/db?cert=c", "connected": "b.invalid:1"},
+            "nodes",
+            "-s dqlite://b.invalid:1?cert=c",
+        ),
+        ({"cluster": "lxd", "connected": "b.invalid:1"}, "nodes", "-C lxd -s b.invalid:1"),
+        ({"cluster": "lxd", "connected": "b.invalid:1"}, "recover", ""),
+        ({"cluster": "lxd", "servers": "a.invalid:1"}, "-C lxd remove x", "-s a.invalid:1"),
         ({"cluster": "k8s", **TLS}, "-C k8sd nodes", ""),
         ({"cluster": "lxd", **TLS}, "recover", "-C lxd"),
         ({"cluster": "lxd"}, "inspect DIR", ""),
@@ -195,7 +207,7 @@ def test_advice_changes_the_same_database(live: Running) -> None:  # noqa: F811
 
 
 def test_a_line_is_not_broken_between_a_command_and_its_options() -> None:
-    command = "dqshell remove 10.0.0.1:9001 -C 'my cluster. Yes'"
+    command = "dqshell remove a.invalid:9001 -C 'my cluster. Yes'"
     for text in (f"First run `{command}`, and then wait.", f"First of all, run: {command}"):
         lines = between_words(text, 30).split("\n")
         assert len(lines) > 1

@@ -38,21 +38,21 @@ def _volume(name: str, claim: str, **spec: Any) -> dict[str, Any]:
 
 
 def test_addresses_that_people_rely_on_stay_and_the_others_are_named(file: File, tmp_path: Path) -> None:
-    applied = {"annotations": {LAST_APPLIED: json.dumps({"spec": {"clusterIP": "10.1.0.12"}})}}
+    applied = {"annotations": {LAST_APPLIED: json.dumps({"spec": {"clusterIP": "192.0.2.12"}})}}
     file.put(
-        _service("kube-system/coredns", "10.1.0.10"),
-        _service("shop/chosen", "10.1.0.11", {"managedFields": [managed("helm", 0, {"f:spec": {"f:clusterIP": {}}})]}),
-        _service("shop/applied", "10.1.0.12", applied),
-        _service("a/web", "10.1.0.13", status={"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}),
-        thing("ConfigMap", "shop/uses", data={"url": "http://10.1.0.13/"}),
-        thing("ConfigMap", "shop/other", data={"url": "http://10.1.0.130:80", "dns": "10.1.0.10"}),
+        _service("kube-system/coredns", "192.0.2.10"),
+        _service("shop/chosen", "192.0.2.11", {"managedFields": [managed("helm", 0, {"f:spec": {"f:clusterIP": {}}})]}),
+        _service("shop/applied", "192.0.2.12", applied),
+        _service("a/web", "192.0.2.13", status={"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}),
+        thing("ConfigMap", "shop/uses", data={"url": "http://192.0.2.13/"}),
+        thing("ConfigMap", "shop/other", data={"url": "http://192.0.2.130", "dns": "192.0.2.10"}),
     )
     manifests, told = exported(file, tmp_path)
     addresses = [(name, one["spec"].get("clusterIP")) for name, one in manifests.items() if "spec" in one]
-    assert addresses == [("coredns", "10.1.0.10"), ("applied", "10.1.0.12"), ("chosen", "10.1.0.11"), ("web", None)]
+    assert addresses == [("coredns", "192.0.2.10"), ("applied", "192.0.2.12"), ("chosen", "192.0.2.11"), ("web", None)]
     assert Facts("new cluster addresses", "a/web") in told
     assert Facts("warning", "a/web", "192.0.2.1") in told
-    assert Facts("warning", "shop/uses", "10.1.0.13") in told
+    assert Facts("warning", "shop/uses", "192.0.2.13") in told
     assert "shop/other" not in str(told)
 
 

@@ -12,7 +12,7 @@ Beside the options, the given values have:
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from typing import Any
 from urllib.parse import quote, unquote
 
@@ -40,18 +40,12 @@ def missing_options(given: Mapping[str, Any], words: Sequence[str]) -> list[str]
     takes = {option.name for option in options}
     read = peek(options, rest)
     own = {option: read.params[option] for option in read.meta[ORDER]}
-    names_files = "directory" in own and name not in _READ_BOTH
-    if "servers" not in takes and "directory" not in takes:  # as for `inspect`, its arguments are directories
-        names_files = bool(read.args)
-    if names_files:
-        return []
     if "servers" not in takes and given.get("connected"):  # -C would lead to the files of the former cluster
         return []
     wanted = _way_to_cluster(given)
-    if _names_another_cluster(own, wanted):
+    if _names_files(name, takes, own, read.args) or _names_another_cluster(own, wanted):
         return []
-    if "directory" not in own and _reads_same_files(given.get("command", ""), name, own):
-        wanted |= {option: given.get(option) for option in ("directory", "at") if "directory" in given}
+    wanted |= _way_to_files(given, name, own)
     if name.startswith("kube"):
         wanted["database"] = _database_of_kubernetes(given)
     added = [option for option in wanted if option in takes and option not in own]
@@ -66,6 +60,20 @@ def _way_to_cluster(given: Mapping[str, Any]) -> dict[str, Any]:
     elif connected:
         way["servers"] = connected  # it overrides the servers of -C, whose certificates .connect goes on using
     return way
+
+
+def _way_to_files(given: Mapping[str, Any], suggested: str, own: Mapping[str, Any]) -> dict[str, Any]:
+    # Without --directory among the options, --at is about an argument.
+    if "directory" in given and "directory" not in own and _reads_same_files(given["command"], suggested, own):
+        return {"directory": given["directory"], "at": given.get("at")}
+    return {}
+
+
+def _names_files(name: str, takes: Container[str | None], own: Mapping[str, Any], arguments: Sequence[str]) -> bool:
+    """Whether the suggested command already names the files that it reads in place of a cluster."""
+    if "servers" in takes or "directory" in takes:
+        return "directory" in own and name not in _READ_BOTH
+    return bool(arguments)  # they are directories, as for `inspect`
 
 
 def _names_another_cluster(own: Mapping[str, Any], way: Mapping[str, Any]) -> bool:
@@ -84,8 +92,10 @@ def _reads_same_files(running: str, suggested: str, own: Mapping[str, Any]) -> b
 
 
 def _database_of_kubernetes(given: Mapping[str, Any]) -> str | None:
+    from ..kube.options import DATABASE  # only advice about Kubernetes needs it
+
     opened = given.get("opened")
-    return given.get("database") or (None if opened == "k8s" else opened)
+    return given.get("database") or (None if opened == DATABASE else opened)
 
 
 def _words(option: str, value: Any) -> Iterator[str]:
