@@ -30,6 +30,7 @@ _NAMING_FIELDS = {
     "kubernetes.io/ingress.class": "IngressClass",
     "cert-manager.io/cluster-issuer": "ClusterIssuer",
 }
+_TELLING = frozenset((*_NAMING_FIELDS, "kind", "namespace"))  # a map without any of these fields is no reference
 
 
 class NamespaceExport:
@@ -88,13 +89,13 @@ class NamespaceExport:
 
 def _parts(obj: Object) -> Iterator[Object]:
     """Yield all maps within an object that its manifest will have, and that may refer to other objects."""
-    waiting: list[Any] = [value for name, value in obj.items() if name not in ("metadata", "status")]
-    waiting.append(dig(obj, "metadata", "annotations"))
-    yield {name: value for name, value in obj.items() if name != "kind"}
+    content = {name: value for name, value in obj.items() if name not in ("kind", "metadata", "status")}
+    waiting: list[Any] = [content, dig(obj, "metadata", "annotations")]
     while waiting:
         value = waiting.pop()
         if isinstance(value, dict):
-            yield value
+            if not _TELLING.isdisjoint(value):
+                yield value
             waiting += value.values()
         elif isinstance(value, list):
             waiting += value
