@@ -21,6 +21,7 @@ rows, so that is all that we ever write.
     columns     the table of `kube get`
     printing    YAML and JSON as kubectl writes them
     kine        queries on the table, each of them short
+    built_in    the objects that each cluster makes for itself
     resources   keys, and the names of built-in resources
     soundness   tells quickly that a value is not damaged
     values      a stored value as an object

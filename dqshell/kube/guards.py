@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from ..errors import Refused
 from ..sqltext.statement import Statement
 from ..sqltext.tokens import tokens
+from ..system.shell_command import shell_command
 from .kine import is_kine
 
 if TYPE_CHECKING:
@@ -20,31 +21,43 @@ class Danger:
     """The harm that a kind of change does to Kubernetes, and what to do instead."""
 
     what: str
-    advice: str
+    instead: str  # with a {} for each of the commands
+    commands: tuple[str, ...]
+
+    @property
+    def advice(self) -> str:
+        commands = [f"`{shell_command('dqshell', 'kube', *command.split())}`" for command in self.commands]
+        return self.instead.format(*commands)
 
 
 _NEW_ROWS = "Kubernetes notices only new rows in kine"
+_WRITERS = ("delete", "undelete", "restore")
 
 DELETES = Danger(
     f"{_NEW_ROWS}. An object whose rows are deleted stays listed, but is not found, and cannot be deleted",
-    "dqshell kube delete RESOURCE NAME deletes an object. If the table is too large, see dqshell kube top.",
+    "{} deletes an object. If the table is too large, see {}.",
+    ("delete RESOURCE NAME", "top"),
 )
 REWRITES = Danger(
     f"{_NEW_ROWS}. After this, its lists and controllers go on with the old values",
-    "Use kubectl, or dqshell kube delete, dqshell kube undelete or dqshell kube restore.",
+    "Use kubectl, or {}, {} or {}.",
+    _WRITERS,
 )
 RESTORES = Danger(
     f"{_NEW_ROWS}. After this, its lists and controllers are frozen until k8s-dqlite and then the API server are "
     "restarted on each node",
-    "dqshell kube restore FILE needs no restart.",
+    "{} needs no restart.",
+    ("restore FILE",),
 )
 UNDOES = Danger(
     f"{_NEW_ROWS}. After an undo, objects are listed but not found, or found but not listed",
-    "Use dqshell kube undelete RESOURCE NAME for a deleted object, or dqshell kube restore DIR --at ENTRY.",
+    "Use {} for a deleted object, or {}.",
+    ("undelete RESOURCE NAME", "restore DIR --at ENTRY"),
 )
 LOCKS = Danger(
     "this is Kubernetes' database. While a write transaction is open, its writes fail after 0.6 s",
-    "dqshell kube delete, dqshell kube undelete and dqshell kube restore hold the lock only for a moment.",
+    "{}, {} and {} hold the lock only for a moment.",
+    _WRITERS,
 )
 
 

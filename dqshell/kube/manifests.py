@@ -12,6 +12,7 @@ from tempfile import mkdtemp
 from urllib.parse import quote
 
 from ..errors import Error, Refused, reason_of
+from .built_in import OF_MACHINES, is_default, is_kept_by_control_plane
 from .catalog import LAST_APPLIED, Stored
 from .caveats import Caveats, address_of, keeps_address
 from .printing import as_yaml
@@ -34,26 +35,8 @@ _STAGES = {
 }
 _STAGE_OF = {name: stage for stage, names in _STAGES.items() for name in names.split()}
 
-# Resources that describe the machines and addresses of the old cluster.
-_OF_MACHINES = frozenset(
-    "minions csinodes csistoragecapacities volumeattachments resourceslices ipaddresses certificatesigningrequests "
-    "podcertificaterequests".split()
-)
 # Resources whose data no owner can make again.
 _WITH_DATA = ("secrets", "configmaps", "persistentvolumeclaims", "persistentvolumes")
-# Objects that every cluster makes for itself.
-_BUILT_IN = frozenset(
-    (
-        "services default/kubernetes",
-        "endpoints default/kubernetes",
-        "endpointslices default/kubernetes",
-        "servicecidrs kubernetes",
-        "configmaps kube-system/extension-apiserver-authentication",
-        "configmaps kube-system/kube-apiserver-legacy-service-account-token-tracking",
-        "priorityclasses system-cluster-critical",
-        "priorityclasses system-node-critical",
-    )
-)
 # Fields of the metadata, annotations and labels that the old cluster has added.
 _OF_THE_SERVER = (
     "uid resourceVersion creationTimestamp generation managedFields selfLink ownerReferences deletionGracePeriodSeconds"
@@ -88,11 +71,11 @@ def why_left_out(key: ObjectKey, obj: Object, selecting: set[tuple[str, str]]) -
     is_controlled = any(owner.get("controller") for owner in records(obj, "metadata", "ownerReferences"))
     if key.path in FLEETING:
         return "leases and events"
-    if key.path in _OF_MACHINES:
+    if key.path in OF_MACHINES or key.path == "minions":
         return "about the old nodes and addresses"
     if is_being_deleted(obj):
         return "being deleted"
-    if _is_built_in(key, obj):
+    if is_kept_by_control_plane(key, obj) or is_default(key, obj):
         return "built into Kubernetes"
     if is_controlled and key.path not in _WITH_DATA:
         return "made by their owners"
@@ -103,17 +86,6 @@ def why_left_out(key: ObjectKey, obj: Object, selecting: set[tuple[str, str]]) -
     if key.path == "pods" and dig(obj, "status", "phase") in ("Succeeded", "Failed"):
         return "finished pods, which would run again"
     return ""
-
-
-def _is_built_in(key: ObjectKey, obj: Object) -> bool:
-    labels, annotations = (dig(obj, "metadata", name, of=dict) for name in ("labels", "annotations"))
-    return (
-        str(key) in _BUILT_IN
-        or (key.path, key.name) == ("configmaps", "kube-root-ca.crt")
-        or labels.get("kubernetes.io/bootstrapping") == "rbac-defaults"
-        or "kube-aggregator.kubernetes.io/automanaged" in labels
-        or annotations.get("apf.kubernetes.io/autoupdate-spec") == "true"
-    )
 
 
 def _has_finished(job: Object) -> bool:

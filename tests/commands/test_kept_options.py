@@ -45,8 +45,6 @@ NOT_CONVERTED = (
     "datadir/app_files.py",
     "datadir/packed.py",
     "kube/compaction.py",
-    "kube/guards.py",
-    "kube/plans.py",
     "past/log.py",
     "past/log_writer.py",
     "past/moment.py",

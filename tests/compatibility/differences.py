@@ -61,7 +61,7 @@ DIFFERENCES = [
         {"45629e6": "test_the_vote_and_the_leadership_go_and_the_vote_comes_back"},
     ),
     Difference(
-        "Pods came back with a namespace, as running and with their old addresses. Now their controllers make new ones.",
+        "Pods came back with a namespace, as running and with their old addresses. Now controllers make new ones.",
         {"45629e6": "test_a_namespace_comes_back_with_what_it_had_and_owners_first"},
     ),
     Difference(

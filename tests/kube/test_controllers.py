@@ -259,7 +259,7 @@ def test_a_stateful_set_comes_back_in_one_statement_with_its_claim_and_volume(li
     data = claim(**owned_by(DB))
     live.put(SHOP, DB, data, volume(data))
     begun = live.delete(DB, data, volume(data))
-    assert "they do not come back with it" in live.kube("undelete", "sts", "db", "-n", "shop", "-y").stderr
+    assert "they do not come back" in live.kube("undelete", "sts", "db", "-n", "shop", "-y").stderr
     assert sent == [[key_of(one) for one in (DB, data, volume(data))]]
     assert lost_on_the_way(live, begun) == set()
 
@@ -397,6 +397,27 @@ def test_what_kubernetes_has_just_made_is_no_conflict(live, file, after_the_plan
     live.kube("restore", file.path)
     assert [live.current()[key_of(one)] for one in (account, theirs)] == [encode(account), encode(theirs)]
     assert not stored(live, thing("ConfigMap", "shop/kube-root-ca.crt"))
+
+
+def test_the_defaults_of_another_cluster_are_changed_in_place(live, file):
+    defaults = {"labels": {"kubernetes.io/bootstrapping": "rbac-defaults"}}
+    for table, uid, verb in ((file, "old", "list"), (live, "new", "get")):
+        same, edited = (
+            thing("rbac.authorization.k8s.io/v1/ClusterRole", name, defaults | {"uid": uid}, rules=[{"verbs": verbs}])
+            for name, verbs in (("same", ["get"]), ("edited", [verb]))
+        )
+        begun = table.put(SHOP, same, edited)
+    live.kube("restore", file.path, "-y")
+    role = stored(live, edited)
+    assert (live.revision(), role["metadata"]["uid"], role["rules"]) == (begun + 1, "new", [{"verbs": ["list"]}])
+
+
+def test_a_claim_is_called_lost_only_without_its_volume(live, file, while_it_waits):
+    alone = claim("alone", "gone")
+    file.put(SHOP, claim(), volume(claim()), alone)
+    while_it_waits(lambda: live.put(*[one | {"status": {"phase": "Lost"}} for one in (claim(), alone)]))
+    told = live.kube("restore", file.path, "-y").stderr.splitlines()
+    assert [line.split()[2] for line in told if "is Lost" in line] == ["shop/alone"]
 
 
 def test_a_write_between_our_reading_and_our_statement_makes_us_read_again(live, file, monkeypatch):

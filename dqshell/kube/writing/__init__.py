@@ -5,8 +5,8 @@ follows the references between objects, and leaves to the controllers what they 
 
     deletion, undeletion, restoration   choose the steps of a command
     plans        completes and sorts them
-    volumes      sets the volumes that are concerned to Retain
     obstacles    warns of what admission would have refused
+    volumes      sets the volumes that are concerned to Retain
     draft        collects the steps
     order        sorts steps by their references
     statements   writes the steps as new rows

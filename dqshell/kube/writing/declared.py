@@ -8,11 +8,12 @@ from dataclasses import dataclass
 from functools import cached_property
 from hashlib import sha256
 
+from ..built_in import OF_MACHINES, is_kept_by_control_plane
 from ..kine import Kine, NewestRow, Row
 from ..protobuf import Object, Undecodable
 from ..resources import BUILT_IN, FLEETING, INTERNAL, SERVICES, ObjectKey, split
 from ..values import PROTOBUF, Decoded, decode, dig, is_being_deleted, peek, records
-from .editing import STATUS, Path, with_field
+from .editing import FINALIZERS, STATUS, Path, with_field
 
 CLAIMS, VOLUMES = BUILT_IN["persistentvolumeclaims"], BUILT_IN["persistentvolumes"]
 PODS, NODES = BUILT_IN["pods"], BUILT_IN["minions"]
@@ -23,25 +24,7 @@ POLICY = ("spec", "persistentVolumeReclaimPolicy")
 REVISIONS = frozenset(("replicasets", "controllerrevisions"))
 # Resources that are derived if they have a controller. Others, such as Secrets, may hold what nobody can make again.
 _MADE_BY_OWNERS = REVISIONS | {"pods", "jobs", "endpointslices"}
-# Resources that describe today's machines and addresses.
-_OF_MACHINES = INTERNAL | frozenset(
-    "csinodes csistoragecapacities volumeattachments resourceslices ipaddresses certificatesigningrequests "
-    "podcertificaterequests".split()
-)
-# Objects that the control plane fills with its own address and certificates.
-_OF_THE_CONTROL_PLANE = frozenset(
-    (
-        "services default/kubernetes",
-        "endpoints default/kubernetes",
-        "endpointslices default/kubernetes",
-        "servicecidrs kubernetes",
-        "configmaps kube-system/extension-apiserver-authentication",
-        "configmaps kube-system/kube-apiserver-legacy-service-account-token-tracking",
-    )
-)
 
-# The policy of a volume is declared, but a plan never restores it: see `volumes`.
-_UNDECLARED_FIELDS = (STATUS, POLICY)
 _DECLARED_METADATA = ("uid", "labels", "annotations", "ownerReferences", "finalizers")
 # The beginnings of annotations in which controllers keep their notes.
 _NOTES = (
@@ -108,7 +91,7 @@ class ObjectState:
         """Return a digest of what is declared about the object, apart from the `ignored` fields."""
         if not self.object:
             return sha256(self.value).digest()
-        paths = (*_UNDECLARED_FIELDS, *ignored)
+        paths = (STATUS, *self._undeclared_fields(), *ignored)
         digest = sha256(json.dumps(_declared_part(self.object, paths), sort_keys=True).encode())
         if self._decoded.lacks and self.value.startswith(PROTOBUF):  # fields that we cannot decode count, too
             rest = self.value
@@ -116,6 +99,13 @@ class ObjectState:
                 rest = with_field(rest, path, None)
             digest.update(rest)
         return digest.digest()
+
+    def _undeclared_fields(self) -> tuple[Path, ...]:
+        if self.key.path == VOLUMES.path:
+            return POLICY, FINALIZERS  # a plan never restores the policy, and the finalizers follow it
+        if self.object.get("type") == "kubernetes.io/service-account-token":
+            return (("data", "ca.crt"),)
+        return ()
 
 
 def _declared_part(obj: Object, ignored: Iterable[Path]) -> Object:
@@ -152,9 +142,7 @@ def states(kine: Kine, heads: Iterable[NewestRow]) -> Iterator[ObjectState]:
 def is_derived(state: ObjectState, table: Kine) -> bool:
     """Whether Kubernetes makes and removes this object by itself. `table` is the one that has it."""
     key = state.key
-    if key.path in _OF_MACHINES or str(key) in _OF_THE_CONTROL_PLANE:
-        return True
-    if (key.path, key.name) == ("configmaps", "kube-root-ca.crt"):
+    if key.path in OF_MACHINES or key.path in INTERNAL or is_kept_by_control_plane(key, state.object):
         return True
     if key.path == "services/endpoints":
         service = table.latest(SERVICES.key(key.namespace, key.name))

@@ -14,6 +14,7 @@ from .declared import CLAIMS, PODS, VOLUMES, ObjectState, states
 from .draft import Draft
 from .references import claim_of, references_of, volume_of
 from .steps import RETAIN, Action, Step, policy_of
+from .volumes import named_volumes
 
 _NAMED = 10  # ports in a sentence
 
@@ -28,8 +29,7 @@ def obstacles(draft: Draft) -> Iterator[str]:
     for name, state in draft.written.items():
         if state.key.path == CLAIMS.path and draft.action(name) is not Action.CHANGE:
             yield from _of_claim(draft, state)
-        elif state.key.path == VOLUMES.path:
-            yield from _of_volume(draft, state)
+    yield from _of_volumes(draft, [state for state in draft.written.values() if state.key.path == VOLUMES.path])
     services = [state for state in draft.written.values() if state.key.path == SERVICES.path]
     if services:
         yield from _of_services(draft, services)
@@ -72,15 +72,12 @@ def _users(draft: Draft, claim: ObjectState) -> list[str]:
     return [pod.key.name for pod in pods if claim.name in references_of(pod).uses and pod.name not in draft.steps]
 
 
-def _of_volume(draft: Draft, volume: ObjectState) -> Iterator[str]:
-    action, name = draft.action(volume.name), volume.key.name
-    if action is Action.CREATE and policy_of(volume) != RETAIN and claim_of(volume):
-        yield (
-            f"the volume {name} had the policy {policy_of(volume)}. If Kubernetes has erased its data, "
-            "they do not come back with it"
-        )
-    elif action is Action.REPLACE:
-        yield f"today's volume {name} is replaced. Its data stay on the storage, where nothing will remove them"
+def _of_volumes(draft: Draft, volumes: list[ObjectState]) -> Iterator[str]:
+    created = [volume for volume in volumes if draft.action(volume.name) is Action.CREATE]
+    if names := [volume.key.name for volume in created if policy_of(volume) != RETAIN and claim_of(volume)]:
+        yield f"if Kubernetes has erased the data in {named_volumes(names)}, they do not come back"
+    if names := [volume.key.name for volume in volumes if draft.action(volume.name) is Action.REPLACE]:
+        yield f"it replaces {named_volumes(names)}. Today's data stay on the storage, where nothing will remove them"
 
 
 def _of_services(draft: Draft, services: list[ObjectState]) -> Iterator[str]:

@@ -10,6 +10,7 @@ from itertools import groupby
 
 from ...errors import Refused
 from ...wording import listed
+from ..built_in import is_default
 from ..kine import Kine, NewestRow
 from ..resources import BUILT_IN, NAMESPACES, ROOT, ObjectKey
 from ..values import dig, peek
@@ -161,7 +162,9 @@ class _Restoration:
         return (_LABELS,)
 
     def _kept_fields(self, present: ObjectState) -> tuple[Path, ...]:
-        """Return the fields of the specification that a controller sets."""
+        """Return the fields that Kubernetes has set, apart from the status."""
+        if is_default(present.key, present.object):
+            return (("metadata", "uid"),)
         if present.key.path == PODS.path:
             return (("spec", "nodeName"),)
         if present.name in self._autoscaled:
@@ -189,7 +192,10 @@ def _namespace_of(key: ObjectKey) -> str:
 
 
 def _is_same_object(present: ObjectState, wanted: ObjectState) -> bool:
-    return not (present.object and wanted.object) or present.uid == wanted.uid
+    if not (present.object and wanted.object):
+        return True  # nothing tells that it is another one
+    # The defaults of another cluster have other uids. To replace them would take the controllers' rights for a moment.
+    return present.uid == wanted.uid or is_default(present.key, present.object)
 
 
 def _whole(load: Callable[[], bytes], _present: bytes) -> bytes:

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from ..kine import Kine
 from ..values import dig
 from .declared import CLAIMS, ObjectState
+from .references import volume_of
 from .statements import Done
 from .steps import RETAIN, Action, Step, policy_of
 
@@ -41,7 +42,7 @@ def second_look(kine: Kine, done: Sequence[Done]) -> SecondLook:
             look.undone.append(f"{one.step.key} {reversal}")
             continue
         look.standing.append(one.step)
-        if present and (remark := _remark(one, present)):
+        if present and (remark := _remark(kine, one, present)):
             look.remarks.append(f"{one.step.key} {remark}")
     return look
 
@@ -64,12 +65,15 @@ def _reversal(done: Done, present: ObjectState | None) -> str:
     return ""
 
 
-def _remark(done: Done, present: ObjectState) -> str:
+def _remark(kine: Kine, done: Done, present: ObjectState) -> str:
     step = done.step
     if step.action is Action.DELETE:
         return "has been made again"
     if step.key.path == CLAIMS.path and dig(present.object, "status", "phase") == "Lost":
-        return "is Lost: it has no volume"
+        # The controller may see a claim before its volume. Then it binds them when it looks again.
+        volume = ObjectState.of(kine.latest(volume_of(present)))
+        if volume is None or dig(volume.object, "spec", "claimRef", "uid") not in (present.uid, None):
+            return "is Lost: it has no volume"
     if step.action is not Action.RETAIN and present.fingerprint(step.ignored) != done.fingerprint:
         return "has been changed again since it was written"
     return ""

@@ -125,14 +125,14 @@ def _refuse_encrypted(draft: Draft, present: dict[str, ObjectState], written: di
             # An encrypted claim may be bound to any of them.
             at_risk |= {key: one for key, one in encrypted.items() if not claim.object or key == volume_of(claim)}
     if at_risk:
-        names = _volumes([volume.key.name for volume in at_risk.values()])
+        names = named_volumes([volume.key.name for volume in at_risk.values()])
         raise Refused(
             f"the policy of {names} is encrypted, so dqshell cannot keep Kubernetes from erasing the data",
             advice="If the policy is Retain, or the data may be erased, use --erase-volumes.",
         )
 
 
-def _volumes(names: list[str]) -> str:
+def named_volumes(names: list[str]) -> str:
     return f"the {plural(len(names), 'volume')} {listed(names, _NAMED)}"
 
 
@@ -141,9 +141,9 @@ def _setting_again(names: list[str], policy: str, keeps_claim: bool) -> list[str
     if keeps_claim:
         # With this test, the command does nothing to a volume that has no claim after all.
         patch.insert(0, {"op": "test", "path": "/status/phase", "value": "Bound"})
-        what = f"Retain stays the policy of {_volumes(names)}. To set {policy} again when all is well:"
+        what = f"Retain stays the policy of {named_volumes(names)}. To set {policy} again when all is well:"
     else:
-        what = f"Without a claim, the data stay in {_volumes(names)}. Only if you want to erase them:"
+        what = f"Without a claim, the data stay in {named_volumes(names)}. Only if you want to erase them:"
     command = shell_command(
         "kubectl", "patch", "pv", *names, "--type=json", "-p", json.dumps(patch, separators=(",", ":"))
     )
