@@ -240,7 +240,7 @@ def test_a_replica_set_that_was_refused_its_pods_is_written_anew(live):
 # Order.
 
 
-def test_a_definition_comes_back_with_its_objects_and_what_they_owned(live):
+def test_a_definition_comes_back_with_its_objects_and_what_they_owned(live, file):
     spec = {"group": "example.com", "names": {"plural": "cats", "kind": "Cat"}}
     definition = thing("apiextensions.k8s.io/v1beta1/CustomResourceDefinition", "cats.example.com", spec=spec)
     cat = thing("example.com/v1/Cat", "shop/tom")
@@ -253,6 +253,9 @@ def test_a_definition_comes_back_with_its_objects_and_what_they_owned(live):
     assert not live.kube("undelete", "crd", "cats.example.com", "-y").stderr
     assert live.current() == before
     assert [row[1] for row in live.rows()[-3:]] == [key_of(one) for one in (definition, cat, bowl)]
+    file.put(SHOP)
+    live.kube("restore", file.path, "-y")
+    assert [row[1] for row in live.rows()[-3:]] == [key_of(one) for one in (cat, bowl, definition)]
 
 
 def test_a_stateful_set_comes_back_in_one_statement_with_its_claim_and_volume(live, sent):

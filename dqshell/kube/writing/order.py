@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
+from ..resources import NAMESPACES
 from .declared import CLAIMS
 from .references import stem_of
 from .steps import Action, Step
@@ -79,7 +80,8 @@ def _pairs(steps: Mapping[str, Step]) -> Iterable[tuple[str, str]]:
     for name, step in steps.items():
         references = step.references
         # A namespace is deleted first, too. From then on, controllers cannot make anything in it again.
-        yield from ((container, name) for container in references.containers if container in steps)
+        if (namespace := NAMESPACES.key("", step.key.namespace)) in steps:
+            yield namespace, name
         claims = [claim for stem in references.claim_stems for claim in claims_by_stem[stem]]
         for used in (*references.uses, *claims):
             if used not in steps or not steps[used].references.is_readable:

@@ -8,7 +8,7 @@ from string import digits
 from typing import Any
 
 from ..protobuf import Object
-from ..resources import BUILT_IN, DEFINITIONS, NAMESPACES
+from ..resources import BUILT_IN, DEFINITIONS
 from ..values import dig, records
 from .declared import CLAIMS, VOLUMES, ObjectState
 
@@ -37,7 +37,6 @@ class References:
     uid: str
     owners: tuple[Object, ...]  # without one of them, the garbage collector deletes the object
     partner: str  # a volume's claim, or a token's account; without it, a controller gives the object up
-    containers: tuple[str, ...]  # its namespace and its definition
     uses: tuple[str, ...]  # it waits for them, or makes empty ones in their place
     claim_stems: tuple[str, ...]  # of a StatefulSet: the keys of its claims, without the number at their end
     deletes_claims: bool  # of a StatefulSet: its controller deletes the claims that it does not need any more
@@ -51,18 +50,16 @@ class References:
 
 def references_of(state: ObjectState) -> References:
     key, spec = state.key, dig(state.object, "spec", of=dict)
-    containers = []
-    if key.namespace:
-        containers.append(NAMESPACES.key("", key.namespace))
-    if key.path not in BUILT_IN:
-        containers.append(DEFINITIONS.key("", key.resource.full_name))
     templates = [dig(template, "metadata", "name", of=str) for template in records(spec, "volumeClaimTemplates")]
-    uses = () if key.path == DEFINITIONS.path else _used(spec, key.namespace)  # a schema only describes such fields
+    uses: list[str] = []
+    if key.path != DEFINITIONS.path:  # a schema only describes such fields
+        uses += _used(spec, key.namespace)
+    if key.path not in BUILT_IN:
+        uses.append(DEFINITIONS.key("", key.resource.full_name))
     return References(
         uid=state.uid,
         owners=tuple(state.owners),
         partner=_partner(state),
-        containers=tuple(containers),
         uses=tuple(dict.fromkeys(uses)),
         claim_stems=tuple(CLAIMS.key(key.namespace, f"{template}-{key.name}-") for template in templates),
         deletes_claims="Delete" in dig(spec, "persistentVolumeClaimRetentionPolicy", of=dict).values(),
