@@ -68,9 +68,14 @@ def test_a_transaction_with_long_values_or_definitions_is_taken_back(tmp_path: P
             log.last = index
             with closing(reopened(log, tmp_path / f"{index}.db", index)) as connection:
                 said, succeeded = run(connection, script(log, index))
-                assert rows_of(connection) == states[index - 1 - succeeded], index
-            assert all(line.startswith("audit") or "definition was changed" in line for line in said), index
-            assert succeeded != bool(said)
+                now, wanted = rows_of(connection), states[index - 1 - succeeded]
+            if succeeded and said:
+                added = now["audit"].keys() - wanted["audit"].keys()
+                assert said == [Facts("notice", f"{len(added)} row", "audit")], index
+                now["audit"] = {key: row for key, row in now["audit"].items() if key not in added}
+            elif not succeeded:
+                assert {"definition was changed" in line for line in said} == {True}, index
+            assert now == wanted, index
 
 
 HARD = (
@@ -94,6 +99,7 @@ def test_keys_that_are_null_and_rows_that_depend_on_each_other(tmp_path: Path) -
     everything = "SELECT rowid, *, typeof(v) FROM t ORDER BY rowid"
     with open_log(DataPlace(str(home), "home")) as log:
         for index in range(4, len(commands) + 1):
+            log.last = index
             after, before = (reopened(log, tmp_path / f"{index}-{at}.db", at) for at in (index, index - 1))
             assert run(after, script(log, index)) == ([], True)
             assert after.execute(everything).fetchall() == before.execute(everything).fetchall()
@@ -102,18 +108,26 @@ def test_keys_that_are_null_and_rows_that_depend_on_each_other(tmp_path: Path) -
 
 
 def taken_back(
-    tmp_path: Path, *statements: str | tuple[str, ...], later: int = 0, partial: bool = False, back: Sequence[int] = ()
+    tmp_path: Path,
+    *statements: str | tuple[str, ...],
+    later: int = 0,
+    partial: bool = False,
+    back: Sequence[int] = (),
+    since: Sequence[str] = (),
 ) -> tuple[list[str], list[str]]:
-    """Take the last transaction back, or the one before `later` ones, or the entries `back`. Returns what the script
-    says, and the database as SQL. If it says anything, it must fail and change nothing, unless it is `partial`."""
+    """Take the last transaction back, or the one before `later` ones, or the entries `back`. The statements `since` run
+    after the end of the log. Returns what the script says, and the database as SQL. If it says more than notices, it
+    must fail and change nothing, unless it is `partial`."""
     (tmp_path / "home").mkdir()
     home = Home(tmp_path / "home")
     database = Recorded(tmp_path / "library")
     home.write(1, [database.run(*([one] if isinstance(one, str) else one)) or b"" for one in statements])
     with open_log(DataPlace(str(home), "home")) as log, closing(reopened(log, tmp_path / "now", log.last)) as now:
+        for statement in since:
+            now.execute(statement)
         before = rows_of(now)
         said, succeeded = run(now, script(log, *(back or [log.last - later]), partial=partial))
-        assert succeeded == (partial or not said), said
+        assert succeeded == (partial or all(line.startswith("notice: ") for line in said)), said
         assert succeeded or rows_of(now) == before
         assert now.execute("SELECT name FROM temp.sqlite_master").fetchall() == []
         wide = any(len(row) > 500 for table in before.values() for row in table.values())  # Python cannot dump it
@@ -274,6 +288,7 @@ GUEST = "INSERT INTO users(name) VALUES ('guest')"
         (((USERS[0].replace("KEY", "KEY /* no autoincrement */"), *WITH_KEY[1:]), GRANT, BOB, GUEST), [2]),
         ((WITH_KEY, GRANT, (BOB, GUEST)), [2]),
         ((WITH_KEY, GRANT, BOB, "INSERT INTO users VALUES (2, 'bob', 7)"), [2]),
+        ((WITH_KEY, GRANT, BOB, "INSERT INTO users VALUES (2, 'bob', 0)"), [2]),
         ((WITH_KEY, GRANT, BOB, GUEST, BOB), [2, 5]),
         ((WITH_KEY, "UPDATE grants SET user_id = 1", BOB, GUEST), [2]),
         ((WITH_KEY, (BOB, GUEST, "INSERT INTO grants VALUES (2, 2, 'read')"), "UPDATE users SET seen = 1"), [2]),
@@ -286,9 +301,9 @@ def test_no_row_is_attached_to_a_stranger(tmp_path: Path, statements, back: list
     assert "grants(2,2,'admin')" not in values(dump)
 
 
-@pytest.mark.parametrize("later", [("UPDATE users SET seen = 5",), (BOB, "INSERT INTO users VALUES (2, 'bob', 0)")])
-def test_a_row_returns_to_a_parent_that_is_the_same(tmp_path: Path, later: tuple[str, ...]) -> None:
-    said, dump = taken_back(tmp_path, WITH_KEY, GRANT, *later, back=[2])
+@pytest.mark.parametrize("later", ["UPDATE users SET seen = 5", "UPDATE users SET seen = '2026-01-01 10:00:00'"])
+def test_a_row_returns_to_a_parent_that_is_the_same(tmp_path: Path, later: str) -> None:
+    said, dump = taken_back(tmp_path, WITH_KEY, GRANT, later, back=[2])
     assert (said, "grants(2,2,'admin')" in values(dump)) == ([], True)
 
 

@@ -1,7 +1,7 @@
-"""Random transactions, random later ones, then an undo: the result is exactly the referee's, or nothing has changed.
+"""Random transactions that reuse ids often, then an undo: the result is exactly the referee's, or nothing has changed.
 
-The referee knows the rows that SQLite returned after each entry.
-For more seeds: python -m tests.past.test_undo_random N
+The referee gives each row an identity that is not in the database: SQLite's temporary triggers note each INSERT. For
+more seeds, with 12 undos each: python -m tests.past.test_undo_random N
 """
 
 from __future__ import annotations
@@ -10,119 +10,259 @@ import sqlite3
 import sys
 from collections import Counter
 from contextlib import closing
+from itertools import pairwise
 from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
+from typing import Any, NamedTuple
 
 import pytest
 
 from dqshell.datadir.data_places import DataPlace
 from dqshell.past.log import open_log
 from tests.past.recorded import Recorded, rows_of
-from tests.past.test_history import differences
 from tests.past.test_undo import reopened, run, script
 from tests.storage.build import Home
 
 TABLES = (
-    "CREATE TABLE users(id INTEGER PRIMARY KEY, name TEXT UNIQUE COLLATE NOCASE, grants INTEGER DEFAULT 0, n)",
-    "CREATE TABLE grants(id INTEGER PRIMARY KEY, user REFERENCES users ON DELETE {} ON UPDATE CASCADE, owner TEXT)",
+    "CREATE TABLE users(id INTEGER PRIMARY KEY, name TEXT {unique}, grants INTEGER DEFAULT 0, n)",
+    "CREATE TABLE grants(id INTEGER PRIMARY KEY, user REFERENCES users ON DELETE {action} ON UPDATE CASCADE, role)",
     "CREATE TABLE tree(k TEXT PRIMARY KEY, up REFERENCES tree ON DELETE CASCADE, place UNIQUE) WITHOUT ROWID",
     "CREATE TABLE notes(text)",
+    "CREATE TABLE audit(id INTEGER PRIMARY KEY, what)",
+)
+KEYS = {"users": "id", "grants": "id", "tree": "k", "notes": "rowid"}  # parents first; audit is not judged
+PARENTS = {"grants": ("user", "users"), "tree": ("up", "tree")}
+LOGGING = (
+    "CREATE TRIGGER l1 AFTER DELETE ON users BEGIN INSERT INTO audit(what) VALUES (old.name); END",
+    "CREATE TRIGGER l2 AFTER INSERT ON grants BEGIN INSERT INTO audit(what) VALUES (new.id); END",
+    "CREATE TRIGGER l3 AFTER UPDATE ON grants BEGIN INSERT INTO audit(what) VALUES (new.id); END",
 )
 TRIGGERS = (
     "CREATE TRIGGER a AFTER INSERT ON grants BEGIN UPDATE users SET grants = grants + 1 WHERE id = new.user; END",
     "CREATE TRIGGER b AFTER DELETE ON grants BEGIN UPDATE users SET grants = grants - 1 WHERE id = old.user; END",
-    "CREATE TRIGGER c AFTER INSERT ON users BEGIN INSERT INTO grants(user, owner) VALUES (new.id, new.name); END",
-    "CREATE TRIGGER d AFTER DELETE ON users BEGIN INSERT INTO notes VALUES (old.name); END",
+    "CREATE TRIGGER c AFTER INSERT ON users BEGIN INSERT INTO grants(user, role) VALUES (new.id, 'first'); END",
     "CREATE TRIGGER e BEFORE UPDATE ON tree WHEN new.place = 3 BEGIN SELECT RAISE(IGNORE); END",
 )
 ENTRIES = 25
 
 
+class Row(NamedTuple):
+    identity: int
+    values: dict[str, Any]
+    parent: int | None  # the identity of the row that it refers to
+
+
+State = dict[tuple[str, Any], Row]  # by table and key
+
+
 def statement(chance: Random) -> str:
-    """Names are never used twice, and a grant has that of its user: so the referee recognises a stranger."""
-    a, b, name = chance.randint(1, 5), chance.randint(1, 5), f"u{chance.randrange(10**9)}"
+    """There are few ids and values, so that a new row often looks like an old one."""
+    a, b, role = chance.randint(1, 4), chance.randint(1, 4), chance.choice(["guest", "guest", "admin"])
+    name = chance.choice(["ann", "bob", f"u{chance.randrange(10**9)}"])
+    new_user = f"INSERT INTO users(name) VALUES ('{name}')"
+    new_grant = f"INSERT INTO grants(user, role) SELECT max(id), '{role}' FROM users"
+    last_user = "DELETE FROM users WHERE id = (SELECT max(id) FROM users)"
     return chance.choice(
         [
-            *[f"INSERT INTO users(name) VALUES ('{name}')"] * 3,
+            *[new_user, f"{new_user}; {new_grant}", last_user] * 2,
+            f"{last_user}; {new_user}; {new_grant}",
             f"DELETE FROM users WHERE id = {a}",
-            "DELETE FROM users WHERE id = (SELECT max(id) FROM users)",
+            f"DELETE FROM grants WHERE user = {a}; REPLACE INTO users(id, name) VALUES ({a}, '{name}')",
             f"UPDATE users SET n = {chance.choice([b, float(b), 'NULL'])} WHERE id <= {a}",
+            f"UPDATE users SET name = 'r{chance.randrange(10**9)}' WHERE id = {a}",
             f"UPDATE users SET id = {b} WHERE id = {a}",
-            *[f"INSERT INTO grants(user, owner) SELECT id, name FROM users WHERE id IN ({a}, {b})"] * 2,
+            f"INSERT INTO grants(user, role) SELECT id, '{role}' FROM users WHERE id IN ({a}, {b})",
+            *[f"UPDATE grants SET role = iif(role = 'guest', 'admin', 'guest') WHERE id >= {a}"] * 2,
             f"DELETE FROM grants WHERE id % 3 = {a % 3}",
-            f"UPDATE grants SET (user, owner) = (SELECT id, name FROM users WHERE id = {a}) WHERE id = {b}",
-            f"INSERT INTO tree VALUES ('k{a}', (SELECT k FROM tree WHERE k = 'k{b}'), {chance.randint(1, 9)})",
+            f"UPDATE grants SET user = {a} WHERE id = {b}",
+            f"INSERT INTO tree VALUES ('k{a}', (SELECT k FROM tree WHERE k = 'k{b}'), {chance.randint(1, 5)})",
             f"UPDATE tree SET up = 'k{b}' WHERE k = 'k{a}'",
             "UPDATE tree SET place = -place; UPDATE tree SET place = 10 + place",
             f"DELETE FROM tree WHERE k = 'k{a}'",
-            f"INSERT INTO notes VALUES ({a})",
+            *[f"INSERT INTO notes VALUES ({a % 2}), ({b % 2})"] * 2,
             f"DELETE FROM notes WHERE rowid >= {a}",
+            f"DELETE FROM notes WHERE rowid = {a}",
+            "DELETE FROM audit",
         ]
     )
 
 
-def campaign(path: Path, seed: int) -> Counter[str]:
-    """Returns how the undos have ended."""
-    chance = Random(seed)
-    (path / "home").mkdir()
-    home, database = Home(path / "home"), Recorded(path / "library")
-    action = chance.choice(["CASCADE", "SET NULL", "NO ACTION"])
-    triggers = chance.sample(TRIGGERS, chance.choice([0, 0, 2, 4]))
-    commands = [database.run(*(one.format(action) for one in TABLES), *triggers) or b""]
-    states = [{}, database.rows()]
-    while len(commands) < ENTRIES:
+class Referee:
+    """Runs the transactions, and knows which row is which after each."""
+
+    def __init__(self, path: Path, schema: list[str]) -> None:
+        self.database = Recorded(path)
+        self.commands = [self.database.run(*schema) or b""]
+        self.states: list[State] = [{}, {}]
+        self.sql = self.database.connection.execute
+        self.sql("CREATE TEMP TABLE who(identity INTEGER PRIMARY KEY AUTOINCREMENT, name, key, UNIQUE(name, key))")
+        for table, key in KEYS.items():
+            forget = f"DELETE FROM who WHERE name = '{table}' AND key = new.{key}"
+            new = f"INSERT INTO who(name, key) VALUES ('{table}', new.{key})"
+            move = f"UPDATE who SET key = new.{key} WHERE name = '{table}' AND key = old.{key}"
+            self.sql(f"CREATE TEMP TRIGGER new_{table} AFTER INSERT ON {table} BEGIN {forget}; {new}; END")
+            self.sql(
+                f"CREATE TEMP TRIGGER move_{table} AFTER UPDATE ON {table} WHEN new.{key} != old.{key} "
+                f"BEGIN {forget}; {move}; END"
+            )
+
+    def commit(self, statements: list[str]) -> None:
         try:
-            found = database.run(*"; ".join(statement(chance) for _ in range(chance.randint(1, 4))).split("; "))
+            self._note(self.database.run(*statements))
         except sqlite3.IntegrityError:
-            database.connection.rollback()
-            continue
-        if found:
-            commands.append(found)
-            states.append(database.rows())
-    home.write(1, commands)
-    ends: Counter[str] = Counter()
+            self.database.connection.rollback()
+
+    def vacuum(self) -> None:
+        """It keeps the order of the notes, but not their rowids."""
+        old = list(self.database.rows()["notes"])
+        command = self.database.run("COMMIT", "VACUUM", "BEGIN")
+        for was, now in zip(old, self.database.rows()["notes"], strict=True):
+            self.sql("UPDATE OR REPLACE who SET key = ? WHERE name = 'notes' AND key = ?", (now, was))
+        self._note(command)
+
+    def _note(self, command: bytes | None) -> None:
+        if not command:
+            return
+        who = {(table, key): identity for identity, table, key in self.sql("SELECT * FROM who")}
+        state = {}
+        for (table, key), values in flat(self.database.rows()).items():
+            column, parents = PARENTS.get(table, ("", ""))
+            state[table, key] = Row(who[table, key], values, who.get((parents, values.get(column))))
+        self.commands.append(command)
+        self.states.append(state)
+
+
+def flat(rows: dict[str, Any]) -> dict[tuple[str, Any], dict[str, Any]]:
+    return {(table, key): values for table in KEYS for key, values in rows[table].items()}
+
+
+def as_promised(states: list[State]) -> list[State]:
+    """Apply the limit that the manual states. If one step replaces a row by one with the same key, the same parent and
+    the same name, that is an update."""
+    result = [states[0]]
+    for old, new in pairwise(states):
+        same = {row.identity: result[-1][key].identity for key, row in old.items()}
+        kept = {row.identity for row in new.values()}
+        state = {}
+        for key, row in new.items():
+            if key not in old or row.identity in same or old[key].identity in kept:
+                continue
+            was = result[-1][key]
+            has_its_parent = key[0] != "grants" or was.parent == same.get(row.parent or 0)
+            if has_its_parent and was.values.get("name") == row.values.get("name"):
+                same[row.identity] = was.identity
+        for key, row in new.items():
+            state[key] = Row(same.get(row.identity, row.identity), row.values, same.get(row.parent or 0, row.parent))
+        result.append(state)
+    return result
+
+
+def expected(states: list[State], entries: list[int]) -> State | None:
+    """The last state without these entries; None if there is no such state."""
+    rows = {row.identity: (key, row) for key, row in states[-1].items()}
+    for entry in reversed(entries):
+        old, new = ({row.identity: (key, row) for key, row in states[at].items()} for at in (entry - 1, entry))
+        for identity in {*old, *new}:
+            if repr(old.get(identity)) == repr(new.get(identity)):
+                continue
+            if identity in old and identity in new and identity not in rows:
+                return None
+            rows.pop(identity, None)
+            if identity in old:
+                rows[identity] = old[identity]
+    state = dict(rows.values())
+    return state if len(state) == len(rows) else None
+
+
+def is_right(result: dict[tuple[str, Any], dict[str, Any]], wanted: State | None) -> bool:
+    if wanted is None or repr(sorted(result.items())) != repr(sorted((key, row.values) for key, row in wanted.items())):
+        return False
+    identities = {key: row.identity for key, row in wanted.items()}
+    return all(
+        row.parent == identities.get((PARENTS[table][1], row.values[PARENTS[table][0]]))
+        for (table, _), row in wanted.items()
+        if table in PARENTS
+    )
+
+
+def touches_a_stranger(result: dict[tuple[str, Any], dict[str, Any]], states: list[State], entries: list[int]) -> bool:
+    """Whether a partial undo has changed a row that the entries have not, or has given a grant to another user."""
+    now = states[-1]
+    steps = [(states[entry - 1], states[entry]) for entry in entries]
+    ours = {row.identity for old, new in steps for key, row in new.items() if repr(old.get(key)) != repr(row)}
+    if any(result.get(key) != row.values and row.identity not in ours for key, row in now.items()):
+        return True
+    for key, values in result.items():
+        if key[0] == "grants" and values["user"] and (key not in now or now[key].values != values):
+            user = "users", values["user"]
+            meant = {old[key].parent for old, _ in steps if key in old}
+            versions = [state[user] for state in (now, *(old for old, _ in steps)) if user in state]
+            is_restored = user not in now or now[user].values != result[user]
+            if meant.isdisjoint([row.identity for row in (versions if is_restored else versions[:1])]):
+                return True
+    return False
+
+
+def campaign(path: Path, seed: int) -> list[str]:
+    """Returns how each undo has ended: "exact", "partial", "refused", or "wrong" with its numbers."""
+    chance = Random(seed)
+    action, unique = chance.choice(["CASCADE", "SET NULL", "NO ACTION"]), chance.choice(["UNIQUE COLLATE NOCASE", ""])
+    triggers = chance.sample(TRIGGERS, chance.choice([0, 0, 0, 2, 4]))
+    logging = chance.sample(LOGGING, chance.choice([0, 0, 1, 3]))
+    tables = [table.format(action=action, unique=unique) for table in TABLES]
+    referee = Referee(path / "library", [*tables, *triggers, *logging])
+    while len(referee.commands) < ENTRIES:
+        if chance.random() < 0.02:
+            referee.vacuum()
+        else:
+            referee.commit("; ".join(statement(chance) for _ in range(chance.choice([1, 1, 2, 3]))).split("; "))
+    (path / "home").mkdir()
+    home = Home(path / "home")
+    home.write(1, referee.commands)
+    ends = []
     with open_log(DataPlace(str(home), "home")) as log:
-        events = log.events
         for turn in range(12):
-            log.last = chance.randint(6, ENTRIES)
-            last = log.last - chance.choice([0, 0, 1, 1, 2, 3])
-            first = max(last - chance.choice([0, 0, 1, 3]), 2)
-            partial, now = turn % 3 == 0, states[log.last]
-            log.events = [one for one in events if one.index <= log.last]
-            with closing(reopened(log, path / f"{turn}.db", log.last)) as connection:
-                lines = script(log, *range(first, last + 1), partial=partial)
+            present = chance.randint(8, ENTRIES)
+            end = present - chance.choice([0, 0, 0, 0, 1, 2])  # the log may end before the present
+            last = end - chance.choice([0, 0, 1, 2, 3, 4])
+            entries = sorted({max(last - back, 2) for back in chance.choice([[0], [0], [0, 1], [0, 2], [0, 1, 2, 3]])})
+            states = as_promised(referee.states[: end + 1] + referee.states[end + 1 : present + 1][-1:])
+            partial = turn % 4 == 0 and not triggers
+            with closing(reopened(log, path / f"{turn}.db", present)) as connection:
+                before = rows_of(connection)
+                log.last = end
+                lines = script(log, *entries, partial=partial)
+                log.last = ENTRIES
                 said, succeeded = run(connection, lines, keep_going=not partial and turn % 2 == 0)
-                result = rows_of(connection)
+                after = rows_of(connection)
                 assert connection.execute("PRAGMA foreign_key_check").fetchall() == []
-            about = seed, turn, first, last, log.last, said
-            undone = differences(states[first - 1], states[last])
-            # One entry that gives a user's id to another looks like a new name, and later grants stay with the id.
-            steps = [differences(*states[at - 1 : at + 1]).items() for at in range(first, last + 1)]
-            renamed = {key for step in steps for (table, key), rows in step if table == "users" and all(rows)}
-            for key, grant in result["grants"].items():
-                if grant == now["grants"].get(key) and grant["user"] in renamed:
-                    continue
-                assert grant["user"] is None or result["users"][grant["user"]]["name"] == grant["owner"], about
             if not succeeded:
-                assert (repr(result), bool(said)) == (repr(now), True), about
-                assert triggers or partial or last < log.last, about
-            elif not partial:
-                assert repr(differences(result, now)) == repr({key: undone[key] for key in differences(result, now)})
-                assert differences(result, now).keys() == undone.keys(), about
-            ends["failed" if not succeeded else "partial" if partial else "exact"] += 1
+                has_reason = triggers or logging or partial or entries != list(range(entries[0], present + 1))
+                outcome, is_wrong = "refused", not (said and has_reason and repr(after) == repr(before))
+            elif partial:
+                outcome, is_wrong = "partial", touches_a_stranger(flat(after), states, entries)
+            else:
+                result = flat(after)
+                if triggers:  # a row that a trigger has added is named in a notice
+                    wanted = expected(states, entries) or {}
+                    is_named = any(line.startswith("notice") and line.endswith("grants") for line in said)
+                    result = {key: row for key, row in result.items() if key in wanted or not is_named}
+                outcome, is_wrong = "exact", not is_right(result, expected(states, entries))
+            ends.append(f"wrong: seed {seed}, {outcome}, {entries}, {end}, {present}" if is_wrong else outcome)
     return ends
 
 
 @pytest.mark.parametrize("seeds", [range(6), range(42, 48)])
 def test_an_undo_is_exact_or_changes_nothing(tmp_path_factory: pytest.TempPathFactory, seeds: range) -> None:
-    ends = sum((campaign(tmp_path_factory.mktemp("undo"), seed) for seed in seeds), Counter[str]())
-    assert min(ends["exact"], ends["failed"], ends["partial"]) >= 5, ends
+    ends = Counter(end for seed in seeds for end in campaign(tmp_path_factory.mktemp("undo"), seed))
+    assert ends.keys() == {"exact", "refused", "partial"}
+    assert min(ends.values()) >= 5, ends
 
 
 if __name__ == "__main__":
     total: Counter[str] = Counter()
     for number in range(int(sys.argv[1])):
         with TemporaryDirectory() as directory:
-            total += campaign(Path(directory), number)
-    print(dict(total))
+            total.update(campaign(Path(directory), number))
+    print(*[f"{count} {end}" for end, count in total.items()], sep="\n")

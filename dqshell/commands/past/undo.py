@@ -6,6 +6,7 @@ import re
 from collections.abc import Sequence
 
 from ...datadir.data_places import find_data
+from ...datadir.packed import PackedFolder
 from ...errors import Refused
 from ...kube.guards import check_undo
 from ...output.console import Console
@@ -40,6 +41,10 @@ def print_undo(
         if product and any(masked(change, product) is not change for change in changes):
             raise Refused("the SQL contains secrets", advice="Send it to a pipe or a file, or use --show-secrets.")
         lines = undo(log, undone, partial=partial)
+        has_gap = isinstance(log.files, PackedFolder) and log.files.runs()[-1][0].first > log.last
+        if log.loss or has_gap:
+            warning = "later entries are damaged or missing, so the SQL can only compare the rows as they are now"
+            console.tell("warning", warning, shown=True)
     for line in lines:
         console.line(line)
     if undone.left_out:

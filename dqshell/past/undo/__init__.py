@@ -2,22 +2,29 @@
 
     rows            what the transactions have changed, taken together
     current_schema  the tables as they are at the end of the log: keys, references, and what triggers reach
-    parents         whether a key that an old row refers to still means the same row
+    later           what the other entries have changed, up to the end of the log
+    identity        whether a key still means the same row
+    parents         the checks of the rows that are referred to
     order           an order of the changes that suits triggers, foreign keys and unique values
     terms           the SQL for one row: its name, its key, its values
     checks          the conditions under which a row cannot be taken back
     plan            puts these together
     script          the statements
 
-The cluster may change after the script was written. So the script checks everything itself, inside its transaction.
+The log decides which row is which. The cluster may have changed after the log's end, so the script also compares the
+rows itself, inside its transaction.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ..log import Log
-from .current_schema import open_present
+from ..log import Log, open_rest
+from ..selection import product_of
+from .checks import Checks
+from .current_schema import Present, open_copy
+from .identity import Identity
+from .later import Later
 from .parents import Parents
 from .plan import make_plan
 from .rows import Span, Undone, read_undone
@@ -28,7 +35,10 @@ __all__ = ["Span", "Undone", "read_undone", "undo"]
 
 def undo(log: Log, undone: Undone, *, partial: bool = False) -> Sequence[str]:
     """The lines of the script. `partial`: take back the rows that allow it, and name the others. Raises Error."""
-    with open_present(log, undone.database) as present:
-        plan = make_plan(undone, present, partial=partial)
-        parents = Parents(log, undone, present)
-        return list(UndoScript(plan, present, parents, partial=partial).lines())
+    with open_rest(log, undone.entries[0]) as rest, open_copy(rest, undone.database, rest.last) as copy:
+        present = Present(copy.connection)
+        identity = Identity(Later(rest, undone, present), present)
+        plan = make_plan(undone, present, identity, partial=partial)
+        parents = Parents(identity, present, product_of(undone.tables))
+        checks = Checks(plan, present, identity, parents, partial=partial)
+        return list(UndoScript(plan, present, checks, partial=partial).lines())

@@ -10,34 +10,57 @@ from ...render.literals import expression, identifier
 from ...render.values import sanitize
 from ...sqltext.quoting import fold
 from .current_schema import CurrentTable, Present, Reference
-from .parents import Parents, name_of
+from .identity import Identity, doubt, may_be_another
+from .parents import Check, Parents
 from .plan import UndoPlan
 from .rows import UndoneRow
-from .terms import exists, has_key, has_values, is_as_left, is_back, key_of, loosely, matches, values_of
+from .terms import exists, has_key, has_values, is_as_left, is_back, key_of, label, loosely, matches, values_of
 
-Check = tuple[str, str]
-"""A reason, and the SQL condition under which it holds."""
-
-_ALWAYS = "1"
 _REFERRING = re.compile(r"(id|key|ref|_by|owner|parent)$")  # names of columns that probably refer to a row
 
 
 class Checks:
-    """Writes the checks for the rows in a plan, and collects in `needs` which rows depend on each other."""
+    """Writes the checks for a plan. Rows are named by SQL expressions, as `label` returns them."""
 
-    def __init__(self, plan: UndoPlan, present: Present, parents: Parents, *, partial: bool) -> None:
+    def __init__(
+        self, plan: UndoPlan, present: Present, identity: Identity, parents: Parents, *, partial: bool
+    ) -> None:
         self._plan = plan
+        self._identity = identity
         self._present = present
         self._parents = parents
         self._partial = partial
         self._tables = {table_plan.table.name: table_plan for table_plan in [*plan.changed, *plan.dropped]}
         self._indexes: dict[tuple[str, tuple[str, ...], bool], dict[tuple[object, ...], list[UndoneRow]]] = {}
-        self.needs: list[tuple[UndoneRow, UndoneRow]] = []  # the first row of a pair stays if the second does
+        self._needs: list[tuple[UndoneRow, UndoneRow]] = []
+        self._may_be_replaced: dict[Reference, list[UndoneRow]] = {}
+
+    def of_others(self) -> Iterator[tuple[str, Check]]:
+        """Yield the checks of what the rows depend on, each with its name. Call `of` for all rows first."""
+        yield from self._parents.checks()
+        for reference, rows in self._may_be_replaced.items():
+            keys = [values_of(row.after, reference.to) or () for row in rows]
+            listed = ", ".join(f"({', '.join(map(expression, key))})" for key in keys)
+            columns = ", ".join(map(identifier, reference.columns))
+            count = f"SELECT count(*) FROM {identifier(reference.child)} WHERE ({columns}) IN (VALUES {listed})"
+            why = f"it has got rows after entry {self._plan.log_end}, where the log ends, that refer to updated ones"
+            yield _children(reference), Check(why, f"({count}) > {self._present.rows(count)[0][0]}")
+
+    def needs(self) -> list[tuple[str, str]]:
+        """Pairs of names, of which the first fails if the second does. Call `of_others` first."""
+        pairs = [(self._label(row), self._label(other)) for row, other in self._needs]
+        for reference, rows in self._may_be_replaced.items():
+            pairs += [(self._label(row), _children(reference)) for row in rows]
+        return pairs + self._parents.needs
+
+    def _label(self, row: UndoneRow) -> str:
+        return label(self._tables[row.table].table, row)
 
     def of(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
         """Yield the checks of a row. The first that holds is its reason."""
         if row.conflict:
-            yield row.conflict, _ALWAYS
+            yield Check(row.conflict)
+        yield from self._check_life(table, row)
         if table.name not in self._plan.created:  # such a table does not exist yet when the checks run
             yield from self._check_as_left(table, row)
             yield from self._check_unique_values(table, row)
@@ -46,22 +69,33 @@ class Checks:
                 yield from self._check_parent(reference, row)
             if reference.parent == table.name:
                 yield from self._check_children(table, reference, row)
+                yield from self._check_successor(table, reference, row)
         if self._partial and row.before:
             self._guess_parents(table, row)
+
+    def _check_life(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
+        """Check that the row which has this key is the one that the transactions have changed."""
+        until = self._identity.end if row.after else row.changes[-1][0]
+        if found := self._identity.broken(table, row, row.entry, until):
+            yield Check(found.why, self._unless_back(table, row, "1"), found.is_doubt)
+        elif row.after:
+            self._parents.follow_all(self._label(row), table, row, row.entry)
 
     def _check_as_left(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
         """Check that a row is still as the transactions left it; or if they have deleted it, that its key is free."""
         taken = exists(table.name, has_key(table, row))
         if row.after:
             changed = f"NOT {exists(table.name, is_as_left(table, row))}"
-            yield "it was changed or deleted since", self._unless_back(table, row, changed)
+            if self._tables[table.name].is_log:  # it does no harm if the row is gone already
+                changed += f" AND {taken}"
+            yield Check("it was changed or deleted since", self._unless_back(table, row, changed))
         elif table.rowid not in key_of(table, row):
-            yield "a row with its key exists", self._unless_back(table, row, taken)
+            yield Check("a row with its key exists", self._unless_back(table, row, taken))
         elif not self._partial:
-            yield "a row with its rowid exists; --partial gives it another", taken
+            yield Check("a row with its rowid exists; --partial gives it another", taken)
         else:  # it gets another rowid, but only once
             same = f"{table.rowid} >= {row.rowid} AND {has_values(table, row.before or {})}"
-            yield "a row with its values exists", f"{taken} AND {exists(table.name, same)}"
+            yield Check("a row with its values exists", f"{taken} AND {exists(table.name, same)}")
 
     def _unless_back(self, table: CurrentTable, row: UndoneRow, condition: str) -> str:
         """Narrow a condition so that, in a partial undo, it does not hold for a row that has its old values already."""
@@ -85,7 +119,7 @@ class Checks:
                 for (name, collation), value in zip(unique.items(), values, strict=True)
             ]
             other = exists(table.name, f"{' AND '.join(same)} AND NOT ({has_key(table, row)})")
-            yield f"another row has its {', '.join(unique)}", other
+            yield Check(f"another row has its {', '.join(unique)}", other)
 
     def _check_parent(self, reference: Reference, row: UndoneRow) -> Iterator[Check]:
         """Check that a row's old foreign key still refers to the same row as it did."""
@@ -100,24 +134,15 @@ class Checks:
             self._depend(row, [other for other in undone_parents if _may_be_another(table, other)])
             return
         name = f"{identifier(reference.parent)} {sanitize(', '.join(map(expression, key)))}"
-        lost = f"it refers to {name}, which is gone or may be another row by now"
-        if undone_parents:  # the parent is taken back, too
+        if undone_parents:  # the parent is taken back, too; until then, another row may have got the key
             self._depend(row, undone_parents)
-            if undone_parents[0].entry > row.entry:  # in between, another row may have got the key
-                parent = self._parents.meant(reference, key, row.entry, undone_parents[0].entry)
-                if parent.was_lost or not parent.is_known:
-                    yield lost, _ALWAYS
+            parent = undone_parents[0]
+            if lost := self._identity.lost(reference, parent, row.entry, parent.entry):
+                yield Check(f"it refers to {name}, and {lost.why}", is_doubt=lost.is_doubt)
             return
-        parent = self._parents.meant(reference, key, row.entry)
-        if not parent.is_known:
-            yield f"it refers to {name}, and the log does not tell whether that is the same row", _ALWAYS
-        elif table.name in self._plan.created or self._rows_with(table.name, reference.to, key, after=True):
-            yield lost, _ALWAYS
-        else:
-            is_same = matches(reference.to, key)
-            if has_its_name := has_values(table, parent.values):
-                is_same += f" AND {has_its_name}"
-            yield lost, f"NOT {exists(table.name, is_same)}"
+        goes = table.name in self._plan.created or self._rows_with(table.name, reference.to, key, after=True)
+        if goes or not self._parents.follow(self._label(row), reference, key, row.entry):
+            yield Check(f"it refers to {name}, which is gone")
 
     def _check_children(self, table: CurrentTable, reference: Reference, row: UndoneRow) -> Iterator[Check]:
         """Check that no later row refers to a row that goes."""
@@ -138,7 +163,26 @@ class Checks:
         parent_row = f"(SELECT * FROM {parent} WHERE {matches(reference.to, key)}) p"
         count = f"(SELECT count(*) FROM {parent_row} JOIN {identifier(reference.child)} c ON {same})"
         # The children that are taken back are known. Any further one came later, and would lose its parent.
-        yield f"a later row of {reference.child} refers to it", f"{count} > {len(children)}"
+        yield Check(f"a later row of {reference.child} refers to it", f"{count} > {len(children)}")
+
+    def _check_successor(self, table: CurrentTable, reference: Reference, row: UndoneRow) -> Iterator[Check]:
+        """Check that a row which comes back does not get the children of another one that had its key meanwhile."""
+        key = values_of(row.before, reference.to)
+        if key is None:
+            return
+        in_doubt = False
+        for entry, change in row.changes:
+            if values_of(change.after, reference.to) != key:
+                if self._identity.has_later_child(reference, key, entry):
+                    yield Check(f"a later row of {reference.child} refers to another row with its key")
+                break
+            if self._identity.may_replace(table, change):
+                in_doubt = True
+                has_child = self._identity.has_later_child(reference, key, entry)
+                if has_child and not self._identity.is_held(table, entry, change):
+                    yield Check(f"a later row of {reference.child} refers to it, and {doubt(entry).why}", is_doubt=True)
+        if in_doubt and values_of(row.after, reference.to) and reference.child not in self._plan.created:
+            self._may_be_replaced.setdefault(reference, []).append(row)
 
     def _guess_parents(self, table: CurrentTable, row: UndoneRow) -> None:
         """Let a row stay with a deleted one that it seems to refer to, although no foreign key says so."""
@@ -155,7 +199,7 @@ class Checks:
 
     def _depend(self, row: UndoneRow, others: Sequence[UndoneRow]) -> None:
         """Note that a row can be taken back only if these others are, too."""
-        self.needs += [(row, other) for other in others if other is not row]
+        self._needs += [(row, other) for other in others if other is not row]
 
     def _rows_with(
         self, table: str, columns: tuple[str, ...], values: Sequence[Value], *, after: bool
@@ -175,4 +219,8 @@ class Checks:
 
 def _may_be_another(table: CurrentTable, row: UndoneRow) -> bool:
     """Whether the row that has this key now may be another than the one before."""
-    return row.is_replaced or name_of(table, row.before or {}) != name_of(table, row.after or {})
+    return row.is_replaced or may_be_another(table, row.before, row.after)
+
+
+def _children(reference: Reference) -> str:
+    return expression(f"the table {identifier(reference.child)}")

@@ -11,12 +11,13 @@ from typing import Any
 
 from ...driver import Value
 from ...errors import Error
+from ...render.literals import expression
 from ...sqltext.definition import Definition
 from ...sqltext.quoting import fold, quoted
 from ...sqltext.schema import SchemaReader
 from ..changes import Fields
-from ..log import Log, open_rest
-from ..opened import open_moment
+from ..log import Log
+from ..opened import FileNode, open_moment
 
 _WRITES = sqlite3.SQLITE_INSERT, sqlite3.SQLITE_UPDATE, sqlite3.SQLITE_DELETE
 # The first of these that a declared type contains decides its affinity (https://sqlite.org/datatype3.html).
@@ -75,13 +76,13 @@ class Reference:
 
 
 @contextmanager
-def open_present(log: Log, database: str) -> Iterator[Present]:
-    """Open a private copy of the database. Raises Error."""
-    with open_rest(log) as end, open_moment(end, database, end.last, "present") as node:
+def open_copy(log: Log, database: str, entry: int) -> Iterator[FileNode]:
+    """Open a private copy of the database as it was after an entry. Raises Error."""
+    with open_moment(log, database, entry, "copy") as node:
         # A text need not be valid UTF-8, and sqlite3 would fail on it.
         node.connection.text_factory = lambda data: data.decode("utf-8", "surrogateescape")
         try:
-            yield Present(node.connection)
+            yield node
         except sqlite3.Error as error:
             advice = f"The node's SQLite may be newer than that of this Python, {sqlite3.sqlite_version}."
             raise Error(f"cannot read the tables of {database}: {error}", advice=advice) from None
@@ -163,18 +164,39 @@ class Present:
                 references.append(Reference(key.table, key.columns, parent.name, to))
         return references
 
-    def find(self, table: str, columns: Sequence[str], values: Sequence[Value]) -> Fields | None:
-        """Return a row that has these values in these columns, or None."""
-        where = " AND ".join(f"{quoted(column)} = ?" for column in columns)
+    def find(
+        self, table: CurrentTable, columns: Sequence[str], values: Sequence[Value]
+    ) -> tuple[int | None, Fields] | None:
+        """Return a row that has these values in these columns, after its rowid if no column has that; or None."""
+        # As literals, because sqlite3 cannot bind a text that is not UTF-8.
+        where = " AND ".join(
+            f"{quoted(name)} = {expression(value)}" for name, value in zip(columns, values, strict=True)
+        )
+        cursor = self._connection.execute(f"SELECT {table.rowid or 'NULL'}, * FROM {quoted(table.name)} WHERE {where}")
+        rows = cursor.fetchall()
+        if not rows:
+            return None
+        names = [description[0] for description in cursor.description[1:]]
+        return rows[0][0], dict(zip(names, rows[0][1:], strict=True))
+
+    def distinct(self, table: str, columns: Sequence[str]) -> list[Any]:
+        return self.rows(f"SELECT DISTINCT {', '.join(map(quoted, columns))} FROM {quoted(table)}")
+
+    def forbids_deleting(self, table: str) -> bool:
+        """Whether a trigger keeps the rows of a table from being deleted."""
+        if not self.schema.objects("trigger", table=table):
+            return False
+        self.rows("BEGIN")
         try:
-            cursor = self._connection.execute(f"SELECT * FROM {quoted(table)} WHERE {where} LIMIT 1", values)
-        except UnicodeEncodeError:  # the text is not UTF-8
-            return None
-        row = cursor.fetchone()
-        if row is None:
-            return None
-        names = [description[0] for description in cursor.description]
-        return dict(zip(names, row, strict=True))
+            self.rows("PRAGMA defer_foreign_keys=ON")
+            self.rows(f"DELETE FROM {quoted(table)}")
+        except sqlite3.IntegrityError:
+            return True
+        except sqlite3.OperationalError:  # a trigger needs a function that only the node has
+            return False
+        finally:
+            self._connection.rollback()
+        return False
 
     def reached(self, statement: str) -> tuple[set[str], set[str]]:
         """Return the tables that a statement may write to: those by triggers, and those by itself or foreign keys."""

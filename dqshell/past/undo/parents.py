@@ -1,119 +1,100 @@
-"""Tell whether a key that an old row refers to still means the same row.
+"""Check the rows that the rows of an undo refer to, and those that these refer to in turn.
 
-SQLite gives the id of a deleted row to the next new one. A foreign key is content with that other row, so the later
-entries of the log must tell. A row is the same unless it was deleted; it is so again if it comes back unchanged. One
-transaction that deletes a row and reuses its id looks like an update. So a row whose name changes counts as another,
-too. Its name: its unique columns and its first text.
+The log tells whether they are the same up to its end (identity.py). The script then checks that they are still as the
+log has left them. A row counts even if the foreign key to it is not taken back: a transaction that replaces a parent
+may insert a child that equals the old one, and then the log shows no change of the child.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from ...driver import Value
-from ..changes import SCHEMA, UNKNOWN, UNREADABLE, Change, Fields
+from ...products import Product
+from ...render.literals import expression
+from ..changes import Fields
 from ..clock import time_of
-from ..history import history
-from ..log import Log, open_rest
 from .current_schema import CurrentTable, Present, Reference
-from .rows import Undone
-from .terms import loosely, values_of
+from .identity import Identity
+from .rows import UndoneRow
+from .terms import exists, is_row, label, values_of
+
+_LONGEST_COMPARED = 1000  # characters or bytes of a value
 
 
-@dataclass(frozen=True)
-class Parent:
-    """The row that a foreign key once referred to, and what has become of it."""
+class Check(NamedTuple):
+    """A reason against an undo, and the SQL condition under which it holds."""
 
-    values: Fields  # a row with its key is the same one if it has these
-    was_lost: bool = False  # whether it was deleted or renamed
-    is_known: bool = True  # whether the log tells what has happened to it
-
-
-@dataclass
-class _LaterChanges:
-    """The changes of a referenced table since the first entry that is taken back."""
-
-    changes: dict[tuple[object, ...], list[tuple[int, Change]]]  # by the referenced values; each with its entry
-    last_unknown: int = 0  # the last entry with changes that the log does not tell
-
-    def between(self, key: Sequence[Value], since: int, until: int | None) -> list[Change]:
-        """Return the changes of rows with this key, from the entry `since` to before `until`, or to the end."""
-        changes = self.changes.get(loosely(key), ())
-        return [change for index, change in changes if since <= index and (not until or index < until)]
+    why: str
+    condition: str = "1"
+    is_doubt: bool = False  # whether it only says that the log cannot tell
 
 
 class Parents:
-    """Follows referenced rows through the log. Reads it only when asked. Raises Error."""
+    """Collects the checks of parent rows. Rows are named by SQL expressions, as `label` returns them."""
 
-    def __init__(self, log: Log, undone: Undone, present: Present) -> None:
-        self._log = log
-        self._undone = undone
+    def __init__(self, identity: Identity, present: Present, product: Product | None) -> None:
+        self._identity = identity
         self._present = present
-        self._later: dict[tuple[str, tuple[str, ...]], _LaterChanges] = {}
+        self._product = product
+        self._followed: list[tuple[str, Reference, UndoneRow, int]] = []  # each with its name, and from which entry
+        self._names: dict[tuple[Reference, Sequence[Value], int], str] = {}
+        self.needs: list[tuple[str, str]] = []  # the first row of a pair fails if the second does
 
-    def meant(self, reference: Reference, key: Sequence[Value], since: int, until: int | None = None) -> Parent:
-        """The row that had this key before the entry `since`, followed up to the entry `until` or to the end."""
-        table = self._present.table(reference.parent)
-        assert table
-        if table.counts_ids and reference.to == table.keys:  # with AUTOINCREMENT, no other row gets this id
-            return Parent({})
-        later = self._later_changes(reference)
-        changes = later.between(key, since, until)
-        is_known = later.last_unknown < since
-        if not changes:
-            now = None if until else self._present.find(table.name, reference.to, key)
-            return Parent(name_of(table, now or {}), is_known=is_known)
+    def follow(self, child: str, reference: Reference, key: Sequence[Value], since: int) -> bool:
+        """Let a row depend on the one that has had this key since an entry. Returns whether a row has it at all."""
+        if (reference, key, since) not in self._names:
+            table = self._present.table(reference.parent)
+            assert table
+            name = ""
+            if found := self._present.find(table, reference.to, key):
+                parent = _as_row(table, *found)
+                name = f"'the parent row ' || {label(table, parent)}"
+                self._followed.append((name, reference, parent, since))
+            self._names[reference, key, since] = name
+        if name := self._names[reference, key, since]:
+            self.needs.append((child, name))
+        return bool(name)
 
-        def with_key(fields: Fields | None) -> Fields | None:
-            if fields and loosely([fields.get(column) for column in reference.to]) == loosely(key):
-                return fields
-            return None
+    def follow_all(self, name: str, table: CurrentTable, row: UndoneRow, since: int) -> None:
+        """Let a row depend on the parents that it has now, as far as its own identity does."""
+        if table.counts_ids:  # another row would have another id
+            return
+        for reference in self._present.references:
+            if reference.child == table.name and (key := values_of(row.after, reference.columns)):
+                moves = [entry for entry, change in row.changes if values_of(change.before, reference.columns) != key]
+                moved_later = self._identity.last_change(row, reference.columns, since, self._identity.end)
+                self.follow(name, reference, key, max(since, moved_later, *moves))
 
-        row = with_key(changes[0].before)
-        if row is None:  # nothing had this key
-            return Parent({}, is_known=False)
-        is_lost = False
-        for change in changes:
-            after = with_key(change.after)
-            if is_lost:
-                is_lost = not _has_all(after, row)  # it may have come back unchanged
-            elif after is None or not _has_all(after, name_of(table, row)):
-                is_lost = True
-            else:
-                row = after
-        if is_lost:  # only a row with all the old values is the same one again
-            return Parent(row, was_lost=True, is_known=is_known)
-        return Parent(name_of(table, row), is_known=is_known)
+    def checks(self) -> Iterator[tuple[str, Check]]:
+        """Yield the checks of all rows that are followed, each with the name of its row."""
+        end = self._identity.end
+        compared = set()
+        for name, reference, parent, since in self._followed:  # the list grows meanwhile
+            table = self._present.table(parent.table)
+            assert table
+            if lost := self._identity.lost(reference, parent, since, end):
+                yield name, Check(lost.why, is_doubt=lost.is_doubt)
+            if name not in compared:
+                compared.add(name)
+                is_same = exists(table.name, is_row(table, parent, self._steady_values(parent)))
+                yield name, Check(f"it was changed after entry {end - 1}, where the log ends", f"NOT {is_same}")
+            self.follow_all(name, table, parent, since)
 
-    def _later_changes(self, reference: Reference) -> _LaterChanges:
-        """Return the changes of the table that a foreign key refers to. The log is read once for each."""
-        later = self._later.get((reference.parent, reference.to))
-        if later is not None:
-            return later
-        later = self._later[reference.parent, reference.to] = _LaterChanges({})
-        first = self._undone.entries[0]
-        with open_rest(self._log, first) as log:
-            for step in history(log, first, log.last, self._undone.database, table=reference.parent):
-                for change in step.changes:
-                    if change.change in (UNKNOWN, UNREADABLE):
-                        later.last_unknown = step.event.index
-                    elif step.database and change.change != SCHEMA:
-                        keys = {values_of(row, reference.to) for row in (change.before, change.after)}
-                        for key in {loosely(values) for values in keys if values}:
-                            later.changes.setdefault(key, []).append((step.event.index, change))
-        return later
-
-
-def _has_all(row: Fields | None, values: Fields) -> bool:
-    return row is not None and all(row.get(name) == value for name, value in values.items())
+    def _steady_values(self, row: UndoneRow) -> Fields:
+        """The values that the script compares. Times change all the time, and secrets must not get into it."""
+        fields = row.after or {}
+        return {
+            name: value
+            for name, value in fields.items()
+            if not time_of(value)
+            and len(expression(value)) <= _LONGEST_COMPARED
+            and not (self._product and self._product.is_secret(row.table, name, fields))
+        }
 
 
-def name_of(table: CurrentTable, row: Fields) -> Fields:
-    """Return the values that tell a row from another that got its id: its unique columns and its first text."""
-    if not table.is_keyed_by_rowid:
-        return {}
-    # A time changes while the row stays the same, so it is no part of its name.
-    texts = [name for name, value in row.items() if isinstance(value, str) and not time_of(value)]
-    names = {*texts[:1], *(name for unique in table.uniques for name in unique)}
-    return {name: value for name, value in row.items() if name in names}
+def _as_row(table: CurrentTable, rowid: int | None, fields: Fields) -> UndoneRow:
+    """Return a row of the present in the form that the log gives it."""
+    key = tuple([fields[name] for name in table.keys]) or (rowid,)
+    return UndoneRow(table.name, key if len(key) > 1 else key[0], rowid, fields, fields, entry=0)

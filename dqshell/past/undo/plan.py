@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator
+from collections.abc import Collection, Container, Iterator
 from dataclasses import dataclass, field
 from itertools import chain
 
@@ -10,6 +10,7 @@ from ...render.literals import expression, identifier
 from ...sqltext.quoting import fold
 from ...sqltext.schema import SchemaObject
 from .current_schema import CurrentTable, Present
+from .identity import Identity
 from .order import order_rows, order_tables
 from .rows import Undone, UndoneRow
 
@@ -25,6 +26,7 @@ class TablePlan:
     table: CurrentTable
     rows: list[UndoneRow]  # in the order of their statements
     aside: list[UndoneRow] = field(default_factory=list)  # those whose unique values another row needs first
+    is_log: bool = False  # whether triggers of other tables write to it, and all these rows are new
 
 
 @dataclass
@@ -32,6 +34,7 @@ class UndoPlan:
     """Everything that an undo script changes and checks. script.py turns it into statements."""
 
     undone: Undone
+    log_end: int  # the last entry that is known
     definitions: list[SchemaObject]  # the tables and triggers at the end of the log
     conflicts: list[tuple[str, str]] = field(default_factory=list)  # what cannot be taken back, and why
     first: list[str] = field(default_factory=list)  # statements that change the schema before the rows
@@ -41,30 +44,68 @@ class UndoPlan:
     created: set[str] = field(default_factory=set)  # tables that come back
     shadows: list[TablePlan] = field(default_factory=list)  # behind virtual tables; only triggers may change them
     watched: list[CurrentTable] = field(default_factory=list)  # tables that triggers or foreign keys may write to
+    growing: set[str] = field(default_factory=set)  # those of them to which triggers may add rows
+    kept_logs: list[str] = field(default_factory=list)  # tables whose new rows stay, because a trigger demands it
 
 
-def make_plan(undone: Undone, present: Present, *, partial: bool) -> UndoPlan:
+def make_plan(undone: Undone, present: Present, identity: Identity, *, partial: bool) -> UndoPlan:
     """Make the plan, and change the schema of `present` as it will."""
-    plan = UndoPlan(undone, present.schema.objects("table", "trigger"))
+    plan = UndoPlan(undone, identity.end - 1, present.schema.objects("table", "trigger"))
     rows: dict[str, list[UndoneRow]] = {}
     for row in undone.rows:
         rows.setdefault(row.table, []).append(row)
     _plan_schema(plan, present, rows, partial)
     tables, virtual = _classify_tables(plan, present, rows)
+    logs = _plan_logs(plan, present, identity, tables, rows)
+    _check_unchanged(plan, present, identity)
     by_triggers = {}
     reached: set[str] = set()
     for name, table in tables.items():
         by_triggers[name], by_foreign_keys = _side_effects(table, rows[name], present)
         reached |= by_triggers[name] | by_foreign_keys
     for name in order_tables({name: rows[name] for name in tables}, by_triggers, present.references):
-        plan.changed.append(TablePlan(tables[name], *order_rows(tables[name], rows[name], present.references)))
+        ordered, aside = order_rows(tables[name], rows[name], present.references)
+        plan.changed.append(TablePlan(tables[name], ordered, aside, is_log=name in logs))
     for name in sorted(virtual - reached):
         plan.conflicts.append((name, "it is a virtual table, and no trigger takes its changes back"))
     for name in sorted((reached & present.virtual) - virtual):
         plan.conflicts.append((name, "it is a virtual table that a trigger would change"))
     watched = [present.table(name) for name in sorted(reached) if not _virtual_owner(name, present)]
     plan.watched = [table for table in watched if table]
+    # Where rows come back, one that a trigger adds may double one of them.
+    restored = {name for name in tables if any(row.before for row in rows[name])}
+    plan.growing = {other for name in tables for other in by_triggers[name] - {name}} - restored
     return plan
+
+
+def _plan_logs(
+    plan: UndoPlan,
+    present: Present,
+    identity: Identity,
+    tables: dict[str, CurrentTable],
+    rows: dict[str, list[UndoneRow]],
+) -> set[str]:
+    """Return the tables in which triggers have kept a log of the transactions. Removes its rows that need not go."""
+    triggered: set[str] = set()
+    for name, table in tables.items():
+        for statement in _statements(table, deletes=True, inserts=True, updated=table.columns):
+            triggered |= present.reached(statement)[0] - {name}
+    logs = {name for name in tables if name in triggered and not any(row.before for row in rows[name])}
+    for name in sorted(logs):
+        if present.forbids_deleting(name):
+            plan.kept_logs.append(name)
+            del tables[name]
+        else:  # old rows of a log are removed all the time
+            rows[name] = [row for row in rows[name] if not identity.is_gone(row)]
+    return logs
+
+
+def _check_unchanged(plan: UndoPlan, present: Present, identity: Identity) -> None:
+    """Find the keys that only seem to be as before the transactions, because another row had them in between."""
+    for row in plan.undone.unchanged:
+        table = present.table(row.table)
+        if table and (found := identity.broken(table, row, row.entry, row.changes[-1][0])):
+            plan.conflicts.append((row.table, f"one of its rows seems to be as it was, but {found.why}"))
 
 
 def _side_effects(table: CurrentTable, rows: list[UndoneRow], present: Present) -> tuple[set[str], set[str]]:
@@ -206,14 +247,20 @@ def _virtual_owner(name: str, present: Present) -> str:
 
 
 def _sample_statements(table: CurrentTable, rows: list[UndoneRow]) -> Iterator[str]:
-    """Yield a statement of each kind that these rows need. They are only compiled, to see which tables they reach."""
-    name = identifier(table.name)
-    if any(row.before is None for row in rows):
-        yield f"DELETE FROM {name} WHERE random()"
-    if any(row.after is None for row in rows):
-        yield f"INSERT INTO {name} DEFAULT VALUES"
+    """Yield a statement of each kind that these rows need."""
     # The columns matter, because a trigger may be for an UPDATE OF only some.
     updated = {column for row in rows if row.after for column in row.changed if column in table.columns}
+    deletes, inserts = any(row.before is None for row in rows), any(row.after is None for row in rows)
+    return _statements(table, deletes=deletes, inserts=inserts, updated=updated)
+
+
+def _statements(table: CurrentTable, *, deletes: bool, inserts: bool, updated: Collection[str]) -> Iterator[str]:
+    """Yield statements of these kinds. They are only compiled, to see which tables they reach."""
+    name = identifier(table.name)
+    if deletes:
+        yield f"DELETE FROM {name} WHERE random()"
+    if inserts:
+        yield f"INSERT INTO {name} DEFAULT VALUES"
     if updated:
         assignments = ", ".join(f"{identifier(column)} = random()" for column in sorted(updated))
         yield f"UPDATE {name} SET {assignments}"

@@ -31,6 +31,7 @@ class UndoneRow:
     entry: int  # the first one that changed it
     conflict: str = ""  # why it cannot be taken back, if the log already shows that
     is_replaced: bool = False  # whether it was deleted, and another row got its key
+    changes: list[tuple[int, Change]] = field(default_factory=list)  # by these transactions, each with its entry
 
     @property
     def changed(self) -> list[str]:
@@ -50,6 +51,7 @@ class Undone:
     left_out: int = 0  # how many entries in a range had only heartbeats
     tables: frozenset[str] = frozenset()  # the names of all tables in the database
     rows: list[UndoneRow] = field(default_factory=list)
+    unchanged: list[UndoneRow] = field(default_factory=list)  # rows that they have changed, and then changed back
     definitions: list[UndoneRow] = field(default_factory=list)
     # The greatest id that each dropped table with AUTOINCREMENT ever had.
     counters: dict[str, int] = field(default_factory=dict)
@@ -96,8 +98,13 @@ def _add_entry(undone: Undone, by_identity: dict[Hashable, UndoneRow], step: His
 
 
 def _keep_net_effect(undone: Undone) -> None:
-    """Forget what the transactions have changed, and then changed back."""
-    undone.rows = [row for row in undone.rows if row.conflict or _differ(row.before, row.after)]
+    """Set aside what the transactions have changed, and then changed back."""
+    rows, undone.rows = undone.rows, []
+    for row in rows:
+        if row.conflict or _differ(row.before, row.after) or (row.is_replaced and row.after):
+            undone.rows.append(row)
+        else:
+            undone.unchanged.append(row)
     undone.definitions = [row for row in undone.definitions if _sql_of(row.before) != _sql_of(row.after)]
 
 
@@ -168,19 +175,26 @@ def _what_is_lost(change: Change) -> str:
     return ""
 
 
+def identity_of(row: Change | UndoneRow) -> Hashable:
+    """What tells a row from the others that exist at the same time."""
+    if row.key is None or (isinstance(row.key, tuple) and None in row.key):  # other rows may have this key, too
+        return row.table, None, row.rowid
+    return row.table, row.key
+
+
 def _add_change(by_identity: dict[Hashable, UndoneRow], change: Change, index: int, rows: list[UndoneRow]) -> None:
     """Merge a change of the entry `index` into the row that it concerns. A row that is new is appended to `rows`."""
-    key = change.key
-    identity: Hashable = change.table, key
+    identity = identity_of(change)
     if change.change == SCHEMA:
-        identity = None, (change.before or change.after or {})["type"], key
-    elif key is None or (isinstance(key, tuple) and None in key):  # other rows may have it, too
-        identity = change.table, None, change.rowid
+        identity = None, (change.before or change.after or {})["type"], change.key
     row = by_identity.get(identity)
     if row is None:
-        by_identity[identity] = UndoneRow(change.table, key, change.rowid, change.before, change.after, index)
-        rows.append(by_identity[identity])
+        row = UndoneRow(change.table, change.key, change.rowid, change.before, change.after, index)
+        row.changes.append((index, change))
+        by_identity[identity] = row
+        rows.append(row)
         return
+    row.changes.append((index, change))
     # The row is not as our last change left it, so an entry between the chosen ones has changed it.
     if change.change != SCHEMA and _differ(row.after, change.before, only_common=True):
         row.conflict = f"an entry before {index} changed it, too, and is not taken back"

@@ -19,7 +19,7 @@ from ...render.values import sanitize
 from ...sqltext.quoting import fold
 from .checks import Checks
 from .current_schema import CurrentTable, Present
-from .parents import Parents
+from .parents import Check
 from .plan import TablePlan, UndoPlan
 from .rows import UndoneRow
 from .terms import exists, has_key, has_values, is_back, joined, key_of, label, label_in_trigger
@@ -27,6 +27,7 @@ from .terms import exists, has_key, has_values, is_back, joined, key_of, label, 
 _SCHEMA = "'the schema'"
 _FAILED = "nothing was taken back: see the list above; --partial takes back what it can"
 _STALE = "nothing was taken back: the tables or triggers are not those in the data directory"
+_IN_DOUBT = "WHERE column3; -- in doubt"  # the manual tells users to look for this comment
 _STATEMENT_SIZE = 1 << 14  # characters of checks that one statement gets
 # For each event, the versions of a row that a trigger notes: -1 for one that went, +1 for one that came.
 _EVENTS = {"INSERT": [("new", 1)], "DELETE": [("old", -1)], "UPDATE": [("old", -1), ("new", 1)]}
@@ -35,11 +36,12 @@ _EVENTS = {"INSERT": [("new", 1)], "DELETE": [("old", -1)], "UPDATE": [("old", -
 class UndoScript:
     """Writes the SQL script for a plan, line by line."""
 
-    def __init__(self, plan: UndoPlan, present: Present, parents: Parents, *, partial: bool) -> None:
+    def __init__(self, plan: UndoPlan, present: Present, checks: Checks, *, partial: bool) -> None:
         self._plan = plan
         self._present = present
-        self._checks = Checks(plan, present, parents, partial=partial)
+        self._checks = checks
         self._partial = partial
+        self._doubts: list[str] = []  # findings that only say that the log cannot tell
         self._watched = {table.name for table in plan.watched}
         self._tables = {table_plan.table.name: table_plan.table for table_plan in [*plan.changed, *plan.dropped]}
 
@@ -51,6 +53,7 @@ class UndoScript:
             subject = f"{len(entries)} entries from {entries[0]} to {entries[-1]}"
         extent = "as far as its rows allow" if self._partial else "whole or not at all"
         yield f"-- takes {subject} of {sanitize(plan.undone.database)} back, {extent}"
+        yield f"-- The log ends with entry {plan.log_end}. Of later changes, only what is left of them can be seen."
         yield "BEGIN IMMEDIATE;"
         # While the rows come back one by one, a child may be there before its parent.
         yield "PRAGMA defer_foreign_keys=ON;"
@@ -59,6 +62,10 @@ class UndoScript:
         yield "-- 1. Check that the rows are as they were left."
         yield from self._check_schema()
         yield from _record("undo_stays", self._check_rows())
+        if self._doubts:
+            yield "-- If you know that a row is still the same one, remove its line here."
+        for finding in self._doubts:
+            yield f"INSERT OR IGNORE INTO undo_stays SELECT column1, column2 FROM (VALUES {finding}) {_IN_DOUBT}"
         yield from self._hold_dependents()
         yield from map(_with_semicolon, plan.first)
         yield from self._watch_tables()
@@ -113,17 +120,26 @@ class UndoScript:
             yield self._stays(expression(name), why)
         for table_plan in [*plan.dropped, *plan.changed]:
             for row in table_plan.rows:
-                for why, condition in self._checks.of(table_plan.table, row):
-                    yield self._stays(label(table_plan.table, row), why, condition)
+                for check in self._checks.of(table_plan.table, row):
+                    finding = self._stays(label(table_plan.table, row), check.why, check.condition)
+                    yield from self._unless_in_doubt(check, finding)
+        for name, check in self._checks.of_others():
+            yield from self._unless_in_doubt(check, _differs(name, check.why, check.condition))
         for table_plan in plan.dropped:
             has_more = f"(SELECT count(*) FROM {identifier(table_plan.table.name)}) > {len(table_plan.rows)}"
             yield self._stays(expression(table_plan.table.name), "the new table has later rows", has_more)
 
+    def _unless_in_doubt(self, check: Check, finding: str) -> Iterator[str]:
+        """Yield a finding, or keep it for a statement of its own, which a user who knows better can remove."""
+        if check.is_doubt:
+            self._doubts.append(finding)
+        else:
+            yield finding
+
     def _hold_dependents(self) -> Iterator[str]:
         """Let each row stay that needs one that stays."""
-        if self._partial and self._checks.needs:
-            labels = [[label(self._tables[row.table], row) for row in pair] for pair in self._checks.needs]
-            pairs = ", ".join(f"({row}, {other})" for row, other in labels)
+        if self._partial and (needs := self._checks.needs()):
+            pairs = ", ".join(f"({row}, {other})" for row, other in needs)
             yield (
                 f"INSERT OR IGNORE INTO undo_stays WITH RECURSIVE needs(what, other) AS (VALUES {pairs}), "
                 "held(what, other) AS (SELECT what, NULL FROM undo_stays "
@@ -135,17 +151,22 @@ class UndoScript:
         """Create the triggers that note in undo_written each row that comes or goes in a watched table."""
         if not self._watched:
             return
-        yield "CREATE TEMP TABLE undo_written(what, version, count);"
+        yield "CREATE TEMP TABLE undo_written(name, what, version, count);"
         for number, table in enumerate(self._plan.watched):
+            name = expression(table.name)
             for event, sides in _EVENTS.items():
                 rows = [
-                    f"({label_in_trigger(table, side)}, {_row_as_text(table, side)}, {count})" for side, count in sides
+                    f"({name}, {label_in_trigger(table, side)}, {_row_as_text(table, side)}, {count})"
+                    for side, count in sides
                 ]
                 trigger = f"undo_{event.lower()}_{number} AFTER {event} ON main.{identifier(table.name)}"
                 yield f"CREATE TEMP TRIGGER {trigger} BEGIN INSERT INTO undo_written VALUES {', '.join(rows)}; END;"
-            if table.uniques:  # REPLACE deletes rows without running triggers
-                count = f"-count(*) FROM {identifier(table.name)}"
-                yield f"INSERT INTO undo_written SELECT {expression(table.name)}, NULL, {count};"
+            if self._is_counted(table):
+                yield f"INSERT INTO undo_written SELECT {name}, NULL, NULL, count(*) FROM {identifier(table.name)};"
+
+    def _is_counted(self, table: CurrentTable) -> bool:
+        """Whether REPLACE may delete a row of this table unnoticed, because it runs no triggers for that."""
+        return bool(table.uniques) or table.name in self._plan.growing
 
     def _change_rows(self, plan: TablePlan) -> Iterator[str]:
         table = plan.table
@@ -236,21 +257,41 @@ class UndoScript:
             missing = f"NOT EXISTS (SELECT 1 FROM sqlite_master WHERE sql = {expression(sql)})"
             yield _differs(expression(" ".join(sql.split())), "it failed", missing)
         for table in plan.watched:
-            if table.uniques:
+            if self._is_counted(table):
                 yield _differs(expression(table.name), "a trigger replaces one of its rows", _lost_rows(table))
 
     def _check_others(self) -> Iterator[str]:
         """Find the rows that have changed, and were not to."""
         if not self._watched:
             return
-        plan = self._plan
-        watched = [table_plan for table_plan in plan.changed if table_plan.table.name in self._watched]
-        ours = [label(table_plan.table, row) for table_plan in watched for row in table_plan.rows]
         yield (
             "INSERT OR IGNORE INTO undo_differs SELECT what, ': a trigger or a foreign key changes it, too' "
-            f"FROM undo_written WHERE version NOT NULL AND what NOT IN ({', '.join(ours)}) "
-            "GROUP BY what, version HAVING sum(count) != 0;"
+            f"FROM ({self._other_rows()}) WHERE net < 0 OR name NOT IN ({self._growing()});"
         )
+
+    def _other_rows(self) -> str:
+        """The query for the versions of rows that have come (`net` > 0) or gone, and are not taken back."""
+        watched = [table_plan for table_plan in self._plan.changed if table_plan.table.name in self._watched]
+        ours = [label(table_plan.table, row) for table_plan in watched for row in table_plan.rows]
+        return (
+            f"SELECT name, what, sum(count) net FROM undo_written WHERE version NOT NULL "
+            f"AND what NOT IN ({', '.join(ours)}) GROUP BY name, what, version HAVING net != 0"
+        )
+
+    def _growing(self) -> str:
+        return ", ".join(map(expression, sorted(self._plan.growing & self._watched)))
+
+    def _notices(self) -> Iterator[str]:
+        """Name the tables that have more rows than before the transactions, because triggers keep a log in them."""
+        for name in self._plan.kept_logs:
+            notice = f"notice: the new rows of {identifier(name)} stay: a trigger forbids deleting them"
+            yield f"SELECT {expression(notice)} FROM (SELECT count(*) FROM undo_stays);"  # fails after a rollback
+        if self._growing():
+            rows = "count(*) || iif(count(*) = 1, ' row', ' rows')"
+            yield (
+                f"SELECT 'notice: triggers have added ' || {rows} || ' to ' || name "
+                f"FROM ({self._other_rows()}) WHERE net > 0 AND name IN ({self._growing()}) GROUP BY name;"
+            )
 
     def _verdict(self) -> Iterator[str]:
         """List all findings, roll back if they forbid the undo, and drop the temporary objects."""
@@ -264,6 +305,7 @@ class UndoScript:
             body += f" SELECT RAISE(ROLLBACK, '{_FAILED}');"
         yield f"CREATE TEMP TRIGGER undo_verdict BEFORE DELETE ON undo_stays BEGIN {body} END;"
         yield "DELETE FROM undo_stays WHERE why NOT NULL;"
+        yield from self._notices()
         for number in range(len(self._plan.watched)):
             yield from [f"DROP TRIGGER temp.undo_{event.lower()}_{number};" for event in _EVENTS]
         yield "DROP TABLE temp.undo_stays;"
@@ -281,12 +323,9 @@ def _old_values(table: CurrentTable, row: UndoneRow) -> dict[str, str]:
 def _lost_rows(table: CurrentTable) -> str:
     """The condition that a watched table has another number of rows than our triggers have counted.
 
-    `_watch_tables` has noted the number at the beginning, negated, in a row without a version.
+    `_watch_tables` has noted the number at the beginning, in a row without a version.
     """
-    prefix = expression(f"{identifier(table.name)} ")
-    is_its_row = f"version NOT NULL AND substr(what, 1, length({prefix})) = {prefix}"
-    counted = f"undo_written WHERE what = {expression(table.name)} OR {is_its_row}"
-    expected = f"SELECT total(iif(version IS NULL, -count, count)) FROM {counted}"
+    expected = f"SELECT total(count) FROM undo_written WHERE name = {expression(table.name)}"
     return f"(SELECT count(*) FROM {identifier(table.name)}) != ({expected})"
 
 

@@ -1,0 +1,148 @@
+"""Read what the entries that are not taken back have changed, from the first one that is to the end of the log."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Container, Hashable, Iterable
+from dataclasses import dataclass, field
+
+from ...datadir.packed import PackedFolder
+from ..changes import DELETE, INSERT, SCHEMA, UNKNOWN, UNREADABLE, Change, Key
+from ..history import history
+from ..log import Log, LogEvent
+from ..opened import FileNode
+from ..trees import Trees
+from .current_schema import Present, Reference, open_copy
+from .rows import Undone, UndoneRow, identity_of
+from .terms import loosely, values_of
+
+_Step = tuple[int, Change]  # with its entry
+_Values = tuple[object, ...]  # of a foreign key, as `loosely` returns them
+_MOST_REBUILT = 50  # entries; the whole database is copied for each
+
+
+@dataclass
+class LaterTable:
+    """What the later entries have done to one table."""
+
+    rows: dict[Hashable, list[_Step]] = field(default_factory=dict)  # by `identity_of`
+    new: list[int] = field(default_factory=list)  # entries that gave its name to another table
+    renumbered: dict[int, int] = field(default_factory=dict)  # for an entry like VACUUM, the first rowid that it moved
+    unknown: list[int] = field(default_factory=list)  # entries that may have changed more than the log tells
+
+    def of(self, row: UndoneRow, since: int, until: int) -> list[_Step]:
+        """Return the changes of the rows with this row's key, between two entries."""
+        return [step for step in self.rows.get(identity_of(row), ()) if since < step[0] < until]
+
+
+class Later:
+    """Reads the log only when asked. `log` must reach to the end. Methods raise Error."""
+
+    def __init__(self, log: Log, undone: Undone, present: Present) -> None:
+        self.last = log.last
+        self._log = log
+        self._database = undone.database
+        self._present = present
+        self._undone = set(undone.entries)
+        events = [event for event in log.events if event.frames and event.frames.database == undone.database]
+        entries = [event.index for event in events if undone.entries[0] < event.index <= log.last]
+        self._entries = [entry for entry in entries if entry not in self._undone]
+        self._schema_changes = _schema_changes(events)
+        self._undone_rows = {(row.table, row.key) for row in [*undone.rows, *undone.unchanged]}
+        self._names = {table for table, _ in self._undone_rows}  # only these tables can be asked for
+        self._names.update(*[(reference.child, reference.parent) for reference in present.references])
+        self._tables: dict[str, LaterTable] = {}
+        self._referring: dict[Reference, dict[_Values, int]] = {}
+        self._untouched: dict[int, dict[Reference, set[_Values]]] = {}
+
+    def table(self, name: str) -> LaterTable:
+        if name not in self._tables:
+            # In an archive, the entries that do not write to a table can be skipped. In a node's log, they cannot.
+            if isinstance(self._log.files, PackedFolder):
+                self._read([name], only=name)
+            else:
+                self._read(self._names, only=None)
+        return self._tables[name]
+
+    def _read(self, names: Iterable[str], only: str | None) -> None:
+        tables = {name: LaterTable() for name in names}
+        self._tables.update(tables)
+        if not self._entries:
+            return
+        for step in history(self._log, self._entries[0], self._entries[-1], self._database, only):
+            entry = step.event.index
+            if not step.database or entry in self._undone:
+                continue
+            for change in step.changes:
+                if change.table in tables:
+                    _note(tables[change.table], entry, change)
+                elif not change.table:
+                    for table in tables.values():
+                        table.unknown.append(entry)
+            if entry in self._schema_changes:
+                _note_renumbering(tables, entry, step.changes)
+
+    def is_undone(self, table: str, key: Key) -> bool:
+        """Whether an entry that is taken back has changed the row with this key."""
+        return (table, key) in self._undone_rows
+
+    def last_referring(self, reference: Reference, values: _Values) -> int:
+        """The last entry that has left a row referring to these values; 0 if there is none."""
+        if reference not in self._referring:
+            entries = self._referring[reference] = {}
+            for *_, (entry, change) in self.table(reference.child).rows.values():
+                if key := values_of(change.after, reference.columns):
+                    entries[loosely(key)] = max(entry, entries.get(loosely(key), 0))
+        return self._referring[reference].get(values, 0)
+
+    def untouched(self, entry: int) -> dict[Reference, set[_Values]]:
+        """The values of the foreign keys at this entry, in those tables of which it has written no page."""
+        if entry not in self._untouched and len(self._untouched) < _MOST_REBUILT:
+            [frames] = [event.frames for event in self._log.events if event.index == entry]
+            assert frames
+            found = self._untouched[entry] = {}
+            if entry >= self._log.certain_from:
+                with open_copy(self._log, self._database, entry) as node:
+                    then = Present(node.connection)
+                    written = _written_tables(node, then, frames.numbers, frames.page_size)
+                    for reference in then.references:
+                        if reference.child not in written:
+                            found[reference] = set(map(loosely, then.distinct(reference.child, reference.columns)))
+        return self._untouched.get(entry, {})
+
+
+def _note(table: LaterTable, entry: int, change: Change) -> None:
+    if change.change in (UNKNOWN, UNREADABLE):
+        table.unknown.append(entry)
+    elif change.change != SCHEMA:
+        table.rows.setdefault(identity_of(change), []).append((entry, change))
+    elif change.after and change.after["type"] == "table" and (change.before or {}).get("name") != change.table:
+        table.new.append(entry)
+
+
+def _note_renumbering(tables: dict[str, LaterTable], entry: int, changes: Iterable[Change]) -> None:
+    """VACUUM or a copy of a table may close the gaps between rowids. Then some seem inserted, and the last deleted."""
+    changes = [change for change in changes if change.table in tables]
+    shortened = {change.table for change in changes if change.change == DELETE}
+    for change in changes:
+        if change.change == INSERT and change.table in shortened and change.rowid is not None:
+            tables[change.table].renumbered.setdefault(entry, change.rowid)
+
+
+def _schema_changes(events: Iterable[LogEvent]) -> Container[int]:
+    """The entries that may have counted the version of the schema up, as VACUUM does, too."""
+    entries = set()
+    version = None
+    for event in events:
+        if event.version not in (None, version):
+            entries.add(event.index)
+            version = event.version
+    return entries
+
+
+def _written_tables(node: FileNode, database: Present, numbers: Iterable[int], page_size: int) -> set[str]:
+    """The tables that have one of these pages."""
+    names = {table.root: table.name for table in database.schema.objects("table") if table.root}
+    trees = Trees()
+    trees.add(names, lambda number: os.pread(node.file.fileno(), page_size, (number - 1) * page_size))
+    return {names[root] for root in map(trees.root_of, numbers) if root}
