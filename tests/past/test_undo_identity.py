@@ -15,7 +15,7 @@ from tests.cli.program import within
 from tests.facts import Facts
 from tests.past.recorded import Recorded
 from tests.past.test_undo import reopened, run, script, taken_back, values
-from tests.storage.build import Home, flip
+from tests.storage.build import SIZE, Home, command, flip
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -69,6 +69,7 @@ def test_a_newcomer_does_not_get_the_role_of_a_deleted_user(
         (users(name=""), DEMOTE, (RENAME, RENAME.replace("rob", "robert"))),
         (users(), DEMOTE, (DEMOTE.replace("guest", "other"), DEMOTE)),
         (users(), DEMOTE, (VACUUM,)),
+        (users(), "DROP TABLE grants", ("UPDATE users SET n = 1",)),
         (users(), DEMOTE, ("DELETE FROM users WHERE id = 1",)),
         (users(), DEMOTE, ("ALTER TABLE users RENAME COLUMN name TO login", "ALTER TABLE users ADD COLUMN more")),
     ],
@@ -154,6 +155,12 @@ def test_a_user_who_comes_back_does_not_get_the_rows_of_his_successor(tmp_path: 
     assert said == (Facts("users 2", "cannot tell") if is_in_log else Facts("grants", "after entry 2"))
 
 
+def test_a_user_does_not_come_back_without_a_row_that_his_successor_has_lost(tmp_path: Path) -> None:
+    """The log shows no change of the grant, because the successor got one that looks the same."""
+    [said], _ = taken_back(tmp_path, users(), (BOB, EVE, GUEST.replace("guest", "admin")), REVOKE, later=1)
+    assert said == Facts("users 2", "cannot tell")
+
+
 @pytest.mark.parametrize(("change", "later"), [(RENAME, (GUEST,)), ((BOB, EVE), ()), ((RENAME, GUEST), ())])
 def test_a_name_is_taken_back_if_no_doubt_matters(tmp_path: Path, change, later: Statements) -> None:
     said, dump = taken_back(tmp_path, users(), change, *later, back=[2])
@@ -177,6 +184,15 @@ def test_a_user_who_knows_better_removes_the_doubt(tmp_path: Path) -> None:
         sure = subprocess.check_output(["grep", "-v", "in doubt$"], input="\n".join(lines), text=True)
         assert run(now, sure.splitlines()) == ([], True)
         assert now.execute("SELECT role FROM grants WHERE user_id = 2").fetchall() == [("admin",)]
+
+
+def test_an_entry_that_cannot_be_read_leaves_a_doubt(tmp_path: Path) -> None:
+    (tmp_path / "home").mkdir()
+    home, database = Home(tmp_path / "home"), Recorded(tmp_path / "library")
+    commands = [database.run(*one) or b"" for one in ((KEYED, AGAIN), ["UPDATE t SET v = 3"])]
+    home.write(1, [*commands, command("library", [2], [bytes(SIZE)]), commands[1]])
+    with open_log(DataPlace(str(home), "home")) as log, closing(reopened(log, tmp_path / "now", 4)) as now:
+        assert run(now, script(log, 2)) == ([Facts("t 'a'", "cannot tell", "entry 3")], False)
 
 
 def test_a_log_that_damage_ends_early_is_named(tmp_path: Path) -> None:

@@ -160,17 +160,21 @@ def as_promised(states: list[State]) -> list[State]:
 
 def expected(states: list[State], entries: list[int]) -> State | None:
     """The last state without these entries; None if there is no such state."""
-    rows = {row.identity: (key, row) for key, row in states[-1].items()}
-    for entry in reversed(entries):
-        old, new = ({row.identity: (key, row) for key, row in states[at].items()} for at in (entry - 1, entry))
-        for identity in {*old, *new}:
-            if repr(old.get(identity)) == repr(new.get(identity)):
-                continue
-            if identity in old and identity in new and identity not in rows:
-                return None
-            rows.pop(identity, None)
-            if identity in old:
-                rows[identity] = old[identity]
+    known = [{row.identity: (key, row) for key, row in state.items()} for state in states]
+    rows = dict(known[-1])
+    for identity in {identity for state in known for identity in state}:
+        versions = [state.get(identity) for state in known]
+        changing = [entry for entry in entries if repr(versions[entry - 1]) != repr(versions[entry])]
+        if not changing:
+            continue
+        old, new = versions[changing[0] - 1], versions[changing[-1]]
+        if repr(old) == repr(new):  # the entries have changed it back themselves
+            continue
+        if old and new and identity not in rows:
+            return None
+        rows.pop(identity, None)
+        if old:
+            rows[identity] = old
     state = dict(rows.values())
     return state if len(state) == len(rows) else None
 

@@ -43,8 +43,8 @@ class Checks:
             listed = ", ".join(f"({', '.join(map(expression, key))})" for key in keys)
             columns = ", ".join(map(identifier, reference.columns))
             count = f"SELECT count(*) FROM {identifier(reference.child)} WHERE ({columns}) IN (VALUES {listed})"
-            why = f"it has got rows after entry {self._plan.log_end}, where the log ends, that refer to updated ones"
-            yield _children(reference), Check(why, f"({count}) > {self._present.rows(count)[0][0]}")
+            why = f"rows that refer to updated ones came or went after entry {self._plan.log_end}, where the log ends"
+            yield _children(reference), Check(why, f"({count}) != {self._present.rows(count)[0][0]}")
 
     def needs(self) -> list[tuple[str, str]]:
         """Pairs of names, of which the first fails if the second does. Call `of_others` first."""
@@ -76,9 +76,10 @@ class Checks:
     def _check_life(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
         """Check that the row which has this key is the one that the transactions have changed."""
         until = self._identity.end if row.after else row.changes[-1][0]
-        if found := self._identity.broken(table, row, row.entry, until):
+        found = self._identity.broken(table, row, row.entry, until)
+        if found:
             yield Check(found.why, self._unless_back(table, row, "1"), found.is_doubt)
-        elif row.after:
+        if row.after and (found is None or found.is_doubt):
             self._parents.follow_all(self._label(row), table, row, row.entry)
 
     def _check_as_left(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
@@ -173,14 +174,15 @@ class Checks:
         in_doubt = False
         for entry, change in row.changes:
             if values_of(change.after, reference.to) != key:
-                if self._identity.has_later_child(reference, key, entry):
+                if self._identity.children(reference, key).left > entry:
                     yield Check(f"a later row of {reference.child} refers to another row with its key")
                 break
             if self._identity.may_replace(table, change):
                 in_doubt = True
-                has_child = self._identity.has_later_child(reference, key, entry)
-                if has_child and not self._identity.is_held(table, entry, change):
-                    yield Check(f"a later row of {reference.child} refers to it, and {doubt(entry).why}", is_doubt=True)
+                matters = self._identity.children(reference, key).changed > entry
+                if matters and not self._identity.is_held(table, entry, change):
+                    why = f"its rows in {reference.child} have changed since, and {doubt(entry).why}"
+                    yield Check(why, is_doubt=True)
         if in_doubt and values_of(row.after, reference.to) and reference.child not in self._plan.created:
             self._may_be_replaced.setdefault(reference, []).append(row)
 

@@ -4,10 +4,10 @@ It does if the row has lived without a break: no entry has deleted it, changed i
 that comes afterwards is another one, whatever its values are.
 
 The log has only the result of each transaction. If one deletes a row and SQLite gives the id to a new one, that looks
-like an update. So an update leaves a doubt, unless one of these rules it out:
+like an update. So an update leaves a doubt, unless one of these holds:
 
-    the key is no number, or has AUTOINCREMENT     SQLite does not give it out again
-    the row keeps its marks (see `_marks`)         nothing would tell another row from it
+    the key is no number, or has AUTOINCREMENT     SQLite does not give it out by itself
+    the row keeps its marks (see `_marks`)         they name the row as a key does
     it has no marks, and a greater id lives on     SQLite reuses only the greatest ids
     an untouched table refers to the row           its foreign key would not have let the row go
 """
@@ -22,7 +22,7 @@ from ...render.literals import identifier
 from ..changes import Change, Fields
 from ..clock import time_of
 from .current_schema import CurrentTable, Present, Reference
-from .later import Later
+from .later import Later, LaterChildren
 from .rows import UndoneRow
 from .terms import key_of, loosely, values_of
 
@@ -85,9 +85,8 @@ class Identity:
                 return entry
         return 0
 
-    def has_later_child(self, reference: Reference, key: Sequence[Value], since: int) -> bool:
-        """Whether an entry after this one has written a row that refers to this key."""
-        return self._later.last_referring(reference, loosely(key)) > since
+    def children(self, reference: Reference, key: Sequence[Value]) -> LaterChildren:
+        return self._later.children(reference, key)
 
     def may_replace(self, table: CurrentTable, update: Change) -> bool:
         """Whether an update may have been the end of one row and the beginning of another, to judge by its table."""

@@ -7,6 +7,7 @@ from collections.abc import Container, Hashable, Iterable
 from dataclasses import dataclass, field
 
 from ...datadir.packed import PackedFolder
+from ...driver import Value
 from ..changes import DELETE, INSERT, SCHEMA, UNKNOWN, UNREADABLE, Change, Key
 from ..history import history
 from ..log import Log, LogEvent
@@ -35,6 +36,14 @@ class LaterTable:
         return [step for step in self.rows.get(identity_of(row), ()) if since < step[0] < until]
 
 
+@dataclass
+class LaterChildren:
+    """The last entries that have concerned the rows that refer to one key; 0 if none has."""
+
+    changed: int = 0  # it has inserted, updated or deleted one
+    left: int = 0  # it was the last to change one that still referred to the key afterwards
+
+
 class Later:
     """Reads the log only when asked. `log` must reach to the end. Methods raise Error."""
 
@@ -49,10 +58,8 @@ class Later:
         self._entries = [entry for entry in entries if entry not in self._undone]
         self._schema_changes = _schema_changes(events)
         self._undone_rows = {(row.table, row.key) for row in [*undone.rows, *undone.unchanged]}
-        self._names = {table for table, _ in self._undone_rows}  # only these tables can be asked for
-        self._names.update(*[(reference.child, reference.parent) for reference in present.references])
         self._tables: dict[str, LaterTable] = {}
-        self._referring: dict[Reference, dict[_Values, int]] = {}
+        self._children: dict[Reference, dict[_Values, LaterChildren]] = {}
         self._untouched: dict[int, dict[Reference, set[_Values]]] = {}
 
     def table(self, name: str) -> LaterTable:
@@ -61,8 +68,13 @@ class Later:
             if isinstance(self._log.files, PackedFolder):
                 self._read([name], only=name)
             else:
-                self._read(self._names, only=None)
+                self._read({name, *self._concerned()} - self._tables.keys(), only=None)
         return self._tables[name]
+
+    def _concerned(self) -> set[str]:
+        """The tables that may be asked for, so that the log is read once for all of them."""
+        names = {table for table, _ in self._undone_rows}
+        return names.union(*[(reference.child, reference.parent) for reference in self._present.references])
 
     def _read(self, names: Iterable[str], only: str | None) -> None:
         tables = {name: LaterTable() for name in names}
@@ -86,14 +98,10 @@ class Later:
         """Whether an entry that is taken back has changed the row with this key."""
         return (table, key) in self._undone_rows
 
-    def last_referring(self, reference: Reference, values: _Values) -> int:
-        """The last entry that has left a row referring to these values; 0 if there is none."""
-        if reference not in self._referring:
-            entries = self._referring[reference] = {}
-            for *_, (entry, change) in self.table(reference.child).rows.values():
-                if key := values_of(change.after, reference.columns):
-                    entries[loosely(key)] = max(entry, entries.get(loosely(key), 0))
-        return self._referring[reference].get(values, 0)
+    def children(self, reference: Reference, key: Iterable[Value]) -> LaterChildren:
+        if reference not in self._children:
+            self._children[reference] = _children_by_key(self.table(reference.child), reference.columns)
+        return self._children[reference].get(loosely(key), LaterChildren())
 
     def untouched(self, entry: int) -> dict[Reference, set[_Values]]:
         """The values of the foreign keys at this entry, in those tables of which it has written no page."""
@@ -118,6 +126,20 @@ def _note(table: LaterTable, entry: int, change: Change) -> None:
         table.rows.setdefault(identity_of(change), []).append((entry, change))
     elif change.after and change.after["type"] == "table" and (change.before or {}).get("name") != change.table:
         table.new.append(entry)
+
+
+def _children_by_key(table: LaterTable, columns: tuple[str, ...]) -> dict[_Values, LaterChildren]:
+    found: dict[_Values, LaterChildren] = {}
+    for steps in table.rows.values():
+        for entry, change in steps:
+            for key in filter(None, [values_of(change.before, columns), values_of(change.after, columns)]):
+                children = found.setdefault(loosely(key), LaterChildren())
+                children.changed = max(children.changed, entry)
+        entry, change = steps[-1]
+        if last_key := values_of(change.after, columns):
+            children = found[loosely(last_key)]
+            children.left = max(children.left, entry)
+    return found
 
 
 def _note_renumbering(tables: dict[str, LaterTable], entry: int, changes: Iterable[Change]) -> None:
