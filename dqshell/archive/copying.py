@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from contextlib import closing
+import os
+from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
 from itertools import pairwise
 from time import time as now
@@ -13,6 +14,7 @@ from ..datadir.packed import LAST
 from ..datadir.packed_file import Mark
 from ..errors import Error
 from ..past.log import elections, open_log
+from ..past.outline import read_effect
 from ..storage.chain import Chain, chain
 from ..storage.configuration import decode_snapshot_meta
 from ..storage.contents import Fingerprint
@@ -26,6 +28,7 @@ from ..storage.segments import Entry
 from ..storage.source import ByteSource
 from ..storage.start import FIRST_IDS
 from ..system.atomic_file import explained
+from ..system.shell_command import shell_command
 from .store import Store
 
 _Entries = dict[int, Fingerprint]  # by index
@@ -52,15 +55,12 @@ def copy_new(directory: DataPlace, store: Store, copied: ArchiveRun, oldest: flo
 
     `oldest` is the time from which on the archive keeps everything. Raises Error; the archive is whole nevertheless.
     """
-    try:
-        with explained("copy", directory.shown, sudo=True), closing(HeldFolder(directory.path)) as files:
-            try:
-                _Copier(directory.shown, files, store, copied, oldest).run()
-            except _Diverged:
-                if _take_back(directory.shown, files, store, copied):
-                    _Copier(directory.shown, files, store, copied, oldest, is_compared=True).run()
-    except Damaged as error:
-        raise Error(f"{store.path} is damaged: {error.what}", advice="Run archive with --verify.") from None
+    with explained("copy", directory.shown, sudo=True), closing(HeldFolder(directory.path)) as files:
+        try:
+            _Copier(directory.shown, files, store, copied, oldest).run()
+        except _Diverged:
+            if _take_back(directory.shown, files, store, copied):
+                _Copier(directory.shown, files, store, copied, oldest, is_compared=True).run()
 
 
 class _Copier:
@@ -144,14 +144,32 @@ class _Copier:
             return
         first = self.waiting[0].index
         name = next(segment.file for segment in self.reader.segments if segment.first <= first <= segment.last)
-        with self.files.source(name) as source:
-            time = self.files.modified(name)
-            self.store.write_entries(source, self.waiting, time, self.first_mark(self.waiting, time))
+        time = self.files.modified(name)
+        self.write_entries(name, self.waiting, time)
         has_run_backwards = self.mark and time < self.mark.time - SLACK
         if time > now() + SLACK or has_run_backwards:
             self.copied.notes[:] = [f"a clock is or was wrong: the times around entry {first} are estimates"]
         self.copied.new += len(self.waiting)
         self.waiting = []
+
+    def write_entries(self, name: str, new: list[Entry], time: float) -> None:
+        """Copy entries of one of the node's segments, up to the first that cannot be parsed. Raises Error."""
+        with self.files.source(name) as source:
+            with suppress(Damaged):  # that is rare, so the entry is looked for only afterwards
+                self.store.write_entries(source, new, time, self.first_mark(new, time))
+                return
+            for position, entry in enumerate(new):
+                try:
+                    read_effect(source, entry)
+                except Damaged as error:
+                    if position:
+                        self.write_entries(name, new[:position], time)
+                    raise Error(
+                        f"dqshell cannot parse entry {entry.index} in {os.path.join(self.shown, name)}: {error.what}",
+                        advice="The entries before it were copied. Its checksum is right, so this release of dqlite "
+                        "may need a newer dqshell.",
+                    ) from None
+        raise Error(f"{os.path.join(self.shown, name)} has changed while it was read", advice="Try again.")
 
     def first_mark(self, new: list[Entry], time: float) -> list[Mark]:
         """Return a mark with the time of entry 1, if that is among these entries.
@@ -196,8 +214,7 @@ class _Copier:
         for segment in reader.segments:
             if in_segment := [missing[index] for index in range(segment.first, segment.last + 1) if index in missing]:
                 time = min([self.files.modified(segment.file), *following.values()])
-                with self.files.source(segment.file) as source:
-                    self.store.write_entries(source, in_segment, time, self.first_mark(in_segment, time))
+                self.write_entries(segment.file, in_segment, time)
         if missing:
             self.copied.new += len(missing)
             self.copied.notes.append(f"copied what the archive lacked: {entries(min(missing), max(missing))}")
@@ -310,7 +327,12 @@ def _take_back(shown: str, files: Folder, store: Store, copied: ArchiveRun) -> b
     if their_term < our_term:
         copied.notes.append(f"{shown} lags behind: it has entries that no majority has confirmed")
         return False
-    store.remove_after(agreed)
+    try:
+        with explained("write", store.path):
+            store.remove_after(agreed)
+    except Damaged as error:
+        verify = shell_command("dqshell", "archive", "--verify", "--", store.path)
+        raise Error(f"{store.path} is damaged: {error.what}", advice=f"Run: {verify}") from None
     copied.notes.append(f"taken back, because no majority had confirmed it: {entries(agreed + 1, last)}")
     return True
 

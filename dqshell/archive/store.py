@@ -92,19 +92,19 @@ class Store:
     def write(self, name: str, size: int, pieces: Iterable[bytes], marks: Sequence[Mark], outline: bytes = b"") -> None:
         """Compress `pieces`, which have `size` bytes, to a file. Raises Error."""
         path = self._path_of(name)
-        with suppress(FileNotFoundError):
-            os.unlink(path)  # a merged segment
-        with AtomicFile(path) as atomic:
-            with explained("write", path):
+        with explained("write", path):
+            with suppress(FileNotFoundError):
+                os.unlink(path)  # a merged segment
+            with AtomicFile(path) as atomic:
                 pack(atomic.file, size, pieces, marks, outline)
-            atomic.publish()
+                atomic.publish()
 
     def write_entries(
         self, source: ByteSource, entries: Sequence[Entry], time: float, marks: Sequence[Mark] = ()
     ) -> None:
         """Write entries from one of the node's segments as a new file: after the last one, or into a gap.
 
-        `marks` are earlier ones for the same file. Raises Error.
+        `marks` are earlier ones for the same file. Raises Error, and Damaged if an entry cannot be parsed.
         """
         # The mark gets a checksum of all entries since the last one that has changed a database. If none of these has,
         # it continues the checksum of the mark before them.
@@ -141,7 +141,7 @@ class Store:
         with suppress(OSError), open(path, "rb") as file:
             if file.read() == content:
                 return
-        with AtomicFile(path, replace=os.path.exists(path)) as atomic:
+        with explained("write", path), AtomicFile(path, replace=os.path.exists(path)) as atomic:
             atomic.file.write(content)
             atomic.file.flush()
             os.utime(atomic.partial, (time, time))

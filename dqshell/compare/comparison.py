@@ -9,7 +9,9 @@ import os
 from array import array
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
+from io import FileIO
 from time import monotonic
+from typing import Any
 
 from ..cluster.target import Target
 from ..copies.dump import Lags, NotSafe, fetch
@@ -24,7 +26,7 @@ from ..storage.damage import Damaged
 from ..storage.header import page_count, page_size
 from ..storage.pages import read_wal
 from ..storage.source import ByteSource
-from ..system.atomic_file import scratch_file
+from ..system.atomic_file import MachineError, scratch_file, scratch_space
 from ..system.interrupts import sleep
 from ..system.progress import ReportProgress
 from .evidence import Evidence, Mark, Verdict
@@ -34,6 +36,20 @@ from .results import BEHIND, DIFFERS, SAME, UNKNOWN, Compared, describe_differen
 _PAUSE = 0.1  # seconds between two copies
 _COPIES_PER_LOOK = 3  # of the node for each of the leader, whose time is worth more
 _SCHEMA_VERSION = slice(40, 44)  # in the first page
+
+
+class _ScratchWriter(FileIO):
+    """An open temporary file that writes all bytes, or raises MachineError. A disk that fills up takes only a part."""
+
+    def __init__(self, descriptor: int) -> None:
+        super().__init__(descriptor, "r+", closefd=False)
+
+    def write(self, data: Any) -> int:
+        rest = memoryview(data)
+        with scratch_space():
+            while rest:
+                rest = rest[super().write(rest) :]
+        return len(data)
 
 
 class _NodeCopy(Pages):
@@ -57,8 +73,10 @@ class _NodeCopy(Pages):
         self.hashes = array("q")
         self.clear()
         self.file.seek(0)
-        with scratch_file() as wal:
-            fetch(connection, database, self.file, wal, progress, leader_of, begun, has_it=has_it, followers=followers)
+        with scratch_space():
+            wal = scratch_file()
+        with wal, _ScratchWriter(self.file.fileno()) as to_main, _ScratchWriter(wal.fileno()) as to_wal:
+            fetch(connection, database, to_main, to_wal, progress, leader_of, begun, has_it=has_it, followers=followers)
             try:
                 self._read(ByteSource(self.file), ByteSource(wal))
             except Damaged as error:
@@ -276,7 +294,7 @@ def _errors_of_node() -> Iterator[None]:
     """Turn errors of the compared node into _NotCopied, to tell them apart from those of the leader."""
     try:
         yield
-    except (Interrupted, ProgrammingError):
+    except (Interrupted, ProgrammingError, MachineError):
         raise
     except Lags:
         raise _Behind("it lacks recent transactions") from None

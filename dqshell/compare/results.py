@@ -7,10 +7,9 @@ from contextlib import closing, suppress
 from dataclasses import dataclass
 from struct import error as struct_error
 
-from ..errors import Error
 from ..past.changes import Change, RowChanges
 from ..past.moment import Pages
-from ..past.schema import ROOT
+from ..past.schema import ROOT, Unreadable
 
 SAME, DIFFERS, BEHIND, UNKNOWN = "same", "differs", "behind", "unknown"
 
@@ -46,5 +45,5 @@ def describe_difference(result: Compared, numbers: Sequence[int], own: Pages, ot
             places.append("long values")
         result.places = places
         # The rows that differ are those that a transaction would change by writing our pages to the other node.
-        with suppress(Error, IndexError, ValueError, struct_error):  # the page is damaged
+        with suppress(Unreadable, IndexError, ValueError, struct_error):  # the page cannot be decoded
             result.changes = other.take({number: page for number, page in pages.items() if page})

@@ -137,6 +137,8 @@ class PackedFolder(Folder):
             try:
                 return read_head(file)
             except OSError as error:
+                if error.errno:  # an error of the system; those for damage have no number
+                    raise
                 raise OSError(f"{name}{SUFFIX}: {reason_of(error)}") from None
 
     def segments(self) -> list[ClosedSegment]:

@@ -25,7 +25,7 @@ from io import SEEK_END, BufferedReader, BytesIO, RawIOBase
 from typing import Any, BinaryIO
 from zlib import crc32
 
-from ..system.atomic_file import scratch_file
+from ..system.atomic_file import scratch_file, scratch_space
 from ..system.interrupts import look
 
 VERSION = 2
@@ -110,7 +110,10 @@ def _checksum_line(lines: bytes) -> bytes:
 
 
 def unpack(file: BinaryIO) -> BinaryIO:
-    """The content of a compressed file, in memory or on the disk. Raises OSError, also if it is damaged."""
+    """The content of a compressed file, in memory or on the disk.
+
+    Raises OSError, also if it is damaged, and MachineError if there is no room for it.
+    """
     return _unpack_all(file, read_head(file).size)
 
 
@@ -122,12 +125,13 @@ def unpack_as_needed(file: BinaryIO) -> BinaryIO:
     head = read_head(file)
     if not head.parts:  # then nothing checks the content before its end
         return _unpack_all(file, head.size)
-    return BufferedReader(_Unpacking(file, head))
+    return BufferedReader(_Unpacking(file, head, _buffer_for(head.size)))
 
 
 def _buffer_for(size: int) -> BinaryIO:
     """An empty file for content of this size: in memory if it is small, otherwise on the disk."""
-    return scratch_file() if size > _IN_MEMORY else BytesIO()
+    with scratch_space():
+        return scratch_file() if size > _IN_MEMORY else BytesIO()
 
 
 def _unpack_all(file: BinaryIO, size: int) -> BinaryIO:
@@ -146,8 +150,9 @@ def _unpack_all(file: BinaryIO, size: int) -> BinaryIO:
 
 def _append(content: BinaryIO, data: bytes) -> None:
     content.seek(0, SEEK_END)
-    while data:
-        data = data[content.write(data) :]
+    with scratch_space():
+        while data:
+            data = data[content.write(data) :]
 
 
 def _decompress_parts(file: BinaryIO) -> Iterator[bytes]:
@@ -173,10 +178,10 @@ def _decompress_parts(file: BinaryIO) -> Iterator[bytes]:
 class _Unpacking(RawIOBase):
     """The content of a file with checksums for its parts."""
 
-    def __init__(self, file: BinaryIO, head: FileHeader) -> None:
+    def __init__(self, file: BinaryIO, head: FileHeader, content: BinaryIO) -> None:
         self._head = head
         self._parts = _decompress_parts(file)
-        self._content = _buffer_for(head.size)
+        self._content = content  # empty at first
         self._position = 0  # of the reader
         self._end = 0  # of what is unpacked and checked
 

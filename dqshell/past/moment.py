@@ -17,12 +17,12 @@ from typing import BinaryIO
 
 from ..datadir.packed import PackedFolder
 from ..datadir.page_file import PageFile
-from ..errors import Error, reason_of
+from ..errors import Error
 from ..storage.damage import Damaged, finding
 from ..storage.names import SnapshotName
 from ..storage.pages import Collector, read_snapshot
 from ..storage.source import ByteSource
-from ..system.atomic_file import scratch_file
+from ..system.atomic_file import cannot, scratch_file, scratch_space
 from ..system.interrupts import look
 from .btree import cells, children, is_inner
 from .log import Log, LogEvent
@@ -47,7 +47,8 @@ class Pages(PageFile):
     """
 
     def __init__(self, file: BinaryIO | None = None) -> None:
-        super().__init__(file or scratch_file())
+        with scratch_space():
+            super().__init__(file or scratch_file())
         self.page_size = 4096
         self._owns_file = file is None
         self._known = bytearray(1024)  # 1 for each known page, by number; with room for more
@@ -127,9 +128,7 @@ class Moment(Collector):
             self._replay(after=self._load_snapshot())
         except OSError as error:
             self.close()
-            raise Error(
-                f"cannot rebuild the databases: {reason_of(error)}", advice="Set TMPDIR to a larger disk."
-            ) from None
+            raise cannot("read", log.place.shown, error, sudo=True) from None
         except BaseException:
             self.close()
             raise
@@ -147,7 +146,7 @@ class Moment(Collector):
             return event.frames.page(self._source(name), position)
         except OSError as error:
             if error.errno:  # it has none if a file of an archive is damaged
-                raise
+                raise cannot("read", self.log.place.shown, error, sudo=True) from None
             damaged = DamagedSegment(f"{name}: {error}", advice="Run dqshell archive --verify.")
             damaged.last = self.log.ends[bisect_right(self.log.segments, name) - 1]
             raise damaged from None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import fcntl
 import os
 from collections.abc import Iterator
@@ -11,6 +12,17 @@ from typing import BinaryIO
 from ..errors import Error, Refused, reason_of
 
 _LARGE_DISK = "/var/tmp"  # /tmp may be in memory
+_LIMITS = {
+    errno.EMFILE: "Allow more open files with ulimit -n.",
+    errno.EFBIG: "Allow larger files with ulimit -f, or set TMPDIR to another disk.",
+}
+
+
+class MachineError(Error):
+    """This machine cannot do its own part of the work, which says nothing about the data.
+
+    It is no OSError, so that no reader takes it for a fault of the file that it is reading.
+    """
 
 
 class AtomicFile:
@@ -151,6 +163,26 @@ def scratch_file() -> BinaryIO:
     from tempfile import TemporaryFile
 
     return TemporaryFile(prefix="dqshell-", dir=scratch_directory(), buffering=0)
+
+
+def scratch_error(error: Exception) -> MachineError:
+    """The error for a temporary file that the system or SQLite cannot make or write."""
+    reason, advice = str(error), "Set TMPDIR to a larger disk."
+    if isinstance(error, OSError):
+        reason, advice = reason_of(error), _LIMITS.get(error.errno or 0, advice)
+    place = ""
+    with suppress(OSError):  # no directory may be usable
+        place = f" in {scratch_directory()}"
+    return MachineError(f"cannot write a temporary file{place}: {reason}", advice=advice)
+
+
+@contextmanager
+def scratch_space() -> Iterator[None]:
+    """Turn any system error inside the block into one about a temporary file."""
+    try:
+        yield
+    except OSError as error:
+        raise scratch_error(error) from None
 
 
 def free_space(file: BinaryIO) -> int:

@@ -16,7 +16,7 @@ from pathlib import Path
 from time import time
 from typing import Any
 
-from ...errors import ConfigurationError, Error, Refused
+from ...errors import ConfigurationError, Error, Refused, reason_of
 from ...system import directories, small_files
 from ...system.atomic_file import AtomicFile, explained, lock, sync_directory
 from ..drains import digest, is_same_cluster
@@ -125,6 +125,10 @@ def load(members: Sequence[Member]) -> RunState | None:
         return None
     state = _read(path)
     if state is None:
+        try:
+            os.close(os.open(path, os.O_RDONLY | os.O_NONBLOCK))
+        except OSError as error:  # then --start-over would throw a sound state away
+            raise Refused(f"not done: cannot read {path}: {reason_of(error)}") from None
         raise Refused(
             f"not done: {path} is damaged or from a newer dqshell, so it is unknown which nodes were restarted",
             advice="Undrain any node that dqshell health shows as drained. Then use --start-over.",

@@ -13,7 +13,7 @@ from importlib import import_module
 from io import BufferedIOBase
 from zipfile import BadZipFile, ZipFile
 
-from ...errors import InterfaceError
+from ...errors import InterfaceError, reason_of
 from ...sql.script_file import wide_encoding
 from .records import Readable, Tell
 from .source import ImportSource
@@ -105,8 +105,10 @@ def _only_member(source: ImportSource) -> BufferedIOBase:
         raise InterfaceError(f"{name} is a zip archive, which must be a file", advice="Unpack it: unzip -p FILE | ...")
     try:
         archive = ZipFile(source.again())
-    except (BadZipFile, OSError) as error:
+    except BadZipFile as error:
         raise InterfaceError(f"{name} is a damaged zip archive: {error}") from None
+    except OSError as error:
+        raise InterfaceError(f"cannot read the zip archive {name}: {reason_of(error)}") from None
     # macOS adds a folder with the attributes of the files.
     members = [
         member for member in archive.infolist() if not (member.is_dir() or member.filename.startswith("__MACOSX/"))
