@@ -8,9 +8,10 @@ from contextlib import closing
 from dataclasses import dataclass, field
 from itertools import pairwise
 
+from ..datadir.database_copies import Copies
+from ..datadir.diagnosis import UNCHECKED
 from ..datadir.inspect import read_and_check
 from ..datadir.packed import SUFFIX, PackedFolder
-from ..datadir.page_file import Copies
 from ..storage.damage import entries
 from ..storage.names import ClosedSegment
 from ..system.progress import ReportProgress
@@ -24,6 +25,7 @@ class Problems:
 
     texts: list[str] = field(default_factory=list)
     has_damaged_file: bool = False  # whether one of its own files cannot be unpacked
+    unchecked: list[str] = field(default_factory=list)  # what this machine could not check, which is no problem
 
 
 def check_archive(
@@ -69,6 +71,10 @@ def _check_run(
         progress(f"checking entries {base + 1} to {end}")
         with closing(Copies()) as copies:
             directory = read_and_check(files.during(base, end), copies, progress)
+        for note in directory.notes:
+            if note.kind == UNCHECKED:
+                subject = f"{note.file} was not checked completely: " if note.file else ""
+                problems.unchecked.append(subject + note.what)
         for finding in directory.damage:
             if finding.kind != "behind":
                 problems.texts.append(f"{_name_in_archive(files, finding.file)}: {finding.what}")

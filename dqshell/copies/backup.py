@@ -8,8 +8,10 @@ from __future__ import annotations
 import json
 import os
 import sqlite3
+from collections.abc import Callable
 from contextlib import closing
 from dataclasses import asdict, dataclass
+from functools import partial
 from hashlib import sha256
 from time import gmtime, strftime, time
 from typing import TYPE_CHECKING, BinaryIO
@@ -17,14 +19,15 @@ from typing import TYPE_CHECKING, BinaryIO
 from .. import __version__
 from ..cluster.target import Target
 from ..datadir.packed import PackedFolder
-from ..datadir.page_file import PageFile, check, check_integrity, find_flaws, open_database
+from ..datadir.page_file import PageFile, is_machine_failure
+from ..datadir.soundness import Verdict, check_file
 from ..driver import Connection
 from ..errors import Error, ProgrammingError, Refused
 from ..storage.header import SCHEMA_VERSION
 from ..storage.pages import SizeCollector
 from ..storage.source import PIECE
 from ..system import small_files
-from ..system.atomic_file import AtomicFile, close, explained
+from ..system.atomic_file import AtomicFile, MachineError, close, explained
 from ..system.interrupts import look
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
@@ -34,6 +37,9 @@ from .followers import Followers
 if TYPE_CHECKING:
     from ..datadir.data_places import DataPlace
     from ..storage.description import DataDirectory
+
+Notice = Callable[[str], object]
+"""Tells the user one line about what was not checked."""
 
 
 @dataclass(frozen=True)
@@ -72,6 +78,28 @@ def publish(
     return manifest
 
 
+def check_copy(main: AtomicFile, database: str, check: Callable[[], Verdict], notice: Notice, advice: str) -> None:
+    """Check a whole copy, which is kept whatever the result.
+
+    If it is damaged, it gets its name but no manifest, and Error is raised with this advice.
+    """
+    try:
+        verdict = check()
+    except MachineError as error:
+        notice(f"{main.path} was not checked: {error.message}")
+        notice(f"to check it later, run: {shell_command('dqshell', 'backup', '--verify', '--', main.path)}")
+        return
+    if verdict.flaws:
+        main.publish()  # what is left of the database may be all that the user has
+        salvage = shell_command("sqlite3", "--", main.path, ".recover")
+        raise Error(
+            f"{main.path} has a damaged copy of {database}: {'; '.join(verdict.flaws)}",
+            advice=f"{advice} This prints the rows that are left as SQL: {salvage}",
+        )
+    for line in verdict.notices(main.path):
+        notice(line)
+
+
 def back_up(
     connection: Connection,
     database: str,
@@ -81,11 +109,12 @@ def back_up(
     progress: ReportProgress,
     leader_of: Target | None = None,
     followers: Followers | None = None,
+    notice: Notice = str,
 ) -> Manifest:
     """Copy the node's database to the file `path`, and its description to PATH.json.
 
-    At the end, both files exist, or neither. `leader_of`, `followers`: see `dump`.
-    Raises Refused if a file exists, NotLeader, Error if the copy fails its check, and otherwise as `fetch` does.
+    At the end, both files exist, or neither; but see `check_copy`. `leader_of`, `followers`: see `dump`.
+    Raises Refused if a file exists, NotLeader, Error if the copy is damaged, and otherwise as `fetch` does.
     """
     for log in (path + "-wal", path + "-journal"):
         if os.path.lexists(log):  # SQLite would use it for the new file, and damage that
@@ -110,6 +139,9 @@ def back_up(
             for leftover in (wal_path, main.partial + "-shm", main.partial + "-journal"):
                 if os.path.lexists(leftover):
                     os.unlink(leftover)
+        # SQLite tries the CHECK constraints only if it may write.
+        check = partial(check_file, main.partial, progress, options="mode=rw")
+        check_copy(main, database, check, notice, "Try another node with --node.")
         return publish(main, manifest_file, progress, database, connection.address, role, begun)
 
 
@@ -126,13 +158,15 @@ def _merge_wal(path: str, progress: ReportProgress) -> None:
     try:
         with closing(sqlite3.connect(path, isolation_level=None)) as connection:
             progress("merging the WAL")
+            connection.execute("PRAGMA writable_schema=ON")  # so that SQLite skips definitions in newer syntax
             connection.execute("PRAGMA synchronous=OFF")  # the whole file is synced afterwards
             connection.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
             mode = connection.execute("PRAGMA journal_mode=DELETE").fetchone()[0]
             if mode != "delete":
                 raise Error(f"the WAL could not be merged into {path}: the journal mode remains {mode}")
-            check_integrity(connection, path, progress)
     except sqlite3.Error as error:
+        if is_machine_failure(error):
+            raise MachineError(f"cannot write {path}: {error}") from None
         raise Error(f"the copy cannot be used: {error}", advice="`dump` takes the files as they are.") from None
 
 
@@ -157,7 +191,9 @@ class _Extraction(SizeCollector):
             self.copy.write(number, page)
 
 
-def extract(place: DataPlace, database: str, path: str, progress: ReportProgress) -> tuple[Manifest, DataDirectory]:
+def extract(
+    place: DataPlace, database: str, path: str, progress: ReportProgress, notice: Notice = str
+) -> tuple[Manifest, DataDirectory]:
     """Copy a database from a data directory to the file `path`, with a manifest. The node may run.
 
     Returns also what was found in the directory. Raises Refused if a file exists, and Error if the directory does not
@@ -186,24 +222,12 @@ def extract(place: DataPlace, database: str, path: str, progress: ReportProgress
                 names = ", ".join(sorted(pages.bytes)) or "none"
                 raise ProgrammingError(f"{place.shown} has no database {database!r}", advice=f"Its databases: {names}.")
             pages.copy.finish()
-        if damage := _damage_of(main.partial, progress):
-            main.publish()  # without a manifest; what is left of it may be all that the user has
-            salvage = shell_command("sqlite3", "--", path, ".recover")
-            advice = f"Try another member's directory. This prints the rows that are left as SQL: {salvage}"
-            raise Error(f"{path} has a damaged copy of {database}: {damage}", advice=advice)
+        check = partial(check_file, main.partial, progress, pages.copy.written_by)
+        check_copy(main, database, check, notice, "Try another member's directory.")
         member = own_member(directory, owner_of(place.files))
         node = member.address if member else place.shown
         state = "running" if why_running else "stopped"
         return publish(main, manifest_file, progress, database, node, state, begun), directory
-
-
-def _damage_of(path: str, progress: ReportProgress) -> str:
-    """What SQLite finds wrong with a file that nothing writes to; "" if it is sound. Raises Interrupted."""
-    try:
-        with closing(open_database(path, "mode=ro&immutable=1")) as connection:
-            return "; ".join(find_flaws(connection, progress, "integrity_check(10)"))
-    except sqlite3.Error as error:
-        return str(error)
 
 
 def read_manifest(path: str) -> Manifest:
@@ -225,7 +249,7 @@ def has_manifest(path: str) -> bool:
     return True
 
 
-def verify(path: str, progress: ReportProgress) -> Manifest:
+def verify(path: str, progress: ReportProgress, notice: Notice = str) -> Manifest:
     """Compare a backup with its manifest, and let SQLite check it. Returns the manifest. Raises Error if anything is
     wrong."""
     manifest = read_manifest(path)
@@ -240,7 +264,10 @@ def verify(path: str, progress: ReportProgress) -> Manifest:
             advice="It was changed since, or damaged. If you have changed it yourself, for example with VACUUM, remove "
             f"its description, and restore it again:\n{forget}",
         )
-    check(path, progress)
+    verdict = check_file(path, progress)
+    verdict.refuse_damage(path)
+    for line in verdict.notices(path):
+        notice(line)
     return manifest
 
 

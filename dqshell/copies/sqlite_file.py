@@ -7,7 +7,9 @@ import sqlite3
 from collections.abc import Callable, Iterator, Sequence
 from typing import TypeVar
 
-from ..datadir.page_file import check, check_integrity, open_database
+from ..datadir.page_file import open_database
+from ..datadir.soundness import check
+from ..datadir.unknown_schema import cannot_read, unknown_among
 from ..driver import Value
 from ..driver.bulk.batch import MAX_PARAMS
 from ..driver.quirks.typed_values import Fitted, needs_fitting
@@ -47,6 +49,7 @@ class SqliteFile:
         views      the SQL of each, in the order of creation
         triggers   the same
         settings   PRAGMAs that belong to the database, with their values
+        unchecked  notices about what this machine's SQLite could not check
 
     It is read as of one moment, and never written. Use it as a context manager. Raises Error.
     """
@@ -58,10 +61,9 @@ class SqliteFile:
         self._fitted: dict[str, dict[int, Fitted]] = {}  # by table, and position of the column
         try:
             self._read("BEGIN")
-            if os.path.lexists(path + "-wal"):
-                _ask_sqlite(lambda: check_integrity(self._connection, path, progress), path)
-            else:
-                check(path, progress)
+            verdict = check(self._connection, path, progress)
+            verdict.refuse_damage(path)
+            self.unchecked = verdict.notices(path)
             self._read_schema()
             if not self.tables and _lacks_wal(path):
                 raise Error(
@@ -145,6 +147,9 @@ class SqliteFile:
         self.has_statistics = "sqlite_stat1" in names
 
     def _read_tables(self, objects: Sequence[SchemaObject], schema: SchemaReader) -> list[StoredTable]:
+        if unknown := unknown_among(self._connection, objects):
+            advice = "Run dqshell with a Python that has a newer SQLite. Nothing was restored."
+            raise Error(f"{self.path} cannot be restored from here: {cannot_read(unknown)}", advice=advice)
         shadows = {name for _, name, kind, *_ in self._read("PRAGMA main.table_list") if kind == "shadow"}
         stored = {table.name: table for table in schema.stored_tables()}
         tables = []

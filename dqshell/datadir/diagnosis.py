@@ -19,9 +19,13 @@ from ..storage.description import DataDirectory
 from ..storage.names import META, METADATA, closed_name, closed_segments, segment_in, snapshot_in
 from ..storage.start import Start, predict_start
 from ..system.shell_command import shell_command
+from .soundness import ASK_THE_SERVER
 
 WRONG_PAGES = "wrong-pages"
 """The kind of finding for a database that SQLite reports as damaged although all checksums are correct."""
+
+UNCHECKED = "unchecked"
+"""The kind of note for a database, or all, that this machine's SQLite could not check completely."""
 
 ODD_ENTRY = "odd-entry"
 """The kind of finding for the first entry that differs from the one in most other directories."""
@@ -260,6 +264,10 @@ def odd_entry(finding: Finding) -> Diagnosis:
 
 def remark(finding: Finding, directory: DataDirectory) -> Diagnosis:
     """Explain one of the directory's notes."""
+    if finding.kind == UNCHECKED and finding.file:
+        return Diagnosis(finding, "No damage was found in the rest.", ASK_THE_SERVER)
+    if finding.kind == UNCHECKED:
+        return Diagnosis(finding, "The node's files were checked.", "")
     left_out = next((one for one in directory.left_out if one.file == finding.file), None)
     contents = ""
     if left_out:

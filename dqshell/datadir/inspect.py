@@ -23,8 +23,8 @@ from ..wording import readable_size
 from .app_files import check_app_files, check_both_missing, unknown_files
 from .data_owner import Owner, owner_of, product_of, steady, why_running
 from .data_places import DataPlace
-from .diagnosis import ODD_ENTRY, WRONG_PAGES, Diagnosis, Diagnostician, odd_entry, remark
-from .page_file import Copies
+from .database_copies import Copies
+from .diagnosis import ODD_ENTRY, UNCHECKED, WRONG_PAGES, Diagnosis, Diagnostician, odd_entry, remark
 
 _SEGMENT = 8 << 20  # bytes that a node allocates for an open segment
 
@@ -74,9 +74,6 @@ def inspect(
     damage += check_app_files(directory, member, place.shown)
     notes = [remark(finding, directory) for finding in [*directory.notes, *unknown_files(directory)]]
     notes += check_both_missing(directory, owner, member)
-    if not copies.complete:
-        finding = Finding("", "unchecked", "SQLite did not check the databases")
-        notes.append(Diagnosis(finding, "There is too little free space to copy them.", "Set TMPDIR to a larger disk."))
     if directory.snapshot:
         compresses = product_of(owner, directory, place.shown, cluster).compresses
         for diagnosis, is_fatal in _check_format(directory.snapshot, library(), compresses):
@@ -112,7 +109,8 @@ def _check_format(snapshot: Snapshot, version: str, compresses: bool) -> Iterato
 
 
 def read_and_check(files: Folder, copies: Copies, progress: ReportProgress) -> DataDirectory:
-    """Read a directory, and let SQLite check `copies` of its databases. Adds a finding for each damaged one.
+    """Read a directory, and let SQLite check `copies` of its databases. Adds a finding for each damaged one, and
+    a note for what was not checked.
 
     Checksums do not show if a node wrote wrong data. libdqlite 1.17.0 to 1.18.1 does that if there are several
     databases: pages of one end up in the snapshot of another. Raises OSError.
@@ -124,10 +122,15 @@ def read_and_check(files: Folder, copies: Copies, progress: ReportProgress) -> D
         )
     if not (directory.has_all_pages and directory.last.index):  # there is no whole database to check
         return directory
-    flaws = copies.find_flaws(progress)
-    directory.damage += [
-        Finding(f"database {name}", WRONG_PAGES, f"SQLite says: {flaw}") for name, flaw in flaws.items()
-    ]
+    for name, verdict in copies.check(progress).items():
+        if verdict.flaws:
+            flaw = verdict.flaws[0].removeprefix("*** in database main ***\n").partition("\n")[0]
+            directory.damage.append(Finding(f"database {name}", WRONG_PAGES, f"SQLite says: {flaw}"))
+        else:
+            directory.notes += [Finding(f"database {name}", UNCHECKED, reason) for reason in verdict.unchecked]
+    if failure := copies.failure:
+        what = f"SQLite did not check all databases: {failure.message}. {failure.advice}"
+        directory.notes.append(Finding("", UNCHECKED, what.rstrip(". ")))
     return directory
 
 

@@ -12,9 +12,11 @@ from typing import Any, BinaryIO
 
 from ..datadir.packed import PackedFolder
 from ..datadir.page_file import open_database, scratch_database
+from ..datadir.unknown_schema import skip_unknown
 from ..driver import Limits, Listener, Network, Session, Value
 from ..driver.transport.stream import Stream
-from ..errors import Error, InterfaceError, ProgrammingError, RemoteProtocolError, reason_of
+from ..errors import Error, InterfaceError, ProgrammingError, RemoteProtocolError
+from ..sqltext.schema import SchemaObject
 from ..storage.header import COUNTER, MAGIC, database_size
 from ..storage.source import PIECE
 from ..system.interrupts import forget, look, note
@@ -75,14 +77,12 @@ def open_moment(log: Log, database: str, index: int, address: str) -> Iterator[F
     with file, closing(connection):
         try:
             write_moment(log, database, index, file)
+            unknown = skip_unknown(connection)
             connection.execute("PRAGMA journal_mode=MEMORY")
             connection.execute("PRAGMA foreign_keys=ON")  # as on a node
-        except OSError as error:
-            advice = "Set TMPDIR to a larger disk."
-            raise Error(f"cannot write a temporary file: {reason_of(error)}", advice=advice) from None
         except sqlite3.Error as error:
             raise Error(f"SQLite cannot open {database}: {error}") from None
-        yield FileNode(connection, address, file)
+        yield FileNode(connection, address, file, unknown)
 
 
 @contextmanager
@@ -90,10 +90,10 @@ def open_file(path: str, address: str) -> Iterator[FileNode]:
     """Yield a node that serves an SQLite file as it is. Raises Error."""
     with open(path, "rb", buffering=0) as file, closing(open_database(path)) as connection:
         try:
-            connection.execute("SELECT 1 FROM sqlite_schema LIMIT 1")
+            unknown = skip_unknown(connection)
         except sqlite3.Error as error:
             raise Error(f"SQLite cannot open {os.path.abspath(path)}: {error}") from None
-        yield FileNode(connection, address, file)
+        yield FileNode(connection, address, file, unknown)
 
 
 def session_on(node: FileNode, database: str, listener: Listener, *, readonly: bool = True) -> Session:
@@ -115,13 +115,16 @@ class FileNode:
 
     So a session, all commands and all formats work on a file as they do on a cluster. Requests and responses are those
     of dqlite's protocol; no socket is involved, and `address` is only a name. All sessions share the `connection` to
-    `file`.
+    `file`. It ignores the `unknown` objects, whose definitions it cannot read.
     """
 
-    def __init__(self, connection: sqlite3.Connection, address: str, file: BinaryIO) -> None:
+    def __init__(
+        self, connection: sqlite3.Connection, address: str, file: BinaryIO, unknown: Sequence[SchemaObject] = ()
+    ) -> None:
         self.connection = connection
         self.address = address
         self.file = file
+        self.unknown = unknown
         self._first_counter = self._counter()
         self._responses: dict[type, messages.Response] = {
             messages.Leader: messages.Server(1, address),

@@ -8,18 +8,20 @@ and selected.
 
 from __future__ import annotations
 
-import os
 import re
 import sqlite3
 from collections.abc import Container, Iterable, Iterator, Sequence
 
-from ..datadir.page_file import scratch_database
+from ..datadir.page_file import PageFile, is_machine_failure, scratch_database
+from ..datadir.unknown_schema import missing_function
 from ..driver import Value
 from ..errors import Error
+from ..sqltext.definition import without_digit_separators
 from ..sqltext.quoting import quoted
 from ..sqltext.schema import SchemaObject, SchemaReader
 from ..sqltext.target import target_of
 from ..storage.header import COUNTER, SCHEMA_VERSION, page_count
+from ..system.atomic_file import scratch_error
 from ..system.interrupts import look
 from .btree import Cell, Read, cells, chain, leaf, next_page
 from .trees import Trees
@@ -39,13 +41,14 @@ class Unreadable(Error):
 
 
 class TableDecoder:
-    """Decodes the rows of one table, which the CREATE statement `sql` describes. Raises Unreadable."""
+    """Decodes the rows of one table, which the CREATE statement `sql` describes. Raises Unreadable, MachineError."""
 
     def __init__(self, name: str, sql: str, page_size: int, encoding: int = 1) -> None:
         self.name = name
         self.sql = sql
         self.page_size = page_size
-        self._file, self._connection = scratch_database("mode=rw")
+        file, self._connection = scratch_database("mode=rw")
+        self._pages = PageFile(file)
         self._counter = 1 << 31
         self._last_page = 0  # of the file, with the overflow pages of the present cells
         self._missing_functions: list[str] = []
@@ -54,7 +57,7 @@ class TableDecoder:
             self._run(f"PRAGMA encoding='{_ENCODINGS[encoding - 1]}'")
             self._run("PRAGMA synchronous=OFF")
             self._run("PRAGMA journal_mode=MEMORY")
-            self._create(sql)
+            self._create(without_digit_separators(sql))
             schema = SchemaReader(self._run)
             table = schema.table(name)
             if table is None:
@@ -71,23 +74,27 @@ class TableDecoder:
         self._select = f"SELECT * FROM {quoted(name)} NOT INDEXED"
 
     def _create(self, sql: str) -> None:
-        """Create the table, with a stand-in for each function that this SQLite lacks.
+        """Create the table, with a stand-in for each function and collation that this SQLite lacks.
 
-        The node's SQLite may have more functions. Those in checks and stored columns only need to exist.
+        The node's SQLite may have more. Collations, and functions in checks and stored columns only need to exist.
         """
         try:
             self._connection.execute(sql)
         except sqlite3.Error as error:
+            if collation := re.fullmatch("no such collation sequence: (.+)", str(error)):
+                self._connection.create_collation(collation[1], lambda *_: 0)
+                self._create(sql)
+                return
             missing = re.match(r"(?:no such function:|wrong number of arguments to function) (\w+)", str(error))
             if not missing or missing[1] in self._missing_functions:
                 raise self._unreadable(error) from None
             self._missing_functions.append(missing[1])
-            self._connection.create_function(missing[1], -1, _missing_function, deterministic=True)
+            self._connection.create_function(missing[1], -1, missing_function, deterministic=True)
             self._create(sql)
 
     def close(self) -> None:
         self._connection.close()
-        self._file.close()
+        self._pages.file.close()
 
     def _run(self, sql: str, params: Sequence[str] = ()) -> list[Row]:
         try:
@@ -95,7 +102,9 @@ class TableDecoder:
         except sqlite3.Error as error:
             raise self._unreadable(error) from None
 
-    def _unreadable(self, error: sqlite3.Error) -> Unreadable:
+    def _unreadable(self, error: sqlite3.Error) -> Error:
+        if is_machine_failure(error):
+            return scratch_error(error)
         needed = ", ".join(self._missing_functions)
         why = str(error).replace("user-defined function raised exception", f"it needs {needed}")
         advice = f"The node's SQLite may be newer than that of this Python, {sqlite3.sqlite_version}."
@@ -112,7 +121,7 @@ class TableDecoder:
             self._write(self._root, page)
             # SQLite drops its cache of pages only if the file's change counter is new.
             self._counter = (self._counter + 1) % (1 << 32)
-            os.pwrite(self._file.fileno(), self._counter.to_bytes(4, "big"), COUNTER)
+            self._pages.put(self._counter.to_bytes(4, "big"), COUNTER)
             rows = self._run(self._select)
             if len(rows) != count:
                 raise Unreadable(f"{self.name}: {len(rows)} rows instead of {count}")
@@ -144,12 +153,7 @@ class TableDecoder:
         return Cell(cell.rowid, cell.data[:-4] + first.to_bytes(4, "big"), first)
 
     def _write(self, number: int, page: bytes) -> None:
-        os.pwrite(self._file.fileno(), page, (number - 1) * self.page_size)
-
-
-def _missing_function(*_: object) -> None:
-    """Stands for a function of the node. If a value depends on it, the query must fail rather than invent one."""
-    raise NotImplementedError
+        self._pages.put(page, (number - 1) * self.page_size)
 
 
 def has_rows(definition: SchemaObject) -> bool:

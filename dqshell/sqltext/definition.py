@@ -41,6 +41,16 @@ class Definition:
         return ("WITHOUT", "ROWID") in pairwise(outside_parentheses(tokens(self.sql)))
 
     @cached_property
+    def is_partial(self) -> bool:
+        """Whether an index leaves rows out."""
+        return "WHERE" in outside_parentheses(tokens(self.sql))
+
+    @property
+    def is_balanced(self) -> bool:
+        """Whether it closes as many parentheses as it opens."""
+        return sum(token == "(" for token in self._tokens) == sum(token == ")" for token in self._tokens)
+
+    @cached_property
     def conflict_actions(self) -> frozenset[str]:
         return conflict_actions(self.sql)
 
@@ -101,6 +111,14 @@ def conflict_actions(sql: str) -> frozenset[str]:
         if before == ("REPLACE", "INTO"):
             actions.add("REPLACE")
     return frozenset(actions)
+
+
+def without_digit_separators(sql: str) -> str:
+    """The same statement for SQLite before 3.46, which cannot read a number such as 1_000."""
+    for token in reversed(read_tokens(sql)):
+        if "_" in token and token[0] in ".0123456789":
+            sql = sql[: token.begin] + token.replace("_", "") + sql[token.end :]
+    return sql
 
 
 def after_keyword(keyword: str, part: Sequence[Token]) -> Sequence[Token]:

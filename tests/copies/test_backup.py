@@ -20,7 +20,7 @@ import pytest
 from dqshell.cluster.target import Target
 from dqshell.copies.backup import back_up, verify
 from dqshell.copies.dump import dump
-from dqshell.datadir import page_file
+from dqshell.datadir import soundness
 from dqshell.driver import Connection, Network, Search, Session
 from dqshell.errors import (
     Cancelled,
@@ -287,7 +287,7 @@ def test_a_backup_waits_until_voters_answer_again(
 def test_a_backup_that_is_interrupted_leaves_nothing_behind(
     when: str, cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(page_file, "_STEPS", 100)
+    monkeypatch.setattr(soundness, "_STEPS", 100)
     fill(cluster, database, 1000)
 
     def interrupt(text: str) -> None:
@@ -341,6 +341,40 @@ def test_a_log_that_would_spoil_the_backup_is_in_the_way(cluster: Sandbox, datab
     with pytest.raises(Refused, match="-wal is in the way"):
         back_up_leader(cluster, database, tmp_path / "copy.db")
     assert os.listdir(tmp_path) == ["copy.db-wal"]
+
+
+def test_a_copy_that_is_damaged_is_kept_without_a_manifest(cluster: Sandbox, database: str, tmp_path: Path) -> None:
+    fill(cluster, database)
+    path = tmp_path / "copy.db"
+
+    def spoil(text: str) -> None:
+        """Add a page that belongs to nothing, as if the node had sent it."""
+        if text == "merging the WAL":
+            with closing(sqlite3.connect(f"{path}.partial")) as copy:
+                copy.executescript(
+                    "CREATE TABLE lost(a); PRAGMA writable_schema=ON; DELETE FROM sqlite_master WHERE name = 'lost'"
+                )
+
+    with leader(cluster) as connection, pytest.raises(Error, match=f"has a damaged copy of {database}"):
+        back_up(connection, database, str(path), role="leader", progress=spoil)
+    assert os.listdir(tmp_path) == ["copy.db"]
+    assert len(rows_of(path)) == 100
+
+
+def test_a_copy_that_this_machine_cannot_check_is_kept(
+    cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def lack_memory(*_: object) -> None:
+        raise MemoryError
+
+    fill(cluster, database)
+    path = str(tmp_path / "copy.db")
+    said: list[str] = []
+    with monkeypatch.context() as patch, leader(cluster) as connection:
+        patch.setattr(soundness, "skip_unknown", lack_memory)
+        back_up(connection, database, path, role="leader", progress=silence, notice=said.append)
+    assert " ".join(said) == Facts("was not checked", "out of memory", "backup --verify")
+    assert verify(path, silence).database == database
 
 
 def test_a_backup_that_was_damaged_does_not_pass(cluster: Sandbox, database: str, tmp_path: Path) -> None:

@@ -13,6 +13,7 @@ from ...cluster.target import Target
 from ...copies.backup import back_up
 from ...copies.dump import NotSafe, dump
 from ...datadir.page_file import open_database
+from ...datadir.unknown_schema import skip_unknown
 from ...driver import Session
 from ...errors import Error, ProgrammingError
 from ...output.console import Console
@@ -85,6 +86,7 @@ def _measure_copy(session: Session, console: Console, pages: int, free: int) -> 
 def _measure_file(path: str) -> Sizes:
     try:
         with closing(open_database(path, "mode=rw")) as file:
+            skip_unknown(file)
             file.execute("CREATE VIRTUAL TABLE temp.dbstat USING dbstat(main)")
             return measure(lambda sql: file.execute(sql).fetchall())
     except sqlite3.Error as error:

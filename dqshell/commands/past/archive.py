@@ -89,6 +89,9 @@ def archive(
         if asks_to_copy or len(given) > 1 or (verify and form):
             raise InterfaceError(f"{given[0]} takes one folder, and does not copy")
         if not is_packed(to):
+            if os.path.isdir(to):  # perhaps it only cannot be read
+                with explained("read", to, sudo=True):
+                    os.listdir(to)
             raise Error(f"{to} is not an archive")
         if verify:
             return _verify(console, to)
@@ -267,6 +270,8 @@ def _verify(console: Console, path: str) -> ExitCode:
         for first, last, begin, end in check_archive(PackedFolder(path), problems, console.progress):
             span = f"entries {first} to {last}, {shown_time(begin)} to {shown_time(end)}"
             console.line(f"{path}: every moment can be rebuilt: {span}")
+    for notice in dict.fromkeys(problems.unchecked):
+        console.notice(notice)
     for problem in dict.fromkeys(problems.texts):
         console.tell("warning", problem, shown=True)
     with suppress(OSError):  # damage has been reported above

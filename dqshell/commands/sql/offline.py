@@ -11,6 +11,7 @@ from time import localtime, strftime
 from ...datadir.data_owner import why_running
 from ...datadir.data_places import find_data
 from ...datadir.packed import PackedFolder
+from ...datadir.unknown_schema import cannot_read
 from ...errors import ConfigurationError, InterfaceError, Refused
 from ...output.console import Console
 from ...output.steps import show_steps
@@ -61,6 +62,7 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
         if at is not None:
             raise ConfigurationError(f"--at needs a node's data directory, and {path} is an SQLite file")
         with open_file(path, "file") as node:
+            _report_unknown(console, node)
             yield Offline(node, database, None, f"{path} is an SQLite file: use sqlite3 for changes")
         return
     if not database:
@@ -80,8 +82,9 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
         node = stack.enter_context(open_moment(log, database, index, address))
         console.progress("")
         _report_gaps(console, log, database)
+        _report_unknown(console, node)
         if at is None:
-            readonly = _why_unchangeable(log)
+            readonly = _why_unchangeable(log, node)
         else:
             _report_moment(console, log, database, index, is_estimated=not at.isdecimal())
             readonly = "the past cannot be changed"
@@ -96,6 +99,11 @@ def _report_gaps(console: Console, log: Log, database: str) -> None:
         console.notice(f"lost because of damage: {log.loss.described(database)}")
 
 
+def _report_unknown(console: Console, node: FileNode) -> None:
+    if node.unknown:
+        console.notice(f"left out: {cannot_read(node.unknown)}")
+
+
 def _report_moment(console: Console, log: Log, database: str, index: int, is_estimated: bool) -> None:
     """Tell the user which entry of the log the database is shown after."""
     when = strftime("%Y-%m-%d %H:%M:%S", localtime(log.bounds(index)[1]))
@@ -104,7 +112,7 @@ def _report_moment(console: Console, log: Log, database: str, index: int, is_est
         console.notice(ESTIMATE)
 
 
-def _why_unchangeable(log: Log) -> str:
+def _why_unchangeable(log: Log, node: FileNode) -> str:
     """Why nothing can be added to this log; "" if it can."""
     if isinstance(log.files, PackedFolder):
         return f"{log.place.shown} is an archive; `dqshell recover` makes a node's data of a copy"
@@ -112,6 +120,8 @@ def _why_unchangeable(log: Log) -> str:
         return f"{log.place.shown} is in an archive"
     if reason := why_running(log.place.path, ()):
         return f"the node runs: {reason}"
+    if node.unknown:  # a change would skip these triggers and indexes
+        return cannot_read(node.unknown)
     return ""
 
 
