@@ -86,13 +86,11 @@ def backup(
       dqshell backup library before.db --directory /var/lib/app/data --at 02:10
       dqshell backup --verify library.db
     """
-    from ...copies import backup
-
     console = call.console
     if verify:
         if len(words) != 1:
             raise InterfaceError("--verify takes one file")
-        console.line(f"{words[0]}: unchanged and undamaged: {_describe(backup.verify(words[0], console.progress))}")
+        _verify(console, words[0])
         return None
     if len(words) != 2:
         raise InterfaceError("name the database, and the file to make")
@@ -109,12 +107,23 @@ def backup(
     return _extract_past(console, directory, database, path, at)
 
 
+def _verify(console: Console, path: str) -> None:
+    from ...copies.backup import verify
+
+    unchecked: list[str] = []
+    manifest = verify(path, console.progress, unchecked.append)
+    state = "unchanged, and undamaged as far as it was checked" if unchecked else "unchanged and undamaged"
+    console.line(f"{path}: {state}: {_describe(manifest)}")
+    for line in unchecked:
+        console.notice(line)
+
+
 def _back_up(call: Call, database: str, path: str, node: str | None) -> Manifest:
     """Make a backup from a node of the running cluster; without `node`, from its leader."""
     from ...copies.backup import back_up
 
     console, target = call.console, call.target
-    copy = partial(back_up, database=database, path=path, progress=console.progress)
+    copy = partial(back_up, database=database, path=path, progress=console.progress, notice=console.notice)
     if node is not None:
         member = find_node(console, target, node, lenient=True)
         role = "leader" if member.is_leader else member.role_name
@@ -136,7 +145,7 @@ def _extract(console: Console, directory: str, database: str, path: str) -> Exit
 
     with find_data([directory]) as places:
         place = only_one(places, directory)
-        manifest, inspection = extract(place, database, path, console.progress)
+        manifest, inspection = extract(place, database, path, console.progress, console.notice)
     console.line(f"{path}: {_describe(manifest)}")
     if has_several_voters(inspection):
         console.notice(
@@ -152,9 +161,9 @@ def _extract(console: Console, directory: str, database: str, path: str) -> Exit
 
 def _extract_past(console: Console, directory: str, database: str, path: str, moment: str) -> ExitCode:
     """Make a backup of a database as it was at a moment: an entry, or a time."""
-    from ...copies.backup import publish
+    from ...copies.backup import check_copy, publish
     from ...datadir.data_places import find_data
-    from ...datadir.page_file import check
+    from ...datadir.soundness import check_file
     from ...past.log import open_newest
     from ...past.opened import write_moment
     from ...past.selection import ESTIMATE, during, entry_of
@@ -168,7 +177,8 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
         index = entry_of(log, moment)
         console.progress(f"reading {directory}")
         write_moment(log, database, index, main.file)
-        check(main.partial, console.progress)
+        check = partial(check_file, main.partial, console.progress)
+        check_copy(main, database, check, console.notice, "Try an earlier moment.")
         written = log.bounds(index)[1]
         manifest = publish(main, note, console.progress, database, log.place.shown, f"entry {index}", written)
     console.line(f"{path}: {_describe(manifest)}")
@@ -223,6 +233,8 @@ def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool)
             databases=call.known_databases(),
         ) as session,
     ):
+        for line in source.unchecked:
+            console.notice(line)
         source.check_values(console.progress)
         if is_kubernetes(session):
             from ...kube.guards import RESTORES
