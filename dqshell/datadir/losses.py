@@ -9,7 +9,7 @@ from ..driver import VOTER
 from ..storage.damage import entries
 from ..storage.description import DataDirectory
 from .app_files import unknown_files
-from .diagnosis import ODD_ENTRY, WRONG_PAGES
+from .diagnosis import ODD_ENTRY, UNCHECKED, WRONG_PAGES
 from .inspect import age, only_in
 
 _SHOWN = 5  # lines of one kind
@@ -25,6 +25,8 @@ def describe_losses(source: str, directories: Mapping[str, tuple[int, DataDirect
     lines += _labelled_lines(
         "unknown file", [f"{source}/{finding.file}, which is not used" for finding in unknown_files(used)]
     )
+    unchecked = [note for note in used.notes if note.kind == UNCHECKED]
+    lines += _labelled_lines("not checked", [f"{note.file or source}: {note.what}" for note in unchecked])
     voters = _voters(used)
     whole = _whole_voters(used, directories.values())
     # An entry is committed when a majority has it. So any majority of whole logs has all committed entries.

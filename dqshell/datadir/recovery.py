@@ -25,10 +25,10 @@ from . import recover_directory
 from .app_files import JOIN, address_line, belongs_to_app, new_app_files
 from .data_owner import APP, BARE, CLUSTER, INFO, Owner, owner_of, product_of, why_running
 from .data_places import DataPlace
+from .database_copies import Copies
 from .diagnosis import ODD_ENTRY, WRONG_PAGES
 from .inspect import age, find_odd_entries, own_member, read_and_check
 from .losses import describe_losses
-from .page_file import Copies
 from .recover_directory import mark_of
 
 
