@@ -14,7 +14,7 @@ from dataclasses import dataclass
 
 from ..errors import reason_of
 from ..storage.configuration import StoredMember
-from ..storage.damage import Finding
+from ..storage.damage import Finding, is_about_this_process
 from ..storage.description import DataDirectory
 from ..storage.files import Folder
 from ..storage.start import BOOTSTRAP_ID
@@ -82,9 +82,9 @@ def check_app_files(directory: DataDirectory, member: StoredMember | None, shown
             means = "The program does not start, or finds no node."
             yield Diagnosis(Finding(name, "corrupt", str(flaw)), means, *remedy)
         except OSError as error:
+            if is_about_this_process(error):
+                raise
             finding = Finding(name, "unreadable", f"it cannot be read: {reason_of(error)}")
-            if isinstance(error, PermissionError):
-                remedy = "Try sudo.", []
             yield Diagnosis(finding, "It was not checked.", *remedy)
         else:
             if name == INFO:

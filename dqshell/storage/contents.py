@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from itertools import takewhile
 from typing import NamedTuple
 
-from .damage import Damaged
+from .damage import Damaged, is_about_this_process
 from .files import Folder
 from .segments import COMMAND, FIRST_BATCH, DamagedBatch, Entry, read_batch, read_command, read_format
 from .source import ByteSource
@@ -53,7 +53,7 @@ def fingerprint(source: ByteSource, entry: Entry) -> Fingerprint:
 
 
 def read_contents(files: Folder, name: str) -> Contents:
-    """Read a file as a segment. Raises only PermissionError."""
+    """Read a file as a segment. Raises OSError only if that says nothing about the file."""
     contents = Contents()
     try:
         with files.source(name) as source:
@@ -61,9 +61,9 @@ def read_contents(files: Folder, name: str) -> Contents:
             contents.is_blank = source.only_zeros(0)
             read_format(source)
             _read_batches(source, contents)
-    except PermissionError:  # it says nothing about the file
-        raise
     except (Damaged, OSError) as error:
+        if is_about_this_process(error):
+            raise
         contents.error = contents.error or error
     return contents
 

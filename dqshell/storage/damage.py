@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 from collections.abc import Mapping
 from dataclasses import dataclass
 
@@ -117,9 +118,15 @@ def entries(first: int, last: int) -> str:
     return f"entry {first}"
 
 
+def is_about_this_process(error: Exception) -> bool:
+    """Whether a file cannot be read because this process lacks the permission, descriptors or memory."""
+    is_exhausted = isinstance(error, OSError) and error.errno in (errno.EMFILE, errno.ENFILE, errno.ENOMEM)
+    return is_exhausted or isinstance(error, PermissionError)
+
+
 def finding(file: str, error: Damaged | OSError, first: int = 0, last: int = 0) -> Finding:
-    """The finding for an error in a file. A PermissionError says nothing about the file, and is raised again."""
-    if isinstance(error, PermissionError):
+    """The finding for an error in a file. One that says nothing about the file is raised again."""
+    if is_about_this_process(error):
         raise error
     if isinstance(error, Damaged):
         return Finding(file, error.kind, error.what, error.at, first, last)

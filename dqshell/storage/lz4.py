@@ -124,7 +124,8 @@ def _library_decoder(library: ctypes.CDLL, frame: FrameHeader) -> Decode:
             room, taken = ctypes.c_size_t(len(buffer)), ctypes.c_size_t(len(piece))
             result = library.LZ4F_decompress(context, buffer, ctypes.byref(room), piece, ctypes.byref(taken), None)
             if library.LZ4F_isError(result):
-                raise ValueError(library.LZ4F_getErrorName(result).decode())
+                name = library.LZ4F_getErrorName(result).decode()
+                raise MemoryError if name == "ERROR_allocation_failed" else ValueError(name)
             if not room.value and not taken.value:
                 raise ValueError("it does not go on")
             content += ctypes.string_at(buffer, room.value)

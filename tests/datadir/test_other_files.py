@@ -122,4 +122,5 @@ def test_a_file_that_may_not_be_read_is_not_lost(home: Path, file: str) -> None:
         said = done.stdout + done.stderr
         assert (done.returncode, said) == (1, Facts(file, "Try sudo"))
         assert "lost" not in said.lower()
+        assert "DAMAGE" not in said
     assert not list(home.parent.glob("node.*"))
