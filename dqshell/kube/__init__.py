@@ -8,8 +8,11 @@ rows, so that is all that we ever write.
     etcd        copies all keys into etcd
     plans       what delete, undelete and restore would write
     writing     writes a plan as new rows
+    verdict     what `kube top` concludes, and what to do
     usage       what is large, and who writes
-    verdict     what to do about that
+    contents    what all current values show
+    stuck       namespaces that do not end
+    health      what `health` says of the table
     changes     what happened to objects
     sources     opens a node's directory, an archive or a backup
     dbctl       reads the backups of MicroK8s

@@ -1,7 +1,7 @@
 """Judge whether compaction has fallen behind.
 
-Every five minutes, the leader's k8s-dqlite compacts all but the last 100 revisions. It logs a failure only at the trace
-level.
+Every five minutes, k8s-dqlite compacts all but the last 100 revisions: on the leader, or in old releases on every node.
+It logs a failure only at the trace level.
 """
 
 from __future__ import annotations
@@ -71,11 +71,3 @@ def compaction_of(query: Query) -> Compaction:
     if times and times[-1] > times[0]:
         return Compaction(revision, mark, waiting=times[-1] - times[0])
     return Compaction(revision, mark, waiting=None)
-
-
-def health_problems(query: Query) -> list[str]:
-    """What `health` says about a database that has Kubernetes' table. Raises Error."""
-    compaction = compaction_of(query)
-    if not compaction.is_behind:
-        return []
-    return [f"Kubernetes' {compaction}: dqshell kube top says what to do"]

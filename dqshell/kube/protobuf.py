@@ -115,7 +115,8 @@ def parse_json(data: bytes) -> Any:
         raise Undecodable("its JSON is cut off or malformed") from None
     if data.count(b"{") + data.count(b"[") > DEEPEST:  # with fewer, it cannot be too deep
         _check_depth(value)
-    if b"\\ud" in data or b"\\uD" in data:  # it may have half of a surrogate pair
+    # It may have half of a surrogate pair. A single byte is found much faster, and most JSON has no backslash.
+    if b"\\" in data and (b"\\ud" in data or b"\\uD" in data):
         return json.loads(_SURROGATE.sub("\ufffd", json.dumps(value, ensure_ascii=False)))
     return value
 

@@ -5,7 +5,11 @@ The answer is one-sided: yes means that `values.decode` would succeed, and know 
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable
+from dataclasses import dataclass
+from itertools import pairwise
+from struct import Struct
 
 from .protobuf import METADATA, SIZED, SPECIAL, VARINT, Undecodable, fields_of, is_known, parts, varint
 from .values import PROTOBUF, type_name
@@ -15,44 +19,91 @@ _REMEMBERED = 8_000_000  # bytes of sound parts
 _PER_PART = 100  # bytes that Python needs besides
 _OBJECT = 2 << 3 | SIZED  # the tag of the object in the envelope
 _ENDINGS = (b"", b"\x1a\0\x22\0")  # after the object: an empty encoding and content type
+_TIMES = ("meta.v1.Time", "meta.v1.MicroTime")
+_EMBEDDED_JSON = ("meta.v1.FieldsV1", "pkg.runtime.RawExtension")  # both are read in the same way
+_SHAPES = 3  # that are tried for values of one length
+_WORTH_A_SHAPE = 64  # values of one length that fit no shape; finding one takes several walks, and may be in vain
 
 
 class _Message:
     """A type of message, prepared for a quick walk over its fields."""
 
-    def __init__(self, read: Callable[[bytes], object] | None = None) -> None:
-        self.read = read  # decodes a special type, which is not walked
+    def __init__(self, name: str = "") -> None:
+        self.name = name
+        self.read: Callable[[bytes], object] | None = SPECIAL.get(name)  # decodes a special type, which is not walked
         self.tags: dict[int, _Message | None] = {}  # the type of each field that is a message, else None
         self.sound: set[bytes] = set()  # messages of this type that have passed before
 
 
+@dataclass
+class _Shape:
+    """The tags and sizes of a sound value, without its texts and numbers.
+
+    Where there are very many objects, a program has made them from one pattern, and most have the same shape. A value
+    and the mask, each as one long integer, are compared in a few steps, however many fields there are.
+    """
+
+    layout: Struct  # cuts a value into protobuf and embedded JSON, in turn; JSON of any shape may be malformed
+    mask: int  # the bits of the protobuf that are not free
+    fixed: int  # what they are
+
+
 class Soundness:
-    """Checks values, and remembers their sound parts, because objects have many in common."""
+    """Checks values, and remembers their sound parts and their shapes, because objects have many in common."""
 
     def __init__(self) -> None:
         self._types: dict[str, _Message] = {}
         self._kinds: dict[bytes, _Message] = {}  # by the header of their values
+        self._shapes: dict[int, list[_Shape]] = {}  # by the length of their values, the newest first
+        self._misfits: Counter[int] = Counter()  # the number of values of each length that have fitted no shape
         self._size = 0
         self._metadata = self._type(METADATA)
+        self._json = self._type(_EMBEDDED_JSON[0])
 
     def is_sound(self, value: bytes) -> bool:
         if not value.startswith(PROTOBUF) or len(value) > _SMALL:
             return False
         if self._size > _REMEMBERED:
             self._size = 0
+            self._shapes.clear()
+            self._misfits.clear()
             for message in self._types.values():
                 message.sound.clear()
         try:
-            # After the magic bytes come a tag, a length of one byte, and that many bytes.
-            header = value[: len(PROTOBUF) + 2 + value[len(PROTOBUF) + 1]]  # with apiVersion and kind
-            if header not in self._kinds:
-                self._kinds[header] = self._kind(header)
-            size, offset = varint(value, len(header) + 1)
-            self._walk(self._kinds[header], value[offset : offset + size])
+            return self._fits_a_shape(value) or self._is_sound_throughout(value)
         except (ValueError, LookupError):
             return False
-        has_object = value[len(header)] == _OBJECT and 0 < size <= len(value) - offset
-        return has_object and value[offset + size :] in _ENDINGS
+
+    def _fits_a_shape(self, value: bytes) -> bool:
+        """Raises Undecodable."""
+        for shape in self._shapes.get(len(value), ()):
+            pieces = shape.layout.unpack(value)
+            if _as_number(pieces) & shape.mask == shape.fixed:
+                for part in pieces[1::2]:
+                    if part not in self._json.sound:
+                        self._check(self._json, part)
+                return True
+        return False
+
+    def _is_sound_throughout(self, value: bytes) -> bool:
+        """Raises ValueError or LookupError."""
+        # After the magic bytes come a tag, a length of one byte, and that many bytes.
+        header = value[: len(PROTOBUF) + 2 + value[len(PROTOBUF) + 1]]  # with apiVersion and kind
+        if header not in self._kinds:
+            self._kinds[header] = self._kind(header)
+        size, start = varint(value, len(header) + 1)
+        end = start + size
+        if value[len(header)] != _OBJECT or not start < end <= len(value) or value[end:] not in _ENDINGS:
+            return False
+        self._walk(self._kinds[header], value[start:end])
+        self._misfits[len(value)] += 1
+        misfits = self._misfits[len(value)]
+        # Ever more seldom, so that objects which all differ lose little time by it.
+        if misfits >= _WORTH_A_SHAPE and misfits.bit_count() == 1:
+            shape = _shape_of(self._kinds[header], value, start, end)
+            self._shapes[len(value)] = [shape, *self._shapes.get(len(value), ())][:_SHAPES]
+            self._size += 2 * len(value)
+        return True
 
     def _kind(self, header: bytes) -> _Message:
         """The type that a header names. Raises ValueError, or LookupError if it is not a known kind."""
@@ -65,7 +116,7 @@ class Soundness:
     def _type(self, name: str) -> _Message:
         if name in self._types:
             return self._types[name]
-        self._types[name] = message = _Message(SPECIAL.get(name))
+        self._types[name] = message = _Message(name)
         if name in SPECIAL:
             return message
         for number, field in fields_of(name)[0].items():
@@ -99,11 +150,49 @@ class Soundness:
             if inner is self._metadata:  # no two are the same
                 self._walk(inner, data[offset - size : offset])
             elif inner is not None and (part := data[offset - size : offset]) not in inner.sound:
-                if inner.read:
-                    inner.read(part)
-                else:
-                    self._walk(inner, part)
-                inner.sound.add(part)
-                self._size += size + _PER_PART
+                self._check(inner, part)
         if offset != end:
             raise Undecodable("it is cut off")
+
+    def _check(self, message: _Message, part: bytes) -> None:
+        """Check a part that is new, and remember it. Raises as `_walk` does."""
+        if message.read:
+            message.read(part)
+        else:
+            self._walk(message, part)
+        message.sound.add(part)
+        self._size += len(part) + _PER_PART
+
+
+def _shape_of(kind: _Message, value: bytes, start: int, end: int) -> _Shape:
+    """The shape of a sound value, whose object lies between two offsets."""
+    mask = bytearray(b"\xff" * len(value))
+    cuts = [0, len(value)]
+    messages = [(kind, start, end)]
+    while messages:
+        message, offset, end = messages.pop()
+        while offset < end:
+            tag, after_tag = varint(value, offset)
+            if tag & 7 not in (VARINT, SIZED):  # only in a time, whose rest then stays fixed
+                break
+            size, offset = varint(value, after_tag)
+            if tag & 7 == VARINT:
+                if offset - after_tag <= 5:  # a longer number may be an impossible time
+                    mask[after_tag:offset] = b"\x80" * (offset - after_tag)  # the bits that tell its length
+                continue
+            place, inner = slice(offset, offset + size), message.tags.get(tag)
+            if inner is None:
+                mask[place] = bytes(size)
+            elif inner.name in _EMBEDDED_JSON:
+                cuts += [place.start, place.stop]
+            elif inner.read is None or inner.name in _TIMES:
+                messages.append((inner, place.start, place.stop))
+            offset += size
+    layout = Struct("".join(f"{last - first}s" for first, last in pairwise(sorted(cuts))))
+    bits = _as_number(layout.unpack(mask))
+    return _Shape(layout, bits, _as_number(layout.unpack(value)) & bits)
+
+
+def _as_number(pieces: tuple[bytes, ...]) -> int:
+    """The protobuf of a value that its layout has cut."""
+    return int.from_bytes(b"".join(pieces[::2]), "little")

@@ -1,19 +1,22 @@
-"""Tell from the table that Kubernetes' controllers do not react to changes, and why.
+"""Tell from the table that parts of Kubernetes do not react to changes, and why.
 
-Each k8s-dqlite passes new rows on to its API server, and that to the controllers. This watch can stall after a node
-has failed. Reading and writing single objects goes on then, so all leases are renewed, and everything looks healthy.
+Each k8s-dqlite passes new rows on to its API server, and that to the controllers, the scheduler and the kubelets. This
+watch can stall after a node has failed, on one node or on all. Reading and writing single objects goes on, so all
+leases are renewed, and everything looks healthy.
 
-It shows in the workloads. A change raises their `generation`, and their controller answers within a second, by writing
-the status. So the sign is a change that has waited for long, while no controller has answered any other. Times come
-from the leases in the table, never from our clock, so that a backup is judged as of the moment when it was made.
+Each of those programs answers a change within seconds, by writing the object's status. So the sign is a change that
+has had no answer for long, while the program renews its lease. Times come from the leases in the table, never from our
+clock, so that a backup is judged as of the moment when it was made.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from typing import Any
 
-from ..products.kubernetes import restart_advice
+from ..products import Product
+from ..products.kubernetes import Kubernetes
 from ..wording import listed
 from .clock import REACH, duration
 from .kine import END, Kine, Row
@@ -21,106 +24,158 @@ from .protobuf import Object
 from .resources import BUILT_IN, LEASES, split
 from .values import ValueDecoder, dig, is_being_deleted, peek, records, seconds
 
-PATIENCE = 90.0  # seconds; a controller manager that has just taken over needs up to 30 to fill its caches
+Query = Callable[..., Sequence[Sequence[Any]]]  # takes SQL and its parameters
+
+NO_MANAGER = "whether Kubernetes' controllers react to changes: the controller manager has no lease"
+
+_SILENT = 300.0  # seconds without any renewal; by our clock, which may differ from those of the nodes
+_PATIENCE = 90.0  # seconds; a controller manager that has just taken over needs up to 30 to fill its caches
+_PAGES = (1, 20, 200)  # rows of workloads to read; in a healthy cluster, the newest one is an answer
 
 _MANAGER = LEASES.key("kube-system", "kube-controller-manager")
-# Only these have a controller that is sure to exist. The operator of a custom resource may be absent.
-_WORKLOADS = [BUILT_IN[path].prefix for path in ("deployments", "replicasets", "statefulsets", "daemonsets")]
-_PAGES = (2, 20, 200)  # rows of workloads to read; in a healthy cluster, the newest one is an answer
+_SCHEDULER = LEASES.key("kube-system", "kube-scheduler")
+
+
+def _keys_of(path: str) -> str:
+    prefix = BUILT_IN[path].prefix
+    return f"FROM kine WHERE name > '{prefix}' AND name < '{prefix}{END}'"
+
 
 _ROWS = """SELECT id, name, created, deleted, prev_revision, lease,
     CAST(ifnull(value, '') AS BLOB), CAST(ifnull(old_value, '') AS BLOB) FROM kine WHERE id IN ({}) ORDER BY id DESC"""
+
+# The following queries select ids for _ROWS. A + decides between the index and the order of the table.
+_LATEST = "SELECT max(id) FROM kine WHERE name = ?"
+_NEIGHBOURS = """SELECT max(id) FROM kine WHERE name = ?1 AND id < ?2
+    UNION ALL SELECT min(id) FROM kine WHERE name = ?1 AND id > ?2"""
 _NEWEST_LEASES = f"""SELECT max(id) FROM kine WHERE name = '{_MANAGER}' UNION ALL SELECT * FROM (
     SELECT id FROM kine WHERE id > (SELECT max(id) FROM kine) - {REACH} AND +name GLOB '{LEASES.prefix}*'
     ORDER BY id DESC LIMIT 1)"""
-_NEIGHBOURS = """SELECT max(id) FROM kine WHERE name = ?1 AND id < ?2
-    UNION ALL SELECT min(id) FROM kine WHERE name = ?1 AND id > ?2"""
-_WORKLOAD_IDS = " UNION ALL ".join(
-    f"SELECT +id FROM kine WHERE name > '{prefix}' AND name < '{prefix}{END}' AND +id < ?1" for prefix in _WORKLOADS
-)  # without the +, SQLite might read the whole table backwards, and not the index
+# Only these have a controller that is sure to exist. The operator of a custom resource may be absent.
+_WORKLOADS = " UNION ALL ".join(
+    f"SELECT +id {_keys_of(path)} AND +id < ?1" for path in ("deployments", "replicasets", "statefulsets", "daemonsets")
+)
+# Among the last rows of pods, those that may be of a pending pod as it is now.
+_PENDING_PODS = f"""SELECT id FROM kine AS pod WHERE id IN (
+        SELECT id FROM kine WHERE id > (SELECT max(id) FROM kine) - {REACH}
+        AND +name GLOB '{BUILT_IN["pods"].prefix}*' ORDER BY id DESC LIMIT 200)
+    AND instr(value, CAST('Pending' AS BLOB)) AND NOT deleted
+    AND id = (SELECT max(id) FROM kine WHERE name = pod.name) ORDER BY id DESC LIMIT 10"""
 
 
 @dataclass(frozen=True)
 class Stall:
-    """Controllers that do not react, and how to cure that. Both are whole sentences."""
+    """A part of Kubernetes that does not react, and how to cure that."""
 
     what: str
-    advice: str
+    cure: str
+    command: str = ""  # of the cure, if the product is known
+
+    @property
+    def advice(self) -> str:
+        return f"{self.cure} {self.command}".rstrip()
+
+
+@dataclass(frozen=True)
+class Pulse:
+    """What the newest leases tell."""
+
+    time: float | None = None  # of the last renewal, in seconds since 1970
+    has_manager: bool = False  # the controller manager has a lease, without which its stall does not show
+
+    def silence(self, now: float) -> Stall | None:
+        """What to say of a running cluster if all of Kubernetes has stopped."""
+        if self.time is None or now - self.time < _SILENT:
+            return None
+        return Stall(
+            f"Kubernetes has renewed no lease for {duration(now - self.time)}, by the clock of this machine. "
+            "Its API servers are stopped, or cannot write to the database.",
+            "If you have not stopped them, read their log and that of k8s-dqlite.",
+        )
+
+
+def pulse_of(query: Query) -> Pulse:
+    """Read the newest leases, with a single query. Raises Error."""
+    leases = _rows(query, _NEWEST_LEASES)
+    times = [time for time in map(_renewed, leases) if time is not None]
+    return Pulse(max(times, default=None), any(row.name == _MANAGER and _renewed(row) for row in leases))
 
 
 def stalled_watch(kine: Kine) -> Stall | None:
     """Find a stalled watch, or a controller manager that has stopped while the rest goes on. Raises Error."""
-    leases = _rows(kine, _NEWEST_LEASES)
-    manager = next((row for row in leases if row.name == _MANAGER), None)
-    if manager is None or (renewed := _renewed(manager)) is None:
-        return None
-    waiting, answer = _unanswered(kine)
-    if stall := _frozen(kine, manager, renewed, waiting):
-        return stall
-    if answer and _last_managed(peek(answer.value)) > renewed + PATIENCE:
-        return None  # it works without its lease, because its leader election was switched off
-    return _stopped(kine, manager, renewed, leases[0])
+    return stall_of(kine.query, kine.session.network.product)
 
 
-def _frozen(kine: Kine, manager: Row, renewed: float, waiting: list[Row]) -> Stall | None:
-    """The stall, if the controller manager has held its lease for long since the first waiting change."""
-    if not waiting:
+def stall_of(query: Query, product: Product | None) -> Stall | None:
+    """The same for a caller that has no session."""
+    leases = _rows(query, _NEWEST_LEASES)
+    if not leases:
         return None
-    first = waiting[-1]
-    # A change of the scale notes no time, so the newest time in the object may be that of an earlier change.
-    own = _last_managed(peek(first.value))
-    is_fresh = own > _last_managed(peek(first.old_value))
-    changed = _written_by(kine, first, manager, own if is_fresh else None)
-    if changed is None:
-        return None
-    acquired = seconds(dig(peek(manager.value), "spec", "acquireTime")) or 0.0
-    waited = renewed - max(changed, acquired)
-    if waited < PATIENCE:
-        return None
+    if manager := next((row for row in leases if row.name == _MANAGER), None):
+        waiting, answer = _unanswered(query)
+        if waiting and (waited := _waited(query, waiting[-1], manager)) >= _PATIENCE:
+            return _stalled("the controller manager", waiting, waited, product)
+        if stall := _stopped(query, manager, leases[0], answer):
+            return stall
+    return _ignored_pods(query, product)
+
+
+def _stalled(program: str, waiting: list[Row], waited: float, product: Product | None) -> Stall:
     names = list(dict.fromkeys(str(split(row.name)) for row in reversed(waiting)))
-    return Stall(
-        f"Kubernetes' watch has stalled: for at least {duration(waited)}, its controllers have not reacted to "
-        f"{listed(names, 2)}, although the controller manager renews its lease. New rows do not reach them.",
-        restart_advice(kine.session.network.product),
+    what = (
+        f"Kubernetes' watch has stalled: {program} renews its lease, but for at least {duration(waited)} it has not "
+        f"reacted to {listed(names, 2)}. Changes do not reach it."
     )
+    cure = "Restart k8s-dqlite and then the API server on each node of the control plane, one node at a time"
+    if isinstance(product, Kubernetes):
+        return Stall(what, f"{cure}:", product.restart_watch_command())
+    return Stall(what, f"{cure}.")
 
 
-def _stopped(kine: Kine, manager: Row, renewed: float, newest: Row) -> Stall | None:
+def _stopped(query: Query, manager: Row, newest: Row, answer: Row | None) -> Stall | None:
     """The stall, if another lease has been renewed for long since that of the controller manager."""
-    if newest.id == manager.id:
+    renewed, now = _renewed(manager), _renewed(newest)
+    if renewed is None or now is None or now - renewed < _PATIENCE:
         return None
-    now, since = _renewed(newest), _written_by(kine, manager, newest, renewed)
-    if now is None or since is None or now - since < PATIENCE:
+    if answer and _last_managed(peek(answer.value)) > renewed + _PATIENCE:
+        return None  # it works without its lease, because its leader election was switched off
+    since = _written_by(query, manager, newest, renewed)  # the clocks of two nodes may differ
+    if since is None or now - since < _PATIENCE:
         return None
     return Stall(
         f"Kubernetes' controller manager has not renewed its lease for at least {duration(now - since)}, while other "
         "leases are renewed. It has stopped, or cannot reach its API server, so no controller reacts to changes.",
         "Read the log of kube-controller-manager on the nodes of the control plane, and start it again. "
-        "In MicroK8s, it is a part of kubelite.",
+        "In MicroK8s, it is a part of kubelite. A new one takes over only when the old lease has run out.",
     )
 
 
-def _unanswered(kine: Kine) -> tuple[list[Row], Row | None]:
-    """The changes of workloads that wait since the last answer of a controller, the newest first; and that answer."""
+def _unanswered(query: Query) -> tuple[list[Row], Row | None]:
+    """The changes of workloads that wait since the last answer of a controller, the newest first; and that answer.
+
+    A change raises a workload's `generation`, and its controller copies that to `observedGeneration`. One workload
+    that lags while others are answered has a problem of its own.
+    """
     decoder = ValueDecoder()
     waiting: list[Row] = []
-    settled: set[str] = set()  # keys with a newer row that does not wait
-    for row in _workload_rows(kine):
-        old, new = decoder.peek(row.old_value), {} if row.deleted else decoder.peek(row.value)
+    settled = set()  # keys with a newer row that does not wait
+    for row in _workload_rows(query):
+        old = decoder.peek(row.old_value)
+        new = {} if row.deleted else decoder.peek(row.value)
         if old and new and _generation(old) == _generation(new) and old.get("status") != new.get("status"):
             return waiting, row
-        if not _waits(new):
+        if not _lags(new):
             settled.add(row.name)
         elif row.name not in settled:
             waiting.append(row)
     return waiting, None
 
 
-def _workload_rows(kine: Kine) -> Iterator[Row]:
+def _workload_rows(query: Query) -> Iterator[Row]:
     """Yield the last rows of workloads, the newest first."""
     below = 2**63 - 1
     for count in _PAGES:
-        page = _rows(kine, f"{_WORKLOAD_IDS} ORDER BY 1 DESC LIMIT {count}", below)
+        page = _rows(query, f"{_WORKLOADS} ORDER BY 1 DESC LIMIT {count}", below)
         yield from page
         if len(page) < count:
             return
@@ -131,7 +186,7 @@ def _generation(workload: Object) -> int:
     return int(dig(workload, "metadata", "generation", of=int))
 
 
-def _waits(workload: Object) -> bool:
+def _lags(workload: Object) -> bool:
     """Whether a workload has a change that its controller has to answer."""
     if is_being_deleted(workload) or dig(workload, "spec", "paused"):
         return False
@@ -141,13 +196,67 @@ def _waits(workload: Object) -> bool:
     return bool(_generation(workload) > dig(workload, "status", "observedGeneration", of=int))
 
 
-def _written_by(kine: Kine, row: Row, lease: Row, own: float | None) -> float | None:
+def _ignored_pods(query: Query, product: Product | None) -> Stall | None:
+    """The stall, if the scheduler or a kubelet has not even looked at a new pod. They may use another API server."""
+    decoder = ValueDecoder()
+    by_node: dict[str, list[Row]] = {}  # under "" are those that have no node yet
+    for row in _rows(query, _PENDING_PODS):
+        pod = decoder.peek(row.value)
+        node = dig(pod, "spec", "nodeName", of=str)
+        if _is_untouched(pod) and node.isprintable():  # a damaged name could not be sent in a query
+            by_node.setdefault(node, []).append(row)
+    for node, waiting in by_node.items():
+        program, key = "the scheduler", _SCHEDULER
+        if node:
+            program, key = f"the kubelet of {node}", LEASES.key("kube-node-lease", node)
+        for lease in _rows(query, _LATEST, key):
+            waited = _waited(query, waiting[-1], lease)
+            if node and waited >= _PATIENCE:  # a kubelet without its container runtime starts nothing either
+                waited = min(waited, _ready_for(query, node, lease))
+            if waited >= _PATIENCE:
+                return _stalled(program, waiting, waited, product)
+    return None
+
+
+def _is_untouched(pod: Object) -> bool:
+    """Whether a pod waits for its kubelet or for the usual scheduler, and that has not said why."""
+    spec, status = dig(pod, "spec", of=dict), dig(pod, "status", of=dict)
+    if status.get("phase") != "Pending" or is_being_deleted(pod):
+        return False
+    if spec.get("nodeName"):
+        return not (status.get("startTime") or status.get("containerStatuses"))
+    is_held_back = spec.get("schedulingGates") or spec.get("resourceClaims") or status.get("conditions")
+    return spec.get("schedulerName", "default-scheduler") == "default-scheduler" and not is_held_back
+
+
+def _ready_for(query: Query, node: str, lease: Row) -> float:
+    """The seconds for which a node had been ready at the last renewal of its lease."""
+    for row in _rows(query, _LATEST, BUILT_IN["minions"].key("", node)):
+        for condition in records(peek(row.value), "status", "conditions"):
+            if (condition.get("type"), condition.get("status")) == ("Ready", "True"):
+                return (_renewed(lease) or 0.0) - (seconds(condition.get("lastTransitionTime")) or 0.0)
+    return 0.0
+
+
+def _waited(query: Query, change: Row, lease: Row) -> float:
+    """For how many seconds after a change, at least, the present holder of a lease has renewed it."""
+    # A change of the scale notes no time, so the newest time in the object may be that of an earlier change.
+    own = _last_managed(peek(change.value))
+    is_fresh = own > _last_managed(peek(change.old_value))
+    changed, renewed = _written_by(query, change, lease, own if is_fresh else None), _renewed(lease)
+    if changed is None or renewed is None:
+        return 0.0
+    acquired = seconds(dig(peek(lease.value), "spec", "acquireTime")) or 0.0
+    return renewed - max(changed, acquired)
+
+
+def _written_by(query: Query, row: Row, lease: Row, own: float | None) -> float | None:
     """A time at which a row had been written, by the next renewal of a lease; None if there is none yet.
 
     `own` is the time that the object claims. That of a restored object is far too early, so it counts only if
-    compaction has removed the renewals around the row.
+    compaction has removed the renewals before the row.
     """
-    neighbours = _rows(kine, _NEIGHBOURS, lease.name, row.id)
+    neighbours = _rows(query, _NEIGHBOURS, lease.name, row.id)
     times = [_renewed(one) for one in neighbours if one.id > row.id]
     if all(one.id > row.id for one in neighbours):
         times.append(own)
@@ -163,6 +272,6 @@ def _last_managed(obj: Object) -> float:
     return max((seconds(entry.get("time")) or 0.0 for entry in records(obj, "metadata", "managedFields")), default=0.0)
 
 
-def _rows(kine: Kine, ids_sql: str, *params: str | int) -> list[Row]:
+def _rows(query: Query, ids_sql: str, *params: str | int) -> list[Row]:
     """The rows whose ids a query selects, the newest first."""
-    return [Row(*row) for row in kine.query(_ROWS.format(ids_sql), *params)]
+    return [Row(*row) for row in query(_ROWS.format(ids_sql), *params)]

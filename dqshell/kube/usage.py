@@ -6,7 +6,7 @@ import heapq
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
-from itertools import islice
+from itertools import groupby, islice
 from operator import attrgetter
 from time import monotonic, time
 
@@ -14,16 +14,16 @@ from ..system.interrupts import sleep
 from .changes import writer
 from .clock import nearest_tick
 from .compaction import Compaction, compaction_of
+from .contents import CurrentKeys
 from .kine import Kine, NewestRow, Row
-from .protobuf import Undecodable
-from .resources import ObjectKey, split
-from .soundness import Soundness
-from .values import LARGEST, Encrypted, ValueDecoder, decode, too_large
+from .resources import split
+from .values import ValueDecoder
 
 SHOWN = 10  # keys, by rows and by bytes
 UNNAMED, DELETIONS = "(not recorded)", "(deletions)"
 
 _SAMPLE, _SAMPLE_BYTES = 2_000, 10_000_000  # of the newest rows, in which writers are counted
+_PART = 5_000  # keys that are counted and ranked at a time
 _SPAN = 5_000  # revisions over which the rate is taken
 _RECENT = 60.0  # seconds since the last renewal of a lease, if Kubernetes runs
 _WATCHED = 1.0  # seconds for which writes are counted if no lease tells the time
@@ -37,11 +37,10 @@ class Share:
     rows: int = 0
     bytes: int = 0  # of the values and old values in all rows
 
-    def add(self, head: NewestRow) -> None:
-        if not head.deleted:
-            self.objects += 1
-        self.rows += head.rows
-        self.bytes += head.bytes
+    def add(self, other: Share) -> None:
+        self.objects += other.objects
+        self.rows += other.rows
+        self.bytes += other.bytes
 
 
 @dataclass
@@ -65,7 +64,7 @@ class Activity:
 
 @dataclass
 class Usage:
-    """All that `kube top` measures of the table."""
+    """What `kube top` measures of the table without reading all values."""
 
     compaction: Compaction
     size: int  # bytes of the database
@@ -79,9 +78,7 @@ class Usage:
     busiest: list[NewestRow] = field(default_factory=list)  # the keys with the most rows
     largest: list[NewestRow] = field(default_factory=list)  # the keys with the most bytes
     activity: Activity = field(default_factory=Activity)
-    undecodable: dict[ObjectKey, str] = field(default_factory=dict)  # with the reason
-    encrypted: Counter[str] = field(default_factory=Counter)  # numbers of objects, by resource
-    unknown: Counter[str] = field(default_factory=Counter)  # the same, for objects with parts that we cannot decode
+    keys: CurrentKeys = field(default_factory=CurrentKeys)  # for `read_contents`
 
 
 def page_bytes(kine: Kine) -> tuple[int, int]:
@@ -91,7 +88,7 @@ def page_bytes(kine: Kine) -> tuple[int, int]:
 
 
 def survey(kine: Kine, is_running: bool, progress: Callable[[str], None], has_revisions: bool = True) -> Usage:
-    """Count all rows, and decode each current value. Raises Error.
+    """Count all rows, and find out who writes. Raises Error.
 
     `is_running` says that it is a cluster, not a file. Without `has_revisions`, the ids tell nothing of the writes.
     """
@@ -100,12 +97,10 @@ def survey(kine: Kine, is_running: bool, progress: Callable[[str], None], has_re
     if has_revisions:
         compaction = compaction_of(kine.query)
     usage = Usage(compaction, *page_bytes(kine))
-    soundness = Soundness()
-    for number, (head, value) in enumerate(kine.with_values(_count_keys(usage, kine.heads()))):
-        if number % 1000 == 0:
-            progress(f"read {usage.total.rows:,} rows")
-        if not soundness.is_sound(value):  # only then is the slow decoding needed
-            _note_decoding_problem(usage, head, value)
+    heads = kine.heads()
+    while part := list(islice(heads, _PART)):
+        _count_keys(usage, part)
+        progress(f"read {usage.total.rows:,} rows")
     if has_revisions:
         usage.activity.add(kine.rows(newest(kine, usage.compaction.mark)))
         usage.rate = _rate_by_leases(kine, usage.compaction.revision, is_running)
@@ -116,52 +111,32 @@ def survey(kine: Kine, is_running: bool, progress: Callable[[str], None], has_re
     return usage
 
 
-def _count_keys(usage: Usage, heads: Iterable[NewestRow]) -> Iterator[NewestRow]:
-    """Add all keys to the usage, and yield those of objects."""
-    unranked: list[NewestRow] = []
-    for head in heads:
-        key = split(head.name)
-        if key is None:
-            usage.total.add(head._replace(deleted=True))  # its rows count, but it is no object
-            if head.name.startswith("gap-"):
-                usage.gap_rows += head.rows
-            continue
-        usage.total.add(head)
-        if not head.deleted:
-            usage.current += head.size
-        usage.resources[key.resource.name].add(head)
-        if key.namespace:
-            usage.namespaces[key.namespace].add(head)
-        unranked.append(head)
-        if len(unranked) > 5000:  # rank them in parts, so that memory does not grow with the table
-            _rank(usage, unranked)
-            unranked = []
-        yield head
-    _rank(usage, unranked)
+def _count_keys(usage: Usage, heads: list[NewestRow]) -> None:
+    """Add keys to the usage."""
+    ranked = []
+    for _, neighbours in groupby(heads, _folder):  # splitting each key would be slow
+        group = list(neighbours)
+        share = Share(0, sum(head.rows for head in group), sum(head.bytes for head in group))
+        if key := split(group[0].name):
+            living = [head for head in group if not head.deleted]
+            share.objects = len(living)
+            usage.current += sum(head.size for head in living)
+            usage.keys.add(living)
+            usage.resources[key.resource.name].add(share)
+            if key.namespace:
+                usage.namespaces[key.namespace].add(share)
+            ranked += group
+        else:  # their rows count, but they are no objects
+            usage.gap_rows += sum(head.rows for head in group if head.name.startswith("gap-"))
+        usage.total.add(share)
+    usage.busiest = heapq.nlargest(SHOWN, usage.busiest + ranked, key=attrgetter("rows", "bytes"))
+    usage.largest = heapq.nlargest(SHOWN, usage.largest + ranked, key=attrgetter("bytes"))
 
 
-def _rank(usage: Usage, heads: list[NewestRow]) -> None:
-    usage.busiest = heapq.nlargest(SHOWN, usage.busiest + heads, key=attrgetter("rows", "bytes"))
-    usage.largest = heapq.nlargest(SHOWN, usage.largest + heads, key=attrgetter("bytes"))
-
-
-def _note_decoding_problem(usage: Usage, head: NewestRow, value: bytes) -> None:
-    try:
-        if head.size > LARGEST:
-            raise too_large(head.size)
-        if not decode(value).lacks:
-            return
-        problem = None
-    except Undecodable as error:
-        problem = error
-    key = split(head.name)
-    assert key is not None
-    if problem is None:
-        usage.unknown[key.resource.name] += 1
-    elif isinstance(problem, Encrypted):
-        usage.encrypted[key.resource.name] += 1
-    else:
-        usage.undecodable[key] = str(problem)
+def _folder(head: NewestRow) -> tuple[str, bool]:
+    """What keys of one resource and namespace have in common. One that ends with a slash names no object."""
+    folder, _, name = head.name.rpartition("/")
+    return folder, not name
 
 
 def newest(kine: Kine, after: int) -> Iterator[tuple[int, int]]:

@@ -33,12 +33,14 @@ def examine(
     if database is None and context.database in products.DATABASES:
         database = context.database
     membership = Membership(product)
-    problems: list[str] = []
+    kubernetes = ProductFindings()
     if database is not None:
-        membership, problems = _read_tables(context, view, network, database, timeout)
+        membership, kubernetes = _read_tables(context, view, network, database, timeout)
     product_members.add_states(view, membership.members)
     findings = judge(view, membership)
-    findings.problems += problems
+    findings.problems += kubernetes.problems
+    findings.warnings += kubernetes.warnings
+    findings.unchecked += kubernetes.unchecked
     findings.names = product_members.names_in(view, membership)
     findings.named += findings.names.values()
     view.names = lambda: findings.names  # otherwise, the view would ask the leader again
@@ -49,13 +51,13 @@ def examine(
 
 def _read_tables(
     context: Context, view: View, network: Network, database: str, timeout: float | None
-) -> tuple[Membership, list[str]]:
-    """Read the product's list of members on the leader. Returns it, and the problems of Kubernetes."""
+) -> tuple[Membership, ProductFindings]:
+    """Read the product's list of members on the leader. Returns it, and what is wrong with Kubernetes."""
     leader = view.leader
     if leader is None or not view.leader_is_confirmed:
         if network.product is not None and not network.product.member_tables:
-            return Membership(network.product), []  # it has no list that would go unchecked
-        return Membership(network.product, unchecked="no leader answers"), []
+            return Membership(network.product), ProductFindings()  # it has no list that would go unchecked
+        return Membership(network.product, unchecked="no leader answers"), ProductFindings()
     try:
         if not context.known_databases().has(database, leader.members):  # opening it would create it
             if not exists(database, leader.address, leader.members, context.target.network):
@@ -64,21 +66,21 @@ def _read_tables(
         with network.connect(leader.address, timeout) as connection:
             try:
                 membership = product_members.read(connection, database, network.product)
-                return membership, _kubernetes_problems(connection, membership)
+                return membership, _kubernetes_findings(connection, membership, network)
             finally:
                 connection.close()  # it can open no other database
     except Interrupted:
         raise
     except DatabaseError as error:
-        return Membership(network.product, unchecked=f"{database} cannot be read: {error.message}"), []
+        return Membership(network.product, unchecked=f"{database} cannot be read: {error.message}"), ProductFindings()
 
 
-def _kubernetes_problems(connection: Connection, membership: Membership) -> list[str]:
+def _kubernetes_findings(connection: Connection, membership: Membership, network: Network) -> ProductFindings:
     if "kine" not in membership.tables:
-        return []
-    from ..kube.compaction import health_problems
+        return ProductFindings()
+    from ..kube.health import health_findings
 
-    return health_problems(lambda sql: connection.query(sql).fetchall())
+    return health_findings(lambda sql, *params: connection.query(sql, params).fetchall(), network.product)
 
 
 def _check_our_certificates(context: Context, view: View, findings: ProductFindings) -> None:

@@ -31,6 +31,10 @@ class Kubernetes(Product):
         demand(nodes, cert, key)
         return {"servers": f"file://{nodes}", "cert": cert, "key": key}
 
+    def restart_watch_command(self) -> str:
+        """The command that cures a stalled watch on one node. Restarting only the API server is not always enough."""
+        return " && ".join(Service.snap(name).restart for name in self.control_plane)
+
     def is_secret(self, table: str, column: str, row: Mapping[str, object]) -> bool:
         # Each row has one object of Kubernetes, and the name of the row tells its kind.
         is_value = table == "kine" and column in ("value", "old_value")
@@ -66,14 +70,6 @@ class _Canonical(Kubernetes):
 
     def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[str]:
         yield "Canonical Kubernetes has a second cluster. For its command, run: dqshell -C k8sd inspect"
-
-
-def restart_advice(product: Product | None) -> str:
-    """How to make Kubernetes watch its table anew. Restarting only the API server is not always enough."""
-    advice = "Restart k8s-dqlite and then the API server on each node of the control plane, one node at a time"
-    if not isinstance(product, Kubernetes):
-        return f"{advice}."
-    return f"{advice}: {' && '.join(Service.snap(name).restart for name in product.control_plane)}"
 
 
 K8S_DQLITE = "/var/snap/k8s/common/var/lib/k8s-dqlite"

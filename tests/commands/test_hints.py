@@ -25,7 +25,9 @@ NOT_OPTIONS_OF_COMMANDS = (
     "commands.kube.export._to_etcd",  # of etcd and the API server
     "commands.prompt.",  # of dot-commands
     "config.sandbox.sandbox_command",  # of the sandbox's command that it writes
+    "kube.verdict._clear_text",  # of kubectl
     "kube.verdict._compaction",  # of k8s-dqlite
+    "kube.verdict._crowds",  # of kubectl and the API server
     "products.",  # of their own commands
     "render.settings.",  # of .mode and -f
     "sql.other_dialects._ADVICE",  # of the import that it writes

@@ -12,7 +12,7 @@ import yaml
 
 from dqshell.driver import Session
 from dqshell.kube import kine
-from dqshell.kube.compaction import health_problems
+from dqshell.kube.health import health_findings
 from dqshell.kube.protobuf import encode_field
 from tests.cli.program import Running as Program
 from tests.cli.program import command, surroundings, within
@@ -150,10 +150,10 @@ def test_a_compaction_that_has_fallen_behind(live: Running, lag: int, minutes: i
         live.put(lease(BEGUN + minutes * 60))
     live.run("UPDATE sqlite_sequence SET seq = ?", (lag + 1,))
     live.put(_map("shop/a"))
-    problems = health_problems(lambda sql: live.run(sql, ()))
+    problems = health_findings(lambda sql, *params: live.run(sql, params), None).problems
     assert [f"{lag:,} revisions behind" in problem for problem in problems] == [True] * is_behind
     live.compact()
-    assert health_problems(lambda sql: live.run(sql, ())) == []
+    assert health_findings(lambda sql, *params: live.run(sql, params), None).problems == []
 
 
 @pytest.mark.slow

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import json
+import time
 from typing import Any
 
 import pytest
 
+from dqshell import products
 from dqshell.kube.kine import Kine
 from dqshell.kube.sources import open_source
-from dqshell.kube.stall import stalled_watch
+from dqshell.kube.stall import stall_of, stalled_watch
+from tests.cli.program import within
+from tests.facts import Facts
 from tests.kube.conftest import File, Running
 from tests.kube.table import BEGUN, OLD_PAIR, Table, managed, stamp, terminating, thing
 
@@ -17,8 +22,8 @@ MANAGER, NODE = "kube-system/kube-controller-manager", "kube-node-lease/node-1"
 
 def renew(table: Table, first: float, last: float, name: str = MANAGER, acquired: float = -9000) -> None:
     """Renew a lease every 10 s. Times are seconds after BEGUN."""
-    for time in range(int(first), int(last) + 1, 10):
-        times = {"renewTime": time, "acquireTime": acquired}
+    for renewed in range(int(first), int(last) + 1, 10):
+        times = {"renewTime": renewed, "acquireTime": acquired}
         spec = {field: stamp(BEGUN + value, "microseconds") for field, value in times.items()}
         table.put(thing("coordination.k8s.io/v1/Lease", name, spec=spec))
 
@@ -50,9 +55,9 @@ def test_a_change_that_waits_is_a_stall_until_it_is_answered(settled: File, kind
     renew(settled, 10, 60)
     assert found(settled) == ""
     renew(settled, 70, 250)
-    assert f"for at least 4 minutes, its controllers have not reacted to {kind.lower()}s shop/new," in found(settled)
+    assert f"for at least 4 minutes it has not reacted to {kind.lower()}s shop/new." in found(settled)
     settled.compact()
-    assert "watch has stalled: for at least 4 minutes" in found(settled)
+    assert found(settled) == Facts("watch has stalled", "4 minutes")
     settled.put(workload(1, 1, 1, "new", f"apps/v1/{kind}"))
     assert found(settled) == ""
 
@@ -125,11 +130,66 @@ def test_a_node_whose_clock_is_ahead_does_not_make_the_controller_manager_look_s
     assert found(settled) == ""
 
 
-def test_a_stall_is_found_on_real_nodes_with_the_old_indexes(live: Running) -> None:
+def pod(spec: dict[str, Any], **status: Any) -> dict[str, Any]:
+    return thing("Pod", "shop/new", spec=spec, status={"phase": "Pending", **status})
+
+
+def node(ready: str, since: float = -9000) -> dict[str, Any]:
+    condition = {"type": "Ready", "status": ready, "lastTransitionTime": stamp(BEGUN + since)}
+    return thing("Node", "node-1", status={"conditions": [condition]})
+
+
+@pytest.mark.parametrize(
+    ("rows", "program"),
+    [
+        ([pod({})], "the scheduler"),
+        ([pod({}, conditions=[{"type": "PodScheduled", "status": "False"}])], ""),
+        ([pod({"schedulerName": "absent"})], ""),
+        ([pod({"schedulingGates": [{"name": "later"}]})], ""),
+        ([pod({}), pod({"nodeName": "node-1"})], "the kubelet of node-1"),
+        ([pod({"nodeName": "node-1"}), pod({"nodeName": "node-1"}, phase="Running")], ""),
+        ([pod({"nodeName": "node-1"}, startTime=stamp(BEGUN))], ""),
+        ([pod({"nodeName": "powered-off"})], ""),
+        ([pod({"nodeName": "node\0"})], ""),
+        ([pod({"nodeName": "node-1"}), node("False")], ""),
+        ([pod({"nodeName": "node-1"}), node("True", since=100)], ""),
+    ],
+)
+def test_a_new_pod_that_nobody_looks_at(settled: File, rows: list[dict[str, Any]], program: str) -> None:
+    settled.put(node("True"), *rows)
+    assert found(settled) == ""
+    for name in (MANAGER, NODE, "kube-system/kube-scheduler"):
+        renew(settled, 10, 110, name)
+    assert found(settled) == (Facts("watch has stalled", program, "pods shop/new") if program else "")
+
+
+def test_the_cure_has_the_services_of_the_product(settled: File) -> None:
+    settled.put(workload(2, 1))
+    renew(settled, 10, 100)
+    stall = stall_of(lambda sql, *params: settled.run(sql, params), products.by_name("microk8s"))
+    assert stall is not None
+    assert stall.advice.endswith(": snap restart microk8s.daemon-k8s-dqlite && snap restart microk8s.daemon-kubelite")
+
+
+def test_top_and_health_say_the_same_on_real_nodes(live: Running) -> None:
+    def health() -> tuple[int, list[str], list[str]]:
+        done = within(*live.servers, "health", live.session.database, "-f", "jsonl")
+        result = json.loads(done.stdout)
+        return done.code, result["problems"], result["warnings"]
+
     for sql in ("DROP INDEX k8s_dqlite_name_del_index", *OLD_PAIR):
         live.run(sql, ())
+    renew(live, 0, 0)
+    assert health() == (0, [], [Facts("no lease", "API servers are stopped")])
+    assert "renewed no lease" in live.kube("top").stdout
+
+    now = time.time() - BEGUN
     live.put(workload(2, 1))
-    renew(live, 0, 100)
+    renew(live, now - 100, now)
     stall = stalled_watch(Kine(live.session))
     assert stall is not None
-    assert "Restart k8s-dqlite and then the API server" in stall.advice
+    assert stall.advice == Facts("Restart k8s-dqlite and then the API server")
+    assert health() == (6, [f"{stall.what} {stall.advice}"], [])
+    assert live.json("top")["verdict"] == [{"finding": stall.what, "advice": stall.advice}]
+    live.put(workload(2, 2))
+    assert health() == (0, [], [])

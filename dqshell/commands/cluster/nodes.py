@@ -132,8 +132,8 @@ def health(
     leadership with the last voter.
 
     With -C, or with the DATABASE of a product, also reads the product's tables: its own list of members, those that
-    are offline or evacuated, upgrades that are half done, and the members' certificates. If the node of this machine is
-    down, its directory tells why.
+    are offline or evacuated, upgrades that are half done, and the members' certificates; for Kubernetes, a stalled
+    watch and a compaction that is behind. If the node of this machine is down, its directory tells why.
 
     Examples:
       dqshell health

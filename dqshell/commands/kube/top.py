@@ -1,4 +1,4 @@
-"""Show why Kubernetes' database is large or busy."""
+"""Show why Kubernetes is stuck, or its database large or busy."""
 
 from __future__ import annotations
 
@@ -13,13 +13,14 @@ import click
 from ...config.schema import number
 from ...errors import ExitCode, InterfaceError
 from ...kube import printing
+from ...kube.contents import Contents, read_contents
 from ...kube.kine import NewestRow
 from ...kube.resources import split
 from ...kube.usage import SHOWN, Share, Usage, survey
 from ...kube.values import short_size
-from ...kube.verdict import NAMED, verdict
+from ...kube.verdict import NAMED, Verdict, judge
 from ...output.console import Cell, Console
-from ...wording import counted
+from ...wording import counted, listed
 from ..framework.call import Call
 from ..framework.options import one_of, show_options
 from ..framework.parsing import Command, Kind
@@ -43,11 +44,12 @@ _LINES = 5  # in each list for people
 @options.at_option
 @show_options
 def top(call: Call, *, watch: float | None, output: str | None, format: str | None) -> ExitCode:
-    """Show why the database is large or busy, and what to do about it.
+    """Show why Kubernetes is stuck, or its database large or busy, and what to do about it.
 
     Lists resources, namespaces and keys by rows and bytes, the programs that write most, the rate of writes, and how
-    far compaction lags. It decodes every current value, and names those that are damaged. With --watch, a terminal
-    shows the writes live; otherwise, each look is a line of JSON.
+    far compaction lags. Then it checks every current value. The verdict names a stalled watch, damaged values,
+    namespaces that do not end, piles of pods or events, and clear text beside encrypted values. With --watch, a
+    terminal shows the writes live; otherwise, each look is a line of JSON.
 
     Examples:
       sudo dqshell -C microk8s kube top
@@ -64,16 +66,21 @@ def top(call: Call, *, watch: float | None, output: str | None, format: str | No
             watch_writes(console, source.kine, watch, is_for_a_person=console.is_for_a_person and not output)
             return ExitCode.OK
         usage = survey(source.kine, source.is_running, console.progress, has_revisions=source.has_revisions)
-        if output == "yaml":
-            console.write(printing.as_yaml(_as_object(usage)))
+        is_text = not (output or format or console.settings.mode in ("json", "jsonl"))
+        if is_text:
+            _show_usage(console, usage)
+        contents = read_contents(source.kine, usage.keys, console.progress)
+        verdict = judge(source.kine, usage, contents, source.is_running)
+        if is_text:
+            _show_verdict(console, usage, contents, verdict)
+        elif output == "yaml":
+            console.write(printing.as_yaml(_as_object(usage, contents, verdict)))
         elif output == "json":
-            console.write(printing.as_json(_as_object(usage)))
+            console.write(printing.as_json(_as_object(usage, contents, verdict)))
         elif console.settings.mode in ("json", "jsonl"):
-            console.line(json.dumps(_as_object(usage)))
-        elif format:
-            console.show(("section", "name", "objects", "rows", "bytes", "text"), _rows(usage))
+            console.line(json.dumps(_as_object(usage, contents, verdict)))
         else:
-            _report(console, usage)
+            console.show(("section", "name", "objects", "rows", "bytes", "text"), _rows(usage, contents, verdict))
         return ExitCode.FAILED if source.is_damaged else ExitCode.OK
 
 
@@ -81,7 +88,7 @@ def _largest(shares: Mapping[str, Share]) -> list[tuple[str, Share]]:
     return sorted(shares.items(), key=lambda item: -item[1].bytes)
 
 
-def _as_object(usage: Usage) -> dict[str, Any]:
+def _as_object(usage: Usage, contents: Contents, verdict: Verdict) -> dict[str, Any]:
     """Return all measurements as one object, for YAML and JSON."""
 
     def shares(by_name: Mapping[str, Share]) -> list[dict[str, Any]]:
@@ -108,24 +115,33 @@ def _as_object(usage: Usage) -> dict[str, Any]:
         "keys_by_bytes": keys(usage.largest),
         "writers": [{"name": name, "writes": count} for name, count in usage.activity.writers.most_common()],
         "undecodable": [
-            {"key": key.resource.key(key.namespace, key.name), "reason": why} for key, why in usage.undecodable.items()
+            {"key": key.resource.key(key.namespace, key.name), "reason": why}
+            for key, why in contents.undecodable.items()
         ],
-        "encrypted": dict(usage.encrypted),
-        "partly_unknown": dict(usage.unknown),
-        "verdict": [{"finding": cause.finding, "advice": cause.advice or None} for cause in verdict(usage)],
+        "encrypted": dict(contents.encrypted),
+        "partly_unknown": dict(contents.unknown),
+        "verdict": [{"finding": cause.finding, "advice": cause.advice or None} for cause in verdict.findings],
+        "checked": verdict.checked,
+        "unchecked": verdict.unchecked,
     }
 
 
-def _rows(usage: Usage) -> list[Sequence[Cell]]:
+def _rows(usage: Usage, contents: Contents, verdict: Verdict) -> list[Sequence[Cell]]:
     """Return all measurements as one table, for -f. The first column says what a row is about."""
-    rows: list[Sequence[Cell]] = [("total", None, *astuple(usage.total), "; ".join(_summary(usage)))]
+    summary = "; ".join(_summary(usage) + _unreadable(usage, contents))
+    rows: list[Sequence[Cell]] = [("total", None, *astuple(usage.total), summary)]
     for section, shares in (("resource", usage.resources), ("namespace", usage.namespaces)):
         rows += [(section, name, *astuple(share), None) for name, share in _largest(shares)]
     for head in dict.fromkeys(usage.busiest + usage.largest):
         rows.append(("key", head.name, int(not head.deleted), head.rows, head.bytes, None))
     rows += [("writer", name, None, count, None, None) for name, count in usage.activity.writers.most_common()]
-    rows += [("undecodable", str(key), 1, None, None, why) for key, why in usage.undecodable.items()]
-    rows += [("verdict", None, None, None, None, f"{cause.finding} {cause.advice}".strip()) for cause in verdict(usage)]
+    rows += [("undecodable", str(key), 1, None, None, why) for key, why in contents.undecodable.items()]
+    texts = {
+        "checked": [listed(verdict.checked)],
+        "unchecked": verdict.unchecked,
+        "verdict": [f"{cause.finding} {cause.advice}".strip() for cause in verdict.findings],
+    }
+    rows += [(section, None, None, None, None, text) for section in texts for text in texts[section]]
     return rows
 
 
@@ -141,26 +157,45 @@ def _summary(usage: Usage) -> list[str]:
     ]
     if compaction.revision:
         lines += [f"revision {compaction.revision}; {compaction}", rate]
-    for title, counts in (("encrypted", usage.encrypted), ("with unknown kinds or fields", usage.unknown)):
+    return lines
+
+
+def _unreadable(usage: Usage, contents: Contents) -> list[str]:
+    lines = []
+    for title, counts in (("encrypted", contents.encrypted), ("with unknown kinds or fields", contents.unknown)):
         if counts:
             parts = [f"{name} ({count:,} of {usage.resources[name].objects:,})" for name, count in counts.most_common()]
             lines.append(f"{title}: {', '.join(parts)}")
     return lines
 
 
-def _report(console: Console, usage: Usage) -> None:
-    """The summary, the tables and the verdict as text. On a terminal, they are shortened to fit."""
+def _show_usage(console: Console, usage: Usage) -> None:
+    """The summary and the tables as text. On a terminal, they are shortened to fit."""
     width, most = None, SHOWN
     if console.is_for_a_person:
         width, most = console.environment.width, _LINES
     for line in [*_summary(usage), *aligned(_tables(usage, most), width), ""]:
         console.line(line)
-    if len(usage.undecodable) > NAMED:  # the verdict names only so many
-        for key, why in usage.undecodable.items():
+    console.flush()  # the values take longer
+
+
+def _show_verdict(console: Console, usage: Usage, contents: Contents, verdict: Verdict) -> None:
+    for line in _unreadable(usage, contents):
+        console.line(line)
+    if len(contents.undecodable) > NAMED:  # the verdict names only so many
+        for key, why in contents.undecodable.items():
             console.line(f"undecodable: {key}: {why}")
-    for cause in verdict(usage):
-        _show_wrapped(console, cause.finding, "", width)
-        _show_wrapped(console, cause.advice, "  ", width)
+    if verdict.causes:
+        _show_wrapped(console, f"checked: {listed(verdict.checked)}")
+    for text in verdict.unchecked:
+        _show_wrapped(console, f"not checked: {text}")
+    if verdict.causes or verdict.unchecked:
+        console.line("")
+    for cause in verdict.findings:
+        _show_wrapped(console, cause.finding)
+        _show_wrapped(console, cause.cure, "  ")
+        if cause.command:
+            console.line(f"    {cause.command}")  # on one line, so that it can be copied
 
 
 def _tables(usage: Usage, most: int) -> list[list[tuple[str, str, str, str]]]:
@@ -184,10 +219,7 @@ def _tables(usage: Usage, most: int) -> list[list[tuple[str, str, str, str]]]:
     return [table for table in tables if len(table) > 1]
 
 
-def _show_wrapped(console: Console, text: str, indent: str, width: int | None) -> None:
-    """Break a text into lines, except for a command at its end, which must stay on one line to be copied."""
-    sentence, mark, command = text.partition("dqshell kube ")
-    for line in wrap(sentence, (width or 1000) - 3, break_long_words=False, break_on_hyphens=False):
+def _show_wrapped(console: Console, text: str, indent: str = "") -> None:
+    width = console.environment.width if console.is_for_a_person else 1000
+    for line in wrap(text, width - 3, break_long_words=False, break_on_hyphens=False):
         console.line(indent + line)
-    if mark:
-        console.line(f"    {mark}{command}")

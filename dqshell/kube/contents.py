@@ -1,0 +1,209 @@
+"""Read every current value, and note what is wrong with it. This is the slow part of `kube top`."""
+
+from __future__ import annotations
+
+from array import array
+from collections import Counter
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+from itertools import accumulate, pairwise
+
+from .kine import END, Kine, NewestRow
+from .protobuf import SIZED, Undecodable, encode_field, varint
+from .resources import BUILT_IN, ObjectKey, Resource, split
+from .soundness import Soundness
+from .values import ENCRYPTED, LARGEST, PROTOBUF, Encrypted, decode, dig, peek, too_large
+
+_BATCH_KEYS, _BATCH_BYTES = 250, 1_000_000  # old servers take 255 parameters
+_PAGE = 2_000  # rows in which one query looks for clear text
+_EVERY = 100  # of so many events, one is asked for its reason
+
+_PODS, _EVENTS = BUILT_IN["pods"].prefix, BUILT_IN["events"].prefix
+_STATUS = 3 << 3 | SIZED  # its tag in a pod
+_ENDS = ("Succeeded", "Failed")
+_STORED_ENDS = tuple(encode_field(1, phase.encode()) for phase in _ENDS)
+_STORED_PHASES = (encode_field(1, b"Running"), encode_field(1, b"Pending"), *_STORED_ENDS)
+
+# A node sends rows in messages of 4 KB, and their number is what costs. One long blob arrives four times as fast.
+_JOINED = """SELECT group_concat(id), group_concat(ifnull(length(value), 0)), CAST(group_concat(value, '') AS BLOB)
+    FROM kine WHERE id IN ({})"""
+_CLEAR = f"ifnull(length({{0}}) > 0 AND CAST(substr({{0}}, 1, {len(ENCRYPTED)}) AS BLOB) != ?4, 0)"
+_CLEAR_ROWS = f"""SELECT name, id, deleted, {_CLEAR.format("value")}, {_CLEAR.format("old_value")} FROM kine
+    WHERE name >= ?1 AND name < ?2 AND (name > ?1 OR +id > ?3) ORDER BY name, id LIMIT ?5"""
+
+
+@dataclass
+class _Batch:
+    """Keys whose values one query reads."""
+
+    names: list[str] = field(default_factory=list)
+    ids: array[int] = field(default_factory=lambda: array("q"))
+    size: int = 0
+
+
+class CurrentKeys:
+    """The keys of all objects, with the ids of their newest rows, kept in little memory until their values are read."""
+
+    def __init__(self) -> None:
+        self.batches = [_Batch()]
+        self.too_large: list[NewestRow] = []
+
+    def add(self, heads: list[NewestRow]) -> None:
+        batch = self.batches[-1]
+        for head in heads:
+            if head.size > LARGEST:
+                self.too_large.append(head)
+                continue
+            if batch.size > _BATCH_BYTES or len(batch.ids) == _BATCH_KEYS:
+                batch = _Batch()
+                self.batches.append(batch)
+            batch.names.append(head.name)
+            batch.ids.append(head.id)
+            batch.size += head.size
+
+
+@dataclass
+class ClearText:
+    """How many keys of an encrypted resource can be read all the same. Each counts once, in the first that applies."""
+
+    current: int = 0  # in the value of their newest row
+    previous: int = 0  # in the old_value of that row, which compaction does not remove
+    replaced: int = 0  # in rows that wait for compaction
+
+
+@dataclass
+class Contents:
+    """What the current values have shown."""
+
+    checked: int = 0  # values
+    undecodable: dict[ObjectKey, str] = field(default_factory=dict)  # with the reason
+    encrypted: Counter[str] = field(default_factory=Counter)  # numbers of objects, by resource
+    unknown: Counter[str] = field(default_factory=Counter)  # the same, for objects with parts that we cannot decode
+    finished: Counter[str] = field(default_factory=Counter)  # numbers of pods that have ended, by namespace
+    events: Counter[str] = field(default_factory=Counter)  # numbers of events, by namespace
+    reasons: Counter[str] = field(default_factory=Counter)  # of a sample of the events
+    clear_text: dict[str, ClearText] = field(default_factory=dict)  # by resource, if some of it is encrypted
+
+
+def read_contents(kine: Kine, keys: CurrentKeys, progress: Callable[[str], None]) -> Contents:
+    """Check the values of these keys. Raises Error."""
+    reader = _Reader()
+    contents = reader.contents
+    for head in keys.too_large:
+        reader.note(head.name, too_large(head.size))
+    total = sum(len(batch.ids) for batch in keys.batches)
+    for batch in keys.batches:
+        progress(f"checked {contents.checked:,} of {total:,} values")
+        for name, value in _values(kine, batch):
+            reader.check(name, value)
+    for resource in reader.encrypted:
+        progress(f"looking for clear text in {resource.name}")
+        contents.clear_text[resource.name] = _clear_text(kine, resource)
+    progress("")
+    return contents
+
+
+def _values(kine: Kine, batch: _Batch) -> Iterator[tuple[str, bytes]]:
+    """Yield the keys of a batch that still exist, with their values."""
+    [(ids, sizes, joined)] = kine.query(_JOINED.format(",".join("?" * len(batch.ids))), *batch.ids)
+    found = dict(zip(_numbers(ids), _numbers(sizes), strict=True))
+    ends = [0, *accumulate(found.values())]
+    if joined and ends[-1] == len(joined):
+        values = {id: joined[start:end] for id, (start, end) in zip(found, pairwise(ends), strict=True)}
+    else:  # old releases of SQLite end the blob at its first zero byte, and the length of a text is not in bytes
+        values = {row.id: row.value for row in kine.rows(found.items())}
+    for name, id in zip(batch.names, batch.ids, strict=True):
+        if id in values:
+            yield name, values[id]
+        elif row := kine.living(name):  # it was replaced and compacted in the meantime
+            yield name, row.value
+
+
+def _numbers(joined: str | None) -> list[int]:
+    return list(map(int, joined.split(","))) if joined else []
+
+
+class _Reader:
+    """Checks one value after the other. Most are neither decoded nor is their key split, which would take too long."""
+
+    def __init__(self) -> None:
+        self.contents = Contents()
+        self.encrypted: dict[Resource, None] = {}
+        self._soundness = Soundness()
+        self._events = 0
+        self._phase_offsets: dict[int, int] = {}  # where the last pod of each length had its phase
+
+    def check(self, name: str, value: bytes) -> None:
+        contents = self.contents
+        contents.checked += 1
+        if name.startswith(_EVENTS):
+            self._count_event(name, value)
+        is_pod = name.startswith(_PODS)
+        if self._soundness.is_sound(value):
+            has_ended = is_pod and self._has_ended(value)
+        else:
+            try:
+                decoded = decode(value)
+            except Undecodable as error:
+                self.note(name, error)
+                return
+            if decoded.lacks:
+                contents.unknown[_key(name).resource.name] += 1
+            has_ended = is_pod and dig(decoded.object, "status", "phase") in _ENDS
+        if has_ended:
+            contents.finished[name[len(_PODS) :].partition("/")[0]] += 1
+
+    def _has_ended(self, pod: bytes) -> bool:
+        offset = self._phase_offsets.get(len(pod), 0)
+        if not pod.startswith(_STORED_PHASES, offset):
+            offset = self._phase_offsets[len(pod)] = _phase_offset(pod)
+        return pod.startswith(_STORED_ENDS, offset)
+
+    def _count_event(self, name: str, value: bytes) -> None:
+        self.contents.events[name[len(_EVENTS) :].partition("/")[0]] += 1
+        if self._events % _EVERY == 0:
+            self.contents.reasons[dig(peek(value), "reason", of=str)] += 1
+        self._events += 1
+
+    def note(self, name: str, error: Undecodable) -> None:
+        key = _key(name)
+        if isinstance(error, Encrypted):
+            self.contents.encrypted[key.resource.name] += 1
+            self.encrypted[key.resource] = None
+        else:
+            self.contents.undecodable[key] = str(error)
+
+
+def _phase_offset(pod: bytes) -> int:
+    """Where the status begins in the sound protobuf value of a pod. Its first field is the phase."""
+    offset = len(PROTOBUF) + 2 + pod[len(PROTOBUF) + 1]  # after the type
+    _, offset = varint(pod, offset + 1)  # in the object
+    while offset < len(pod):
+        tag = pod[offset]
+        size, offset = varint(pod, offset + 1)
+        if tag == _STATUS:
+            break
+        offset += size
+    return offset
+
+
+def _key(name: str) -> ObjectKey:
+    key = split(name)
+    assert key is not None
+    return key
+
+
+def _clear_text(kine: Kine, resource: Resource) -> ClearText:
+    """Look at all rows of a resource. Their values stay on the node."""
+    places: dict[str, str] = {}  # for each key with clear text, the field of ClearText
+    name, id = resource.prefix, 0
+    while page := kine.query(_CLEAR_ROWS, name, resource.prefix + END, id, ENCRYPTED, _PAGE):
+        for name, _, deleted, in_value, in_old_value in page:  # the newest row of a key comes last
+            if in_value and not deleted:
+                places[name] = "current"
+            elif in_old_value and not deleted:
+                places[name] = "previous"
+            elif in_value or in_old_value or name in places:
+                places[name] = "replaced"
+        name, id = page[-1][:2]
+    return ClearText(**Counter(places.values()))

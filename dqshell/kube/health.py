@@ -1,0 +1,29 @@
+"""Gather what `health` says about a database that has Kubernetes' table."""
+
+from __future__ import annotations
+
+from time import time
+
+from ..cluster.product_health import ProductFindings
+from ..products import Product
+from ..system.shell_command import shell_command
+from .compaction import compaction_of
+from .stall import NO_MANAGER, Query, pulse_of, stall_of
+
+
+def health_findings(query: Query, product: Product | None) -> ProductFindings:
+    """Takes five short queries if all is well. Raises Error."""
+    found = ProductFindings()
+    pulse = pulse_of(query)
+    if pulse.time is not None:
+        if stall := stall_of(query, product):
+            found.problems.append(f"{stall.what} {stall.advice}")
+        # Only a warning: dqlite is well, and the API servers may have been stopped on purpose.
+        if silence := pulse.silence(time()):
+            found.warnings.append(f"{silence.what} {silence.advice}")
+        if not pulse.has_manager:
+            found.unchecked.append(NO_MANAGER)
+    compaction = compaction_of(query)
+    if compaction.is_behind:
+        found.problems.append(f"Kubernetes' {compaction}: {shell_command('dqshell', 'kube', 'top')} says what to do")
+    return found
