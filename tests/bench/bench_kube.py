@@ -1,7 +1,7 @@
 """`kube top` and `kube get` on 200,000 rows and 500 MB, and on a tenth of that:  ./dev bench kube [ROWS]
 
 In the table "backlog", each Pod has 20 rows, as when compaction has failed. In "objects", each row is another Pod, and
-`top` decodes them all. Pods of one Deployment have the same spec, but their own metadata and status. "Longest query" is
+`top` checks them all. Pods of one Deployment have the same spec, but their own metadata and status. "Longest query" is
 the longest time for which the node did not answer another client.
 """
 
@@ -118,6 +118,8 @@ def main() -> None:
     for shape in ("backlog", "objects"):
         small, large = measure(shape, rows // 10), measure(shape, rows)
         print(f"ten times the rows take {large.cpu / small.cpu:.1f} times the CPU time")
+        print(f"top of {shape}: the tables after {large.first:.1f} s")
+        print(f"top of {shape}: the verdict after {large.wall:.1f} s")
     print(f"restore of {rows // 100:,} Pods into three nodes: {longest_write(rows // 100)}")
 
 

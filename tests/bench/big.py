@@ -45,9 +45,12 @@ def big_table(rows: int) -> Iterator[str]:
 
 
 class Run:
-    """What one run of a program took: seconds by the clock and of CPU, and MiB of memory at most."""
+    """What one run of a program took: seconds by the clock and of CPU, and MiB of memory at most.
 
-    __slots__ = ("cpu", "memory", "size", "wall")
+    `first` has the seconds until its output began.
+    """
+
+    __slots__ = ("cpu", "first", "memory", "size", "wall")
 
     def __init__(self, command: Sequence[str], stdin: Path | None = None) -> None:
         """Run it, with its output into a pipe that is read as fast as can be."""
@@ -56,9 +59,10 @@ class Run:
             process = subprocess.Popen(command, stdin=source, stdout=subprocess.PIPE, bufsize=0)
         assert process.stdout is not None
         buffer = bytearray(1 << 20)
-        self.size = 0
+        self.size, self.first = 0, 0.0
         while count := process.stdout.readinto(buffer):  # type: ignore[attr-defined]
             self.size += count
+            self.first = self.first or time.perf_counter() - begun
         process.stdout.close()
         _, status, usage = os.wait4(process.pid, 0)
         process.returncode = os.waitstatus_to_exitcode(status)

@@ -30,7 +30,12 @@ GOALS = {
     ],
     "archive": [("500 small writes a second", "CPU time each,", "<=", 10)],  # percent of a core
     "archived_history": [("--table rare", "1:", "<=", 5)],  # seconds
-    "kube": [("ten times the rows", "take", "<=", 10)] * 2 + [("restore of", "took", "<=", 100)],  # milliseconds
+    "kube": [
+        *[("ten times the rows", "take", "<=", 10)] * 2,
+        *[(f"top of {shape}: the tables", "after", "<=", 3) for shape in ("backlog", "objects")],  # seconds
+        *[(f"top of {shape}: the verdict", "after", "<=", 5) for shape in ("backlog", "objects")],
+        ("restore of", "took", "<=", 100),  # milliseconds
+    ],
     "growth": [("ten times the size", "at most", "<=", 15)],
     "failover": [("in the median", "", "<=", 100)],  # milliseconds
     "drain": [("in the worst median", "", "<=", 100), ("elections beyond", "allowed:", "<=", 0)],  # milliseconds
