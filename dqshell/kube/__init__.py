@@ -4,27 +4,32 @@ The table is a log. Each write adds a row, whose id is the revision; a deletion 
 its row with the highest id. Compaction removes replaced rows and tombstones up to a mark. Kubernetes notices only new
 rows, so that is all that we ever write.
 
-    manifests   what `kubectl apply` takes on a new cluster
-    etcd        copies all keys into etcd
-    writing     delete, undelete and restore, by new rows
-    usage       what is large, and who writes
-    verdict     what to do about that
-    changes     what happened to objects
-    sources     opens a node's directory, an archive or a backup
-    dbctl       reads the backups of MicroK8s
-    guards      warns of SQL that Kubernetes would not notice
+    manifests     what `kubectl apply` takes on a new cluster
+    caveats       what will be different there
+    dependencies  what a namespace needs of the rest of its cluster
+    etcd          copies all keys into etcd
+    writing       delete, undelete and restore, by new rows
+    verdict       what `kube top` concludes, and what to do
+    usage         what is large, and who writes
+    contents      what all current values show
+    stuck         namespaces that do not end
+    health        what `health` says of the table
+    changes       what happened to objects
+    sources       opens a node's directory, an archive or a backup
+    dbctl         reads the backups of MicroK8s
+    guards        warns of SQL that Kubernetes would not notice
 
-    stall       whether the controllers still react to changes
-    compaction  whether it has fallen behind
-    clock       the time of a revision, from leases
-    catalog     the resources of one cluster, and its objects as the API serves them
-    columns     the table of `kube get`
-    printing    YAML and JSON as kubectl writes them
-    kine        queries on the table, each of them short
-    built_in    the objects that each cluster makes for itself
-    resources   keys, and the names of built-in resources
-    soundness   tells quickly that a value is not damaged
-    values      a stored value as an object
-    protobuf    decodes by the table of types in types.json.gz
-    cbor        decodes custom resources that are stored as CBOR
+    stall         whether the controllers still react to changes
+    compaction    whether it has fallen behind
+    clock         the time of a revision, from leases
+    catalog       the resources of one cluster, and its objects as the API serves them
+    columns       the table of `kube get`
+    printing      YAML and JSON as kubectl writes them
+    kine          queries on the table, each of them short
+    built_in      the objects that each cluster makes for itself
+    resources     keys, and the names of built-in resources
+    soundness     tells quickly that a value is not damaged
+    values        a stored value as an object
+    protobuf      decodes by the table of types in types.json.gz
+    cbor          decodes custom resources that are stored as CBOR
 """
