@@ -267,6 +267,20 @@ def test_a_stateful_set_comes_back_in_one_statement_with_its_claim_and_volume(li
     assert lost_on_the_way(live, begun) == set()
 
 
+def test_an_account_comes_back_with_its_token(live):
+    account = thing("ServiceAccount", "shop/robot")
+    names = {
+        "kubernetes.io/service-account.name": "robot",
+        "kubernetes.io/service-account.uid": "uid-ServiceAccount-robot",
+    }
+    token = thing("Secret", "shop/a-token", {"annotations": names})
+    live.put(SHOP, account, token)
+    before = live.current()
+    begun = live.delete(account, token)
+    live.kube("undelete", "sa", "robot", "-n", "shop", "-y")
+    assert (live.current(), lost_on_the_way(live, begun)) == (before, set())
+
+
 def random_objects(choice):
     """Objects with random owners, under names in random order, and so large that they need several statements."""
     objects, owners = [SHOP], []

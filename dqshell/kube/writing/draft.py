@@ -52,7 +52,9 @@ class Draft:
     def cancel(self, present: ObjectState, edit: Edit = bytes) -> None:
         """Cancel the deletion of an object, and then edit it."""
         if present.key.path == PODS.path:  # its kubelet stops the containers, and never changes its mind
-            self.leave_out(f"{present.key} is still being deleted: run this again when it is gone")
+            self.leave_out(
+                f"{present.key} can come back only when it is gone. If it is not created below, run this again"
+            )
             return
 
         def new_value(value: bytes) -> bytes:

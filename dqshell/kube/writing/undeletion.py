@@ -188,6 +188,9 @@ def _owned(owners: list[ObjectState], candidates: Iterable[ObjectState]) -> Iter
     for candidate in candidates:
         for owner in candidate.owners:
             by_owner.setdefault(dig(owner, "uid", of=str), []).append(candidate)
+        # A token is deleted with its account, although that is not its owner.
+        if account := dig(candidate.object, "metadata", "annotations", "kubernetes.io/service-account.uid", of=str):
+            by_owner.setdefault(account, []).append(candidate)
     waiting = list(owners)
     while waiting:
         for owned in by_owner.pop(waiting.pop().uid, []):
