@@ -1,8 +1,8 @@
 """Restore an SQLite file into a database of a running cluster: in one transaction if it fits, otherwise in batches.
 
 The leader keeps everything that a transaction has written in memory until its COMMIT, which becomes one entry in the
-log of every node. If that is too large, the leader loses the leadership. So large files are restored in batches, but
-only into a database without tables. Until the end, a table marks the database as unfinished.
+log of every node. If that is too large, the leader loses the leadership. So large files are restored in batches. The
+first transaction drops what was there, and from then until the end, a table marks the database as unfinished.
 
 If the session has commit tokens (exactly_once), they settle a COMMIT without an answer, and a transaction that was lost
 with its leader is repeated. Batches need them. The table of tokens is never restored or dropped, because old tokens
@@ -11,19 +11,14 @@ would give wrong answers.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
-from time import monotonic
-from typing import Any
 
-from ..driver import Result, Session, Value
-from ..driver.bulk.batch import most_rows
-from ..driver.bulk.insert import Bulk
+from ..driver import Session
 from ..driver.quirks.releases import COMPARES_BEGINNINGS, MIXES_DATABASES
 from ..driver.routing.databases import exists, find
 from ..driver.sessions.exactly_once.token import TABLE
-from ..driver.sessions.schema_changes import change_schema, keeping_copies_safe
-from ..driver.sessions.transaction import Transaction
+from ..driver.sessions.schema_changes import change_schema
 from ..errors import (
     Abandoned,
     Cancelled,
@@ -35,49 +30,50 @@ from ..errors import (
     OutcomeUnknown,
     Partial,
     ProgrammingError,
-    ReadCutOff,
     Refused,
     TransactionLost,
 )
+from ..sqltext.definition import Definition
 from ..sqltext.quoting import quoted
-from ..sqltext.statement import Statement
+from ..sqltext.schema import SchemaObject, SchemaReader
 from ..system.progress import ReportProgress
-from ..wording import counted, listed, plural, readable_size
+from ..system.shell_command import shell_command
+from ..wording import counted, listed, plural
+from .contents import UTF8, Contents
+from .differences import differences
+from .filling import Filling
+from .obstacles import UNFINISHED
+from .restoring_session import RestoringSession
 from .sqlite_file import SqliteFile, StoredTable
 from .trial import not_made, try_schema
 
 LARGEST = 16 << 20
 """The largest size in bytes that is restored in one transaction."""
 
-UNFINISHED = "dqshell_restore_unfinished"
-
 _QUICK_TO_INDEX = 1_000_000  # rows of a table whose index is created quickly enough not to cost the leadership
 _NAMED = 10  # tables that a message names
-_PROGRESS_INTERVAL = 0.1  # seconds between two progress messages
 
 
-def plan(session: Session, source: SqliteFile, force: bool) -> Restore:
-    """Compare the file with the database. Raises Refused if something must not be replaced."""
-    if any(table.name == UNFINISHED for table in source.tables):
-        raise Refused(f"{source.path} holds only part of an earlier restore: it has a table {UNFINISHED}")
+def plan(
+    session: Session, source: SqliteFile, force: bool, is_backup: bool = False, progress: ReportProgress = str
+) -> Restore:
+    """Compare the file with the database. Raises Refused if something must not be replaced.
+
+    For `is_backup`, see Contents.
+    """
     present = []
     if not session.is_missing():
         present = _tables_and_views(session)
-    restore = Restore(source, session, present)
     if session.kind.may(COMPARES_BEGINNINGS):
         _check_name(session)
-    if not restore.replaces:
-        return restore
-    not_empty = f"database {session.database!r} is not empty: it has {listed(restore.replaces, _NAMED)}"
-    if restore.in_batches:
-        size = readable_size(source.size)
+    if present and not force:
+        # No other name is suggested, because some servers do not survive a second database.
+        look = shell_command("dqshell", "--directory", source.path)
         raise Refused(
-            f"{not_empty}; and {source.path} is too large ({size}) to replace that in one transaction",
-            advice="Restore it into a database that does not exist yet.",
+            f"database {session.database!r} is not empty: it has {listed(present, _NAMED)}",
+            advice=f"--force replaces all that is there. To only look into the file, run:\n  {look}",
         )
-    if not force:
-        raise Refused(not_empty, advice="Restore into another name; --force replaces all that is there.")
-    return restore
+    return Restore(source, Contents(source, is_backup, progress), session, present)
 
 
 def _check_name(session: Session) -> None:
@@ -90,76 +86,57 @@ def _check_name(session: Session) -> None:
         )
 
 
-class _WithoutForeignKeys:
-    """A session whose transactions do not enforce foreign keys, although servers do by default.
-
-    The setting belongs to the connection, and cannot be changed inside a transaction.
-    """
-
-    def __init__(self, session: Session) -> None:
-        self._session = session
-        self._off = Statement("PRAGMA foreign_keys=OFF")
-        self._off.is_local = False  # we set it for every transaction, so it is not lost with the connection
-
-    @property
-    def exactly_once(self) -> bool:
-        return self._session.exactly_once
-
-    @property
-    def transaction(self) -> Transaction:
-        return self._session.transaction
-
-    def run(self, sql: str | Statement, params: Sequence[Value] = (), **options: Any) -> Result:
-        if sql != "BEGIN IMMEDIATE":
-            return self._session.run(sql, params, **options)
-        while True:
-            try:
-                self._session.run(self._off)
-            except ReadCutOff:
-                self._session.run(self._off)  # for the next leader
-            result = self._session.run("BEGIN IMMEDIATE")
-            if not self.value("PRAGMA foreign_keys"):
-                return result
-            self._session.run("ROLLBACK")  # it was begun on a new connection
-
-    def value(self, sql: str) -> Value:
-        """The first value in the first row."""
-        rows = self._session.run(sql).fetchall()
-        return rows[0][0] if rows else None
-
-
 class Restore:
     """A planned restore of the file `source` into the database of a session."""
 
-    def __init__(self, source: SqliteFile, session: Session, replaces: Sequence[str]) -> None:
+    def __init__(self, source: SqliteFile, contents: Contents, session: Session, replaces: Sequence[str]) -> None:
         self.source = source
+        self.contents = contents
         self.database = session.database
         self.replaces = list(replaces)  # the tables and views that are dropped first
         self.in_batches = source.size > LARGEST
         self._plain = session
-        self._session = _WithoutForeignKeys(session)
-        self._progress: ReportProgress = str
-        self._reported_at = 0.0
-        self._rows_read = 0
-        self._applied = self._doubtful = 0  # rows in batches: committed, and possibly committed
-        self._total = sum(table.count for table in source.tables)
+        self._session = RestoringSession(session)
+        self._encoding, self._auto_vacuum = contents.encoding, 0  # of the database
+        if not session.is_missing() and not session.is_new():
+            [row] = session.run("SELECT * FROM pragma_encoding, pragma_auto_vacuum").fetchall()
+            self._encoding, self._auto_vacuum = str(row[0]), int(str(row[1]))
+        self._filling = Filling(self._session, contents, self._encoding, sum(table.count for table in source.tables))
 
     def __str__(self) -> str:
         tables = [table for table in self.source.tables if not table.is_shadow]
         # The total includes the rows of shadow tables, because those are the rows of a virtual table.
-        content = f"{counted(len(tables), 'table')}, {self._total} {plural(self._total, 'row')}"
+        total = self._filling.total
+        content = f"{counted(len(tables), 'table')}, {total} {plural(total, 'row')}"
         manner = "in batches" if self.in_batches else "in one transaction"
         text = f"{self.source.path} ({content}) is restored into {self.database}, {manner}"
         if self.replaces:
             text += f"; all that {self.database} has now is dropped: {listed(self.replaces, _NAMED)}"
         return text
 
+    def warnings(self) -> Iterator[str]:
+        """What the user risks with it."""
+        if self.contents.harmful:
+            yield (
+                f"some values in {listed(self.contents.harmful, _NAMED)} do not fit the declared type. They are "
+                "restored as they are, and dqshell can read them. But a server crashes when another client selects "
+                "them: BOOLEAN takes only integers, and DATE, DATETIME and TIMESTAMP only integers and text"
+            )
+        if self.in_batches and self.replaces:
+            yield (
+                f"{self.source.path} is too large for one transaction, so {self.database} is emptied first. If the "
+                "restore stops after that, the old content is gone. No program may use the database until the end"
+            )
+
+    def notices(self) -> Iterator[str]:
+        """In what the database will differ from the file. Raises Error."""
+        return differences(self.contents, self.database, self._encoding, self._auto_vacuum)
+
     def try_out(self) -> bool:
-        """Find out whether the server can make the tables and indexes. Changes nothing. Raises Error.
+        """Find out whether the server can make the tables, views and indexes. Changes nothing. Raises Error.
 
         Any open database will do for that. Returns False if we know none, and opening a new one may harm the server.
         """
-        tables = [table.sql for table in self.source.tables if not table.is_shadow]
         plain = self._plain
         database: str | None = self.database
         if plain.is_missing() and plain.kind.may(MIXES_DATABASES):
@@ -171,27 +148,38 @@ class Restore:
             return False
         with plain.network.connect(plain.node or plain.addresses[0]) as leader:
             leader.open(database)
-            try_schema(leader, tables + [sql for _, sql in self.source.indexes], self.source.path, self.database)
+            try_schema(
+                leader, self._definitions() + [sql for _, sql in self.source.indexes], self.source.path, self.database
+            )
         return True
+
+    def _definitions(self) -> list[str]:
+        """The SQL of the tables and views. Virtual tables come last, because they may look at the others."""
+        tables = [table for table in self.source.tables if not table.is_shadow]
+        stored = [table.sql for table in tables if not table.is_virtual]
+        virtual = [table.sql for table in tables if table.is_virtual]
+        return stored + self.source.views + virtual
 
     def carry_out(self, progress: ReportProgress) -> int:
         """Restore the file, and return the number of rows.
 
         Raises Error. For a single transaction, its outcome is that of the whole restore.
         """
-        self._progress = progress
+        self._session.progress = progress
         if self._plain.is_new():
             self._plain.creation.create()
+            if self._encoding != UTF8:  # it can be chosen only before the first table is created
+                self._plain.run(f"PRAGMA encoding='{self._encoding}'")
         if self.in_batches:
             self.try_out()  # a failure would leave a part behind
             self._restore_in_batches()
         else:
             self._restore_at_once()
-        return self._rows_read
+        return self._filling.read
 
     def _restore_at_once(self) -> None:
         try:
-            self._commit(self._restore_everything, again=self._session.exactly_once)
+            self._session.commit(self._restore_everything, again=self._session.exactly_once)
         except TransactionLost as error:
             advice = f"{self.database} is as it was. It is safe to run the restore again."
             raise error.amended(advice=advice) from None
@@ -207,22 +195,23 @@ class Restore:
     def _restore_in_batches(self) -> None:
         begun = False
         try:
-            self._commit(self._begin_batches, again=True)
+            self._session.commit(self._begin_batches, again=True)
             begun = True
             self._fill()
             for rows, sql in self.source.indexes:
                 if rows <= _QUICK_TO_INDEX:
-                    self._commit(partial(self._make_index, sql), again=True)
-            self._commit(self._finish_batches, again=True)
+                    self._session.commit(partial(self._make_index, sql), again=True)
+            self._session.commit(self._finish_batches, again=True)
         except (Error, Cancelled) as error:
             if not begun and (isinstance(error, Cancelled) or error.outcome is Outcome.NOT_APPLIED):
                 raise
-            raise self._stopped_by(error) from None
+            raise self._stopped_by(error, begun) from None
 
-    def _stopped_by(self, cause: Error | Cancelled) -> Error:
+    def _stopped_by(self, cause: Error | Cancelled, begun: bool) -> Error:
         """The error for a restore in batches that may have left a part behind.
 
         It takes only the reason from its cause, whose class and effects concern just one of many statements.
+        `begun`: the first transaction is known to be committed.
         """
         if isinstance(cause, Cancelled):
             cause = Interrupted("interrupted")
@@ -232,38 +221,25 @@ class Restore:
         elif isinstance(cause, NoLeader):
             exit_code = ExitCode.NO_LEADER
         unknown = ""
-        if self._doubtful:
-            unknown = f"the next {counted(self._doubtful, 'row')}"
-        error = Error(cause.reason, advice="Restore it into another name.").amended(context=cause.context)
+        filling = self._filling
+        if filling.doubtful:
+            unknown = f"the next {counted(filling.doubtful, 'row')}"
+        detail = f"{self.database} may hold a part of it, and then a table {UNFINISHED}"
+        if self.replaces:
+            dropped = "was dropped" if begun else "may have been dropped"
+            detail += f"; all that it had before {dropped}: {listed(self.replaces, _NAMED)}"
+        again = shell_command("dqshell", "restore", "--force", "--", self.source.path, self.database)
+        advice = f"Keep programs from using it. To begin again, run this with your -C or -s:\n  {again}"
+        error = Error(cause.reason, advice=advice).amended(context=cause.context)
         return error.amended(
             context="the restore stopped",
-            detail=f"{self.database} may hold a part of it, and then a table {UNFINISHED}",
-            partial=Partial(f"{self._applied} of {self._total} rows", unknown),
+            detail=detail,
+            partial=Partial(f"{filling.applied} of {filling.total} rows", unknown),
             exit_code=exit_code,
         )
 
-    def _commit(self, work: Callable[[], None], again: bool) -> None:
-        """Do the work in a transaction. If that is certainly lost, repeat it if `again` allows it."""
-        session = self._session
-        while True:
-            try:
-                session.run("BEGIN IMMEDIATE")
-                with keeping_copies_safe(self._plain):
-                    work()
-                self._progress("waiting for a majority to confirm it")
-                session.run("COMMIT")
-            except TransactionLost as error:
-                if not again:
-                    raise
-                again = False
-                if session.transaction.is_lost:
-                    session.run("ROLLBACK")
-                self._progress(f"once more, from the beginning: {error.message}")
-            else:
-                return
-
     def _restore_everything(self) -> None:
-        self._rows_read = 0
+        self._filling.read = 0
         self._check_and_drop()
         self._make_tables()
         self._fill()
@@ -271,10 +247,16 @@ class Restore:
         self._finish()
 
     def _begin_batches(self) -> None:
+        # Some builds of SQLite overwrite each page that they free, which would make this commit as large as the data.
+        self._session.value("PRAGMA secure_delete=FAST")
         self._check_and_drop()
         self._session.run(f"CREATE TABLE {UNFINISHED} (file TEXT)")
         self._session.run(f"INSERT INTO {UNFINISHED} VALUES (?)", [self.source.path])
         self._make_tables()
+        # A trigger that the server rejects must show while the old content can still be kept.
+        self._session.run("SAVEPOINT trial")
+        self._make(self.source.triggers)
+        self._session.run("ROLLBACK TO trial")
         # Create the indexes of large tables now. Updating them is slow, but creating them later would take too long.
         self._make([sql for rows, sql in self.source.indexes if rows > _QUICK_TO_INDEX])
 
@@ -289,19 +271,22 @@ class Restore:
                 f"the tables of {self.database} have changed in the meantime",
                 advice="Look at them, then try again.",
             )
-        objects = _objects(self._session)
-        for kind in ("trigger", "view", "table"):
-            for object_kind, name in objects:
-                if object_kind == kind:
-                    self._session.run(f"DROP {kind} IF EXISTS {quoted(name)}")
+        # A virtual table cannot be dropped after its shadow tables, or after the table that it indexes.
+        for item in sorted(_objects(self._session), key=lambda item: not item.is_virtual):
+            self._session.run(f"DROP {item.kind} IF EXISTS {quoted(item.name)}")
 
     def _make_tables(self) -> None:
-        for table in self.source.tables:  # virtual tables come first, because they create their shadow tables
-            if table.is_shadow:
+        if self._session.value("PRAGMA encoding") != self._encoding:
+            raise Refused(f"the encoding of {self.database} has changed in the meantime", advice="Try again.")
+        self._make(self._definitions())
+        for table in self.source.tables:
+            if table.is_shadow:  # its virtual table has created it, unless that happens on first use
                 self._session.run(table.sql.replace("CREATE TABLE", "CREATE TABLE IF NOT EXISTS", 1))
                 self._session.run(f"DELETE FROM {quoted(table.name)}")
-            else:
-                self._make([table.sql])
+        if self.source.has_sequence and not any(Definition(one.sql).has_autoincrement for one in self.source.tables):
+            # sqlite_sequence has outlived the tables that used it, and only such a table creates it.
+            self._session.run("CREATE TABLE dqshell_sequence (id INTEGER PRIMARY KEY AUTOINCREMENT)")
+            self._session.run("DROP TABLE dqshell_sequence")
 
     def _make_index(self, sql: str) -> None:
         self._make([sql])
@@ -310,7 +295,7 @@ class Restore:
 
     def _make(self, statements: Sequence[str]) -> None:
         for sql in statements:
-            self._progress(f"making {' '.join(sql.split())[:60]}")
+            self._session.progress(f"making {' '.join(sql.split())[:60]}")
             try:
                 self._session.run(sql)
             except ProgrammingError as error:
@@ -319,61 +304,36 @@ class Restore:
     def _fill(self) -> None:
         for table in self.source.tables:
             if not table.is_virtual:
-                self._copy(table.name, table.columns)
+                self._filling.copy(table.name, table.columns)
         if self.source.has_statistics:
             change_schema(self._plain, "ANALYZE sqlite_schema")  # creates the table
-            self._replace("sqlite_stat1", ["tbl", "idx", "stat"])
+            self._filling.replace("sqlite_stat1", ["rowid", "tbl", "idx", "stat"])
         if self.source.has_sequence:
             # This comes last, because each INSERT into a table with AUTOINCREMENT changes its counter.
-            self._replace("sqlite_sequence", ["name", "seq"])
-
-    def _replace(self, table: str, columns: Sequence[str]) -> None:
-        """Replace the content of one of SQLite's own tables."""
-        # These rows are not part of the total, so they must not show in the counts.
-        before = self._rows_read, self._applied, self._doubtful
-        self._session.run(f"DELETE FROM {table}")
-        self._copy(table, columns)
-        self._rows_read, self._applied, self._doubtful = before
-
-    def _copy(self, table: str, columns: Sequence[str]) -> None:
-        bulk = Bulk(self._session, quoted(table), columns=columns, careless=True)  # type: ignore[arg-type]
-        try:
-            for rows in self.source.rows(table, columns, most_rows(len(columns))):
-                for row in rows:
-                    bulk.add(row)
-                self._rows_read += len(rows)
-                # The rows of SQLite's own tables are not part of the total.
-                if monotonic() - self._reported_at > _PROGRESS_INTERVAL and not table.startswith("sqlite_"):
-                    self._reported_at = monotonic()
-                    self._progress(f"restoring {table}: {self._rows_read} of {self._total} rows")
-            bulk.flush()
-        finally:
-            self._applied += bulk.applied
-            self._doubtful = bulk.doubtful
+            self._filling.replace("sqlite_sequence", ["rowid", "name", "seq"])
 
     def _finish(self) -> None:
-        """Check the number of rows in each table, and then restore the views, triggers and settings."""
+        """Check the number of rows in each table, and then restore the triggers and settings."""
         for table in self.source.tables:
             if not table.is_virtual:
                 self._compare(table)
-        self._make(self.source.views)
         # Triggers come after the rows, or they would fire for each restored row.
         self._make(self.source.triggers)
         for name, value in self.source.settings.items():
             self._session.run(f"PRAGMA {name}={value}")
 
     def _compare(self, table: StoredTable) -> None:
-        self._progress(f"counting the rows of {table.name}")
+        self._session.progress(f"counting the rows of {table.name}")
         count = self._session.value(f"SELECT count(*) FROM {quoted(table.name)}")
         if count != table.count:
             raise Error(f"table {table.name} would have {count!r} rows, and has {table.count} in {self.source.path}")
 
 
-def _objects(session: Session | _WithoutForeignKeys) -> list[tuple[str, str]]:
-    """Type and name of everything in a database, except SQLite's own tables and that of the commit tokens."""
-    result = session.run("SELECT type, name FROM sqlite_schema WHERE name NOT LIKE 'sqlite\\_%' ESCAPE '\\'")
-    return [(str(kind), str(name)) for kind, name in result.fetchall() if name != TABLE]
+def _objects(session: Session | RestoringSession) -> list[SchemaObject]:
+    """The tables and views of a database, except SQLite's own and that of the commit tokens."""
+    objects = SchemaReader(lambda sql, params: session.run(sql, params).fetchall()).objects("table", "view")
+    return [item for item in objects if not item.is_internal and item.name != TABLE]
 
 
-def _tables_and_views(session: Session | _WithoutForeignKeys) -> list[str]:
-    return [name for kind, name in _objects(session) if kind in ("table", "view")]
+def _tables_and_views(session: Session | RestoringSession) -> list[str]:
+    return [item.name for item in _objects(session)]

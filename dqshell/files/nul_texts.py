@@ -15,6 +15,7 @@ _HAS_NUL = "(typeof({0}) = 'text' AND instr({0}, char(0)) > 0)"
 _AS_BLOB = f"CASE WHEN {_HAS_NUL} THEN CAST({{0}} AS BLOB) ELSE {{0}} END"  # a blob arrives whole
 # A third faster, because numbers sort before texts, and blobs after them.
 _MAY_HAVE_NUL = "({0} >= '' AND instr({0}, char(0)))"
+_ENCODINGS = {"61": "utf-8", "6100": "utf-16le", "0061": "utf-16be"}  # by the bytes of the letter a
 
 
 class WholeTexts:
@@ -26,6 +27,7 @@ class WholeTexts:
         self.names = names  # of the query's columns; without them, no NUL is looked for
         self._places = [f"c{place}" for place in range(len(names))]  # their own names need not be unique
         self._source = f"WITH q({','.join(self._places)}) AS ({sql}\n)"
+        self._encoding = "utf-8"  # of the database, and so of a text that arrives as a blob
         self.cut = self._columns_with_nul()  # the positions of the columns in which servers would cut a text off
 
     def _columns_with_nul(self) -> list[int]:
@@ -36,7 +38,8 @@ class WholeTexts:
         if not self._session.run(f"{self._source} SELECT 1 FROM q WHERE {any_nul} LIMIT 1").fetchall():
             return []
         nul_by_column = ", ".join(f"max({_HAS_NUL.format(place)})" for place in self._places)
-        [flags] = self._session.run(f"{self._source} SELECT {nul_by_column} FROM q").fetchall()
+        [(*flags, letter)] = self._session.run(f"{self._source} SELECT {nul_by_column}, hex('a') FROM q").fetchall()
+        self._encoding = _ENCODINGS[str(letter)]
         return [place for place, is_cut in enumerate(flags) if is_cut]
 
     def run(self) -> Result:
@@ -64,5 +67,7 @@ class WholeTexts:
         for place, is_cut in zip(self.cut, row[width:], strict=True):
             cell = cells[place]
             if is_cut and isinstance(cell, bytes):
-                cells[place] = cell.decode("utf-8", "surrogateescape")
+                cells[place] = cell.decode(
+                    self._encoding, "surrogateescape" if self._encoding == "utf-8" else "replace"
+                )
         return tuple(cells)

@@ -226,14 +226,13 @@ def test_a_person_is_asked_before_a_database_is_replaced(servers: str, database:
         assert within("-s", servers, database, ".tables").stdout == f"{left}\n"
 
 
-def test_a_file_with_a_nul_in_a_text_is_refused_whole(servers: str, database: str, tmp_path: Path) -> None:
+def test_a_file_with_a_nul_in_a_text_is_restored(servers: str, database: str, tmp_path: Path) -> None:
     path = str(tmp_path / "nul.db")
     with closing(sqlite3.connect(path)) as other:
         other.executescript("CREATE TABLE a (b); INSERT INTO a VALUES ('fine'), ('x' || char(0) || 'y')")
     done = within("-s", servers, "restore", path, database)
-    assert done.code == 1
-    assert done.first.startswith(f'error: {path}: table a, the row with _rowid_ = 2: the text in "b" has a NUL')
-    assert within("-s", servers, database, ".tables").stdout == ""
+    assert done.code == 0, done
+    assert within("-s", servers, database, "SELECT hex(b), typeof(b) FROM a").stdout == "66696E65|text\n780079|text\n"
 
 
 @pytest.mark.parametrize("words", [["dump", "--leader"], ["backup"]], ids=" ".join)

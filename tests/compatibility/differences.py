@@ -57,6 +57,10 @@ DIFFERENCES = [
         },
     ),
     Difference(
+        "A backup that had a text with a NUL could not be restored.",
+        {"45629e6": "test_a_file_with_a_nul_in_a_text_is_refused_whole"},
+    ),
+    Difference(
         "A drain of the leader made a fourth voter before it moved the leadership, which stopped writes for seconds.",
         {"45629e6": "test_the_vote_and_the_leadership_go_and_the_vote_comes_back"},
     ),

@@ -9,17 +9,17 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.copies import restore
+from dqshell.copies import filling, restore
 from dqshell.copies.backup import back_up
 from dqshell.copies.dump import dump
-from dqshell.copies.restore import UNFINISHED, plan
+from dqshell.copies.obstacles import UNFINISHED, check_restorable
+from dqshell.copies.restore import plan
 from dqshell.copies.sqlite_file import SqliteFile
 from dqshell.driver import Limits, Search, Session
 from dqshell.driver.sessions.exactly_once.token import TABLE
 from dqshell.errors import (
     Busy,
     Cancelled,
-    DataError,
     Error,
     ExitCode,
     LeadershipLost,
@@ -148,6 +148,7 @@ def run(
     progress: Callable[[str], object] = silence,
     exactly_once: bool = False,
 ) -> int:
+    check_restorable(str(path))
     with (
         SqliteFile(str(path), silence) as source,
         Session(cluster.addresses, database, limits=Limits(wait=30.0), exactly_once=exactly_once) as session,
@@ -203,36 +204,14 @@ def test_a_dump_with_its_wal_can_be_restored_and_stays_as_it_is(
     assert [(tmp_path / (database + end)).read_bytes() for end in ("", "-wal")] == contents
 
 
-def test_a_text_with_a_nul_is_found_before_anything_is_written(tmp_path: Path) -> None:
-    path = make(
-        tmp_path / "nul.db",
-        "CREATE TABLE t (id INTEGER PRIMARY KEY, a, b); INSERT INTO t VALUES (1, 'x', 'y'), (2, 3, 'a' || char(0));"
-        "INSERT INTO t VALUES (3, x'00', 'not in a blob')",
-    )
-    with SqliteFile(str(path), silence) as source, pytest.raises(DataError) as caught:
-        source.check_values(silence)
-    assert 'table t, the row with "id" = 2: the text in "b" has a NUL character' in caught.value.message
-
-
-def test_what_ends_nodes_is_found_before_anything_is_written(tmp_path: Path) -> None:
-    make(tmp_path / "t.db", "CREATE TABLE t (at DATETIME); INSERT INTO t VALUES ('2026-01-31'), (NULL), (5), (1.5)")
-    with SqliteFile(str(tmp_path / "t.db"), silence) as source, pytest.raises(DataError) as caught:
-        source.check_values(silence)
-    assert (
-        'table t, the row with _rowid_ = 4: 1.5 in column "at": DATETIME takes text or an integer'
-        in caught.value.message
-    )
-
-
 def test_booleans_are_restored_as_what_they_mean(cluster: Sandbox, database: str, tmp_path: Path) -> None:
     make(
         tmp_path / "t.db",
         "CREATE TABLE t (a, ok BOOLEAN, at DATE);"
         "INSERT INTO t VALUES ('true', 'true', 'true'), ('', '', ''), (NULL, NULL, NULL), (0, 'No', 0), ('1', 1, '1')",
     )
-    with SqliteFile(str(tmp_path / "t.db"), silence) as source:
-        source.check_values(silence)
-    run(cluster, tmp_path / "t.db", database)
+    done = within("-s", ",".join(cluster.addresses), "restore", str(tmp_path / "t.db"), database)
+    assert (done.code, done.stderr) == (0, Facts("'true' in t.ok", "1, 0 or NULL")), done
     expected = [("true", 1, "true"), ("", None, ""), (None, None, None), (0, 0, 0), ("1", 1, 1)]
     assert fetch(cluster, database, "SELECT * FROM t") == expected
 
@@ -299,15 +278,6 @@ def test_a_database_with_something_in_it_is_only_replaced_by_force(
     assert names == [("parents",)]
     assert fetch(cluster, database, "SELECT * FROM sqlite_sequence") == []
     assert fetch(cluster, database, "SELECT * FROM parents") == [("new",)]
-
-
-def test_what_is_too_large_for_one_transaction_replaces_nothing(
-    cluster: Sandbox, database: str, original: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    run(cluster, original, database)
-    monkeypatch.setattr(restore, "LARGEST", 0)
-    with pytest.raises(Refused, match="too large"):
-        run(cluster, original, database, force=True)
 
 
 @contextmanager
@@ -412,7 +382,7 @@ def test_batches_go_on_with_the_next_leader(
     fresh_cluster: ClusterFactory, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(restore, "LARGEST", 0)
-    monkeypatch.setattr(restore, "_PROGRESS_INTERVAL", 0.0)  # however fast it is
+    monkeypatch.setattr(filling, "_PROGRESS_INTERVAL", 0.0)  # however fast it is
     cluster = fresh_cluster()
     path = many_rows(tmp_path / "many.db", 50_000)
     leaders: list[int] = []
@@ -438,7 +408,7 @@ def test_a_restore_that_stops_tells_how_many_rows_there_are(
     cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(restore, "LARGEST", 0)
-    monkeypatch.setattr(restore, "_PROGRESS_INTERVAL", 0.0)
+    monkeypatch.setattr(filling, "_PROGRESS_INTERVAL", 0.0)
     path = many_rows(tmp_path / "many.db", 50_000)
 
     def interrupt_halfway(text: str) -> None:

@@ -103,10 +103,26 @@ def backup(
     database, path = words
     if directory is None:
         console.line(f"{path}: {_describe(_back_up(call, database, path, node))}")
-        return None
-    if at is None:
-        return _extract(console, directory, database, path)
-    return _extract_past(console, directory, database, path, at)
+        exit_code = ExitCode.OK
+    elif at is None:
+        exit_code = _extract(console, directory, database, path)
+    else:
+        exit_code = _extract_past(console, directory, database, path, at)
+    _warn_unless_restorable(console, path)
+    return exit_code
+
+
+def _warn_unless_restorable(console: Console, path: str) -> None:
+    from ...copies.obstacles import find_obstacle
+
+    obstacle = find_obstacle(path)
+    if obstacle is None:
+        return
+    if obstacle.is_certain:
+        console.warning(f"{path} was made, but restore cannot restore it: {obstacle.reason}")
+        console.tell("hint", obstacle.advice, shown=True)
+    else:
+        console.notice(f"whether {path} can be restored is not known: {obstacle.reason}. {obstacle.advice}")
 
 
 def _back_up(call: Call, database: str, path: str, node: str | None) -> Manifest:
@@ -196,21 +212,24 @@ def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool)
     """Restore the SQLite database in FILE (a backup, or any other) into DATABASE of the running cluster.
 
     FILE is checked first. A small one is restored in one transaction, which other writers wait for; a larger one in
-    batches, into a database that does not exist yet. A database with content is replaced only with --force.
+    batches. A database with tables is replaced only with --force. If batches stop, its old content is gone.
 
     Examples:
       dqshell restore library.db library
       dqshell restore --force --dry-run library.db library
     """
     from ...copies import backup, restore
+    from ...copies.obstacles import check_restorable
     from ...copies.sqlite_file import SqliteFile
 
     check_order(file, database, "dqshell restore FILE DATABASE")
     console, target = call.console, call.target
-    if backup.has_manifest(file):
+    is_backup = backup.has_manifest(file)
+    if is_backup:
         backup.verify(file, console.progress)
     elif os.path.lexists(file + ".json"):
         console.notice(f"{file}.json is not the manifest of a backup, so {file} is not compared with it")
+    check_restorable(file)
     with (
         SqliteFile(file, console.progress) as source,
         target.session(
@@ -223,13 +242,16 @@ def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool)
             databases=call.known_databases(),
         ) as session,
     ):
-        source.check_values(console.progress)
         if is_kubernetes(session):
             from ...kube.guards import RESTORES
 
             console.tell("warning", RESTORES.what, shown=True)
             console.tell("hint", RESTORES.advice, shown=True)
-        plan = restore.plan(session, source, force)
+        plan = restore.plan(session, source, force, is_backup, console.progress)
+        for warning in plan.warnings():
+            console.warning(warning)
+        for notice in plan.notices():
+            console.notice(notice)
         if dry_run:
             if not plan.try_out():
                 console.notice("whether the server can make the tables was not tried: that would create the database")
@@ -237,7 +259,8 @@ def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool)
                 console.notice(SEVERAL_DATABASES)
             console.line(str(plan))
             return
-        if plan.replaces:
+        # The values in a backup were in a cluster before; those of another file may be a new danger.
+        if plan.replaces or (plan.contents.harmful and not is_backup and console.can_confirm):
             console.confirm(str(plan))
         begun = console.clock()
         # Batches need commit tokens, so that each one is applied exactly once even if the leader changes.

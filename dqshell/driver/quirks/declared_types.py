@@ -66,7 +66,7 @@ class DeclaredTypes:
     def __init__(self, reply_timeout: Callable[[], Patience], unguarded: bool) -> None:
         self.generation = 0
         self._reply_timeout = reply_timeout
-        self._unguarded = unguarded
+        self.unguarded = unguarded
         self._triggers: ValueTriggers | None = None  # of this connection
         self._created: set[str] = set()  # tables that this session has created since the whole schema was read
         self._may_be_undone = False  # whether the open transaction has changed the schema
@@ -197,7 +197,7 @@ class DeclaredTypes:
     # transaction begins, and inside it only after it has changed the schema itself.
 
     def _prepare_transaction(self, connection: Connection, statement: Statement) -> None:
-        if self._unguarded:
+        if self.unguarded:
             return
         self._check_if_due(connection, statement.sql)
         typed = self._whole_schema(connection)
@@ -205,7 +205,7 @@ class DeclaredTypes:
             self._triggers.before_transaction(connection, typed, self._reply_timeout())
 
     def _prepare_write(self, connection: Connection, statement: Statement, is_open: bool) -> None:
-        if self._unguarded and not statement.returning:
+        if self.unguarded and not statement.returning:
             return
         if not is_open or self._version is None:
             # A query can be run again if the schema has surprised us, and a write with RETURNING cannot.
@@ -214,7 +214,7 @@ class DeclaredTypes:
             return
         if statement.returning:
             self._rewrite_returning(connection, statement)
-        if not self._unguarded:
+        if not self.unguarded:
             self._guard(connection, self._table_of(statement), is_open)
 
     def _table_of(self, statement: Statement) -> str:
@@ -271,7 +271,7 @@ class DeclaredTypes:
 
     def _prepare_change(self, connection: Connection, statement: Statement, is_open: bool) -> None:
         """Prepare for a statement that may change the schema or the connection."""
-        if statement.verb == "ALTER" and not self._unguarded:
+        if statement.verb == "ALTER" and not self.unguarded:
             from .typed_values import check_default
 
             check_default(statement.sql)

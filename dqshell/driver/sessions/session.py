@@ -102,7 +102,7 @@ class Session:
         # A read-only session must not create a database, whatever `create` says.
         self.creation = Creation(database, state, None if readonly and create else create, databases)
         self.transaction, self.temporary, self.reads = state.transaction, state.temporary, state.reads
-        self.counters = state.counters
+        self.counters, self.declared = state.counters, state.declared
         self._process = getpid()
         self._run: Run | None = None  # the latest
         self._once: ExactlyOnce | None = None

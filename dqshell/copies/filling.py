@@ -1,0 +1,87 @@
+"""Copy the rows of a file into the tables of a database, and count how many of them are applied."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from functools import partial
+from itertools import islice
+from time import monotonic
+
+from ..driver.bulk.batch import MAX_PARAMS, Row
+from ..driver.bulk.insert import Bulk
+from ..errors import Error, Outcome
+from ..sqltext.quoting import quoted
+from ..sqltext.statement import Statement
+from .contents import Contents
+from .restoring_session import RestoringSession
+
+_WIDE_ROWS = 50  # in a batch, if each has more than MAX_PARAMS values
+_PROGRESS_INTERVAL = 0.1  # seconds between two progress messages
+
+
+class Filling:
+    """Copies tables: in the open transaction, or else in batches. `encoding` is that of the database.
+
+    It counts rows: those that were `read` from the file, and of batches, those that are `applied` or `doubtful`.
+    """
+
+    def __init__(self, session: RestoringSession, contents: Contents, encoding: str, total: int) -> None:
+        self.read = self.applied = self.doubtful = 0
+        self.total = total
+        self._session = session
+        self._contents = contents
+        self._encoding = encoding
+        self._reported_at = 0.0
+
+    def copy(self, table: str, columns: Sequence[str]) -> None:
+        """Add the rows of a table. Raises Error."""
+        around = self._contents.insert(table, columns, self._encoding)
+        rows = self._rows(table, columns)
+        if len(columns) > MAX_PARAMS:
+            self._copy_wide(Statement(f"{around[0]}({','.join('?' * len(columns))}){around[1]}"), rows)
+            return
+        bulk = Bulk(self._session, quoted(table), columns=columns, around=around, careless=True)  # type: ignore[arg-type]
+        try:
+            for row in rows:
+                bulk.add(row)
+            bulk.flush()
+        finally:
+            self.applied += bulk.applied
+            self.doubtful = bulk.doubtful
+
+    def replace(self, table: str, columns: Sequence[str]) -> None:
+        """Replace the content of one of SQLite's own tables. Raises Error."""
+        # These rows are not part of the total, so they must not show in the counts.
+        before = self.read, self.applied, self.doubtful
+        try:
+            self._session.run(f"DELETE FROM {table}")
+            self.copy(table, columns)
+        finally:
+            self.read, self.applied, self.doubtful = before
+
+    def _copy_wide(self, insert: Statement, rows: Iterator[Row]) -> None:
+        """Insert rows that have too many values for Bulk. A session gets any number of them to any server."""
+
+        def send(batch: Sequence[Row]) -> None:
+            for row in batch:
+                self._session.run(insert, row)
+
+        while batch := list(islice(rows, _WIDE_ROWS)):
+            if self._session.transaction.is_open:
+                send(batch)
+                continue
+            try:
+                self._session.commit(partial(send, batch), again=True)
+            except Error as error:
+                if error.outcome is not Outcome.NOT_APPLIED:
+                    self.doubtful = len(batch)
+                raise
+            self.applied += len(batch)
+
+    def _rows(self, table: str, columns: Sequence[str]) -> Iterator[Row]:
+        for rows in self._contents.rows(table, columns, self._encoding):
+            yield from rows
+            self.read += len(rows)
+            if monotonic() - self._reported_at > _PROGRESS_INTERVAL and not table.startswith("sqlite_"):
+                self._reported_at = monotonic()
+                self._session.progress(f"restoring {table}: {self.read} of {self.total} rows")

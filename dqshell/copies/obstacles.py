@@ -1,0 +1,91 @@
+"""Find what keeps `restore` from restoring a sound file, so that `backup` can say so while there is still time.
+
+Only the schema is read, because every value can be restored (see contents.py).
+"""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from collections.abc import Iterator
+from contextlib import closing
+from typing import NamedTuple
+
+from ..datadir.page_file import open_database
+from ..errors import Error, Refused
+from ..sqltext.schema import SchemaReader
+from ..system.shell_command import shell_command
+
+UNFINISHED = "dqshell_restore_unfinished"
+"""The table that a database has until a restore in batches is complete."""
+
+_MOST_COLUMNS = 2000  # that SQLite allows in a table, and in a statement
+
+
+class Obstacle(NamedTuple):
+    """Why a file cannot be restored, and what works instead. Unless it `is_certain`, that depends on the server."""
+
+    reason: str
+    advice: str
+    is_certain: bool = True
+    error: type[Error] = Error
+
+
+def check_restorable(path: str) -> None:
+    """Raise Error if no server can get this file from this machine."""
+    obstacle = find_obstacle(path)
+    if obstacle is not None and obstacle.is_certain:
+        raise obstacle.error(f"{path} cannot be restored: {obstacle.reason}", advice=obstacle.advice)
+
+
+def find_obstacle(path: str) -> Obstacle | None:
+    """The worst obstacle in a file. None if there is none, or if SQLite cannot read the file at all."""
+    has_log = any(os.path.lexists(path + end) for end in ("-wal", "-journal"))  # if not, none must be created
+    try:
+        with closing(open_database(path, "mode=ro" if has_log else "mode=ro&immutable=1")) as connection:
+            connection.execute("PRAGMA writable_schema=ON")  # SQLite then skips the definitions that it cannot read
+            return next(_obstacles(SchemaReader(lambda sql, params: connection.execute(sql, params).fetchall())), None)
+    except (sqlite3.Error, UnicodeError):
+        return None
+
+
+def _obstacles(schema: SchemaReader) -> Iterator[Obstacle]:
+    here = f"this machine's SQLite ({sqlite3.sqlite_version})"
+    definitions = schema.objects("table")
+    readable = {table.name: table for table in schema.stored_tables()}
+    if UNFINISHED in readable:
+        yield Obstacle(
+            f"it holds only part of an earlier restore: it has a table {UNFINISHED}",
+            "Restore the file that this table names.",
+            error=Refused,
+        )
+    for name in (definition.name for definition in definitions if definition.is_stored_table):
+        table = readable.get(name)
+        if table is None:
+            advice = f"Restore it on a machine whose SQLite is as new as the server's. {_from_archive()}"
+            yield Obstacle(f"{here} cannot read the definition of table {name}", advice)
+        elif not _is_utf8(name + "".join(column.name for column in table.writable_columns)):
+            yield Obstacle(f"the name of table {name}, or of one of its columns, is not UTF-8", _from_archive())
+        elif table.hidden_rowid and len(table.writable_columns) >= _MOST_COLUMNS:
+            yield Obstacle(f"table {name} has too many columns to be copied with its rowids", _from_archive())
+    for name in (definition.name for definition in definitions if definition.is_virtual):
+        try:
+            schema.columns(name)
+        except sqlite3.Error as error:
+            reason = f"the server must be able to create the virtual table {name}, which {here} cannot open: {error}"
+            yield Obstacle(reason, _from_archive(), is_certain=False)
+
+
+def _is_utf8(text: str) -> bool:
+    return text.encode("utf-8", "replace").decode() == text
+
+
+def _from_archive() -> str:
+    archive = shell_command("dqshell", "archive", "DIR", "ARCHIVE")
+    recover = shell_command("dqshell", "recover", "COPY", "--keep", "ADDRESS")
+    return (
+        "An archive of a node's data directory can hold any database. Make one on that node's machine:\n"
+        f"  {archive}\n"
+        "If the cluster is lost, this turns a copy of the archive into that node's data directory:\n"
+        f"  {recover}"
+    )
