@@ -247,8 +247,6 @@ class Restore:
         self._finish()
 
     def _begin_batches(self) -> None:
-        # Some builds of SQLite overwrite each page that they free, which would make this commit as large as the data.
-        self._session.value("PRAGMA secure_delete=FAST")
         self._check_and_drop()
         self._session.run(f"CREATE TABLE {UNFINISHED} (file TEXT)")
         self._session.run(f"INSERT INTO {UNFINISHED} VALUES (?)", [self.source.path])
@@ -271,6 +269,8 @@ class Restore:
                 f"the tables of {self.database} have changed in the meantime",
                 advice="Look at them, then try again.",
             )
+        # Some builds of SQLite overwrite each freed page, which would make the commit as large as the old data.
+        self._session.value("PRAGMA secure_delete=FAST")
         # A virtual table cannot be dropped after its shadow tables, or after the table that it indexes.
         for item in sorted(_objects(self._session), key=lambda item: not item.is_virtual):
             self._session.run(f"DROP {item.kind} IF EXISTS {quoted(item.name)}")

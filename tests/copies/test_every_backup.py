@@ -109,6 +109,14 @@ def test_a_virtual_table_is_replaced_after_a_vacuum_has_put_it_behind_its_shadow
     assert tables(node, "library") == ["t"]
 
 
+def test_the_pages_of_the_old_content_are_not_part_of_the_commit(node: Sandbox) -> None:
+    """Or a small backup over a large database would cost the leadership."""
+    as_a_program(node, "CREATE TABLE old (a); INSERT INTO old VALUES (printf('%.*c', 2000000, 'x'))")
+    run(node, make(Path("a.db"), "CREATE TABLE t (a)"), "library", force=True)
+    assert within("backup", "library", "b.db", "--directory", str(Path(node.directory, "node1"))).code == 0
+    assert Path("b.db").read_bytes().count(b"x") > 1_900_000
+
+
 def test_a_large_backup_goes_over_the_schema_that_a_program_has_just_made(node: Sandbox) -> None:
     schema = "CREATE TABLE version (n); CREATE TABLE t (a);"
     rows = "INSERT INTO t VALUES (zeroblob(900000));" * 20

@@ -30,7 +30,7 @@ def as_backup(source: Path, path: Path) -> None:
     with AtomicFile(str(path)) as main, AtomicFile(f"{path}.json") as manifest:
         main.file.write(source.read_bytes())
         main.file.flush()
-        publish(main, manifest, str, "library", "127.0.0.1:9001", "leader", 0)
+        publish(main, manifest, str, "library", "a.invalid:9001", "leader", 0)
 
 
 @pytest.mark.parametrize("seed", range(int(os.environ.get("DQSHELL_TEST_SEEDS", "8"))))
