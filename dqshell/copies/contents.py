@@ -6,7 +6,7 @@ blobs. A first byte tells them from real blobs, and the INSERT takes it off agai
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -14,7 +14,7 @@ from ..driver import Value
 from ..driver.bulk.batch import most_rows
 from ..driver.quirks.typed_values import Fitted, needs_fitting
 from ..errors import DataError, Error
-from ..sqltext.quoting import quoted, text_literal
+from ..sqltext.quoting import quoted, text_literal, unquoted
 from ..sqltext.schema import Column, SchemaReader
 from ..system.progress import ReportProgress
 from .sqlite_file import SqliteFile, StoredTable
@@ -22,7 +22,7 @@ from .sqlite_file import SqliteFile, StoredTable
 UTF8 = "UTF-8"
 
 _TEXT, _BLOB = b"t", b"b"
-_HAS_NUL = "typeof({0}) = 'text' AND instr({0}, char(0))"
+_COUNT_NUL = "sum(typeof({0}) = 'text' AND instr({0}, char(0)))"
 _TEXT_AS_HEX = "CASE typeof({0}) WHEN 'text' THEN hex({0}) ELSE {0} END"
 # || takes the bytes as they are. CAST converts them in some versions of SQLite, if the database is UTF-16.
 _UNPACKED = (
@@ -46,11 +46,12 @@ class Contents:
         source._fitted.clear()
         self._schema = SchemaReader(lambda sql, params: source._read(sql, params).fetchall())
         self._is_backup = is_backup
+        self._shadows = {table.name for table in source.tables if table.is_shadow}
         self.encoding = str(self.setting("encoding"))
         self.converted: list[str] = []
         self.harmful: list[str] = []
         self._meanings: dict[tuple[str, str], str] = {}  # SQL that replaces the words, by table and quoted column
-        self._with_nul: dict[str, list[int]] = {}  # the positions of columns, by table
+        self._with_nul: dict[str, dict[str, int]] = {}  # how many texts have a NUL, by table and quoted column
         for table in source.tables:
             if table.count:
                 progress(f"looking at {table.name}")
@@ -68,8 +69,10 @@ class Contents:
         return next(self._source.rows(table, columns, 1))[0]
 
     def _look_at(self, table: StoredTable) -> None:
-        flags = self._first_row(table.name, [f"max({_HAS_NUL.format(column)})" for column in table.columns])
-        self._with_nul[table.name] = [place for place, has_nul in enumerate(flags) if has_nul]
+        counts = self._first_row(table.name, [_COUNT_NUL.format(column) for column in table.columns])
+        self._with_nul[table.name] = {
+            column: count for column, count in zip(table.columns, counts, strict=True) if count
+        }
         for column in self._schema.columns(table.name):
             if not needs_fitting(column.type.upper()):
                 continue
@@ -104,7 +107,10 @@ class Contents:
 
     def insert(self, table: str, columns: Sequence[str], encoding: str) -> tuple[str, str]:
         """The SQL before and after the `rows` of a table, for a database with this encoding."""
-        into = f"INSERT INTO {quoted(table)}({','.join(columns)})"
+        # A new virtual table puts some rows into its shadow tables. They stay until the file's rows replace them,
+        # because without them it could not be dropped after a restore that has stopped.
+        verb = "REPLACE" if table in self._shadows else "INSERT"
+        into = f"{verb} INTO {quoted(table)}({','.join(columns)})"
         packed = self._packed(table, columns, encoding)
         if not packed:
             return f"{into} VALUES", ""
@@ -127,10 +133,19 @@ class Contents:
                     f"a text in table {table} is not valid {self.encoding}, so a database in {encoding} cannot hold it"
                 ) from None
 
+    def changed_columns(self, table: str, ask: Callable[[str], Value]) -> Iterator[str]:
+        """The columns of a restored table that lack some of their texts with a NUL. `ask` runs a query on the server.
+
+        In a numeric column, newer versions of SQLite store a text of digits and a NUL as a number.
+        """
+        for column, count in self._with_nul.get(table, {}).items():
+            if ask(f"SELECT {_COUNT_NUL.format(column)} FROM {quoted(table)}") != count:
+                yield f"{table}.{unquoted(column)}"
+
     def _packed(self, table: str, columns: Sequence[str], encoding: str) -> Sequence[int]:
         """The positions of the columns whose texts travel as blobs."""
         if self.encoding == encoding == UTF8:
-            return self._with_nul.get(table, ())
+            return [place for place, column in enumerate(columns) if column in self._with_nul.get(table, ())]
         return range(len(columns))
 
     def _pack(self, row: Sequence[Value], places: Sequence[int], encoding: str) -> list[Value]:

@@ -95,6 +95,7 @@ class Restore:
         self.database = session.database
         self.replaces = list(replaces)  # the tables and views that are dropped first
         self.in_batches = source.size > LARGEST
+        self.changed: list[str] = []  # afterwards: the columns in which the server has stored texts as numbers
         self._plain = session
         self._session = RestoringSession(session)
         self._encoding, self._auto_vacuum = contents.encoding, 0  # of the database
@@ -282,7 +283,6 @@ class Restore:
         for table in self.source.tables:
             if table.is_shadow:  # its virtual table has created it, unless that happens on first use
                 self._session.run(table.sql.replace("CREATE TABLE", "CREATE TABLE IF NOT EXISTS", 1))
-                self._session.run(f"DELETE FROM {quoted(table.name)}")
         if self.source.has_sequence and not any(Definition(one.sql).has_autoincrement for one in self.source.tables):
             # sqlite_sequence has outlived the tables that used it, and only such a table creates it.
             self._session.run("CREATE TABLE dqshell_sequence (id INTEGER PRIMARY KEY AUTOINCREMENT)")
@@ -314,9 +314,11 @@ class Restore:
 
     def _finish(self) -> None:
         """Check the number of rows in each table, and then restore the triggers and settings."""
+        self.changed = []
         for table in self.source.tables:
             if not table.is_virtual:
                 self._compare(table)
+                self.changed += self.contents.changed_columns(table.name, self._session.value)
         # Triggers come after the rows, or they would fire for each restored row.
         self._make(self.source.triggers)
         for name, value in self.source.settings.items():

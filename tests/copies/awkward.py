@@ -34,7 +34,6 @@ TEXTS = [
     "t",
 ]
 BLOBS = [b"", b"\0", b"t", b"b", b"t\0x", b"12", b"\xff\xfe"]
-NUMBERS_WITH_NUL = ["12\0", "1.5\0x", "\0" + "3"]
 INVALID = {
     "UTF-8": [b"\xff", b"a\xc3", b"\x80\0\x80", b"\xed\xa0\x80"],
     "UTF-16le": [b"\0\xd8"],
@@ -126,7 +125,7 @@ def _add_table(database: sqlite3.Connection, table: str, random: Random, encodin
 def _literal(random: Random, encoding: str) -> tuple[str, object]:
     """A random value, as SQL and its parameter. Texts are given as their bytes, so that they can be invalid."""
     if random.random() < 0.4:
-        valid = [text.encode(encoding) for text in [*TEXTS, *NUMBERS_WITH_NUL, str(random.random()), "long\0" * 1000]]
+        valid = [text.encode(encoding) for text in [*TEXTS, str(random.random()), "long\0" * 1000]]
         return "? || ''", random.choice(valid + INVALID[encoding])
     [any_float] = struct.unpack("d", random.randbytes(8))
     others = [None, any_float, random.randbytes(random.choice([3, 5000])), random.randint(-999, 999)]

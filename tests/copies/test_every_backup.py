@@ -18,6 +18,7 @@ from tests.cli.program import within
 from tests.copies.awkward import everything_in
 from tests.copies.test_restore import fetch, make, many_rows, once, run, tables
 from tests.facts import Facts
+from tests.repl.terminal import ENTER, Terminal
 
 if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
@@ -60,6 +61,29 @@ def test_values_that_crash_other_clients_are_restored_with_a_warning(node: Sandb
     assert dqshell(node, "backup", "library", "b.db").code == 0
     assert everything_in(Path("b.db")) == everything_in(Path("a.db"))
     assert fetch(node, "library", "SELECT at, ok FROM t") == [(2461071.5, "true"), (b"\0", "")]
+
+
+def test_a_person_is_asked_before_such_values_come_from_another_file(node: Sandbox, tmp_path: Path) -> None:
+    make(Path("a.db"), "CREATE TABLE t (at DATETIME); INSERT INTO t VALUES (2461071.5)")
+    with Terminal("-s", node.addresses[0], "restore", "a.db", "library", home=tmp_path, columns=400) as terminal:
+        terminal.expect("Go on? [y/N]")
+        terminal.type("n" + ENTER)
+        assert terminal.wait_for_end() == 7
+    assert dqshell(node, "restore", "a.db", "library").code == 0
+    assert fetch(node, "library", "SELECT at FROM t") == [(2461071.5,)]
+
+
+def test_a_text_that_the_server_takes_for_a_number_does_not_change_in_silence(node: Sandbox) -> None:
+    """Whether it does depends on the server's SQLite. The file gets the text before its column gets the type."""
+    make(
+        Path("a.db"),
+        """CREATE TABLE t (n); INSERT INTO t VALUES ('12' || char(0));
+        PRAGMA writable_schema=ON; UPDATE sqlite_schema SET sql = 'CREATE TABLE t (n INTEGER)'""",
+    )
+    done = dqshell(node, "restore", "a.db", "library")
+    [stored] = fetch(node, "library", "SELECT typeof(n), hex(n) FROM t")
+    is_changed = stored != ("text", "313200")
+    assert (done.code, "not restored exactly: in t.n" in done.stderr) == (int(is_changed), is_changed), done
 
 
 def test_a_row_that_violates_its_check_is_restored(node: Sandbox) -> None:
@@ -139,7 +163,8 @@ def test_batches_that_stop_say_what_is_gone_and_how_to_begin_again(
 ) -> None:
     monkeypatch.setattr(restore, "LARGEST", 0)
     monkeypatch.setattr(filling, "_PROGRESS_INTERVAL", -1)
-    path = many_rows(Path("many.db"), 500)
+    virtual = "CREATE VIRTUAL TABLE f USING fts5 (a); CREATE VIRTUAL TABLE r USING rtree (id, low, high)"
+    path = make(many_rows(Path("many.db"), 500), virtual)  # these cannot be dropped while their shadow tables are empty
     as_a_program(node, "CREATE TABLE old (a); INSERT INTO old VALUES (1)")
 
     def interrupt() -> None:
@@ -154,7 +179,8 @@ def test_batches_that_stop_say_what_is_gone_and_how_to_begin_again(
     assert caught.value.exit_code is ExitCode.INTERRUPTED
     assert caught.value.message == Facts("all that it had before was dropped: old", UNFINISHED)
     [again] = commands_in(caught.value.advice)
-    assert dqshell(node, "--yes", *again).code == 0
+    done = dqshell(node, "--yes", *again)
+    assert done.code == 0, done
     assert fetch(node, "library", "SELECT count(*) FROM t") == [(500,)]
     assert UNFINISHED not in tables(node, "library")
 

@@ -54,5 +54,4 @@ def test_every_value_comes_back_with_its_type_and_its_bytes(
         assert (done.code, done.stderr) == (0, ""), done
         found = everything_in(tmp_path / f"{turn + 1}.db")
         assert found.keys() == expected.keys()
-        for name in expected:
-            assert found[name] == expected[name], name
+        assert [name for name in expected if found[name] != expected[name]] == []

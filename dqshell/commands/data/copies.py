@@ -18,7 +18,7 @@ from ...errors import ExitCode, InterfaceError
 from ...files.importing.tokens import Tokens
 from ...output.console import Console
 from ...system.atomic_file import AtomicFile
-from ...wording import plural
+from ...wording import listed, plural
 from ..framework.call import Call
 from ..framework.options import connection_options, dry_run_option, exactly_once_option, yes_option
 from ..framework.parsing import Command, Kind
@@ -28,6 +28,7 @@ from .fetching import dump_files, from_leader
 
 if TYPE_CHECKING:
     from ...copies.backup import Manifest
+    from ...copies.restore import Restore
 
 
 @click.command(cls=Command)
@@ -208,7 +209,7 @@ def _describe(manifest: Manifest) -> str:
 @yes_option
 @dry_run_option
 @connection_options
-def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool) -> None:
+def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool) -> ExitCode | None:
     """Restore the SQLite database in FILE (a backup, or any other) into DATABASE of the running cluster.
 
     FILE is checked first. A small one is restored in one transaction, which other writers wait for; a larger one in
@@ -248,17 +249,14 @@ def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool)
             console.tell("warning", RESTORES.what, shown=True)
             console.tell("hint", RESTORES.advice, shown=True)
         plan = restore.plan(session, source, force, is_backup, console.progress)
-        for warning in plan.warnings():
-            console.warning(warning)
-        for notice in plan.notices():
-            console.notice(notice)
+        _announce(console, plan)
         if dry_run:
             if not plan.try_out():
                 console.notice("whether the server can make the tables was not tried: that would create the database")
             if session.is_missing() and session.kind.may(MIXES_DATABASES):
                 console.notice(SEVERAL_DATABASES)
             console.line(str(plan))
-            return
+            return None
         # The values in a backup were in a cluster before; those of another file may be a new danger.
         if plan.replaces or (plan.contents.harmful and not is_backup and console.can_confirm):
             console.confirm(str(plan))
@@ -269,3 +267,17 @@ def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool)
             rows = plan.carry_out(console.progress)
         count = f"{rows} {plural(rows, 'row')}"
         console.line(f"{file} was restored into {database}: {count} in {console.clock() - begun:.1f} s")
+    if plan.changed:
+        console.warning(
+            f"not restored exactly: in {listed(plan.changed)}, the server's SQLite has stored texts that are a number "
+            f"followed by a NUL as that number. {file} has the texts"
+        )
+        return ExitCode.FAILED
+    return None
+
+
+def _announce(console: Console, plan: Restore) -> None:
+    for warning in plan.warnings():
+        console.warning(warning)
+    for notice in plan.notices():
+        console.notice(notice)
