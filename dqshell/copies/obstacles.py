@@ -35,7 +35,8 @@ def check_restorable(path: str) -> None:
     """Raise Error if no server can get this file from this machine."""
     obstacle = find_obstacle(path)
     if obstacle is not None and obstacle.is_certain:
-        raise obstacle.error(f"{path} cannot be restored: {obstacle.reason}", advice=obstacle.advice)
+        advice = f"Nothing was restored. {obstacle.advice}"
+        raise obstacle.error(f"{path} cannot be restored: {obstacle.reason}", advice=advice)
 
 
 def find_obstacle(path: str) -> Obstacle | None:
@@ -50,7 +51,7 @@ def find_obstacle(path: str) -> Obstacle | None:
 
 
 def _obstacles(schema: SchemaReader) -> Iterator[Obstacle]:
-    here = f"this machine's SQLite ({sqlite3.sqlite_version})"
+    here = f"SQLite {sqlite3.sqlite_version} on this machine"
     definitions = schema.objects("table")
     readable = {table.name: table for table in schema.stored_tables()}
     if UNFINISHED in readable:
@@ -62,8 +63,8 @@ def _obstacles(schema: SchemaReader) -> Iterator[Obstacle]:
     for name in (definition.name for definition in definitions if definition.is_stored_table):
         table = readable.get(name)
         if table is None:
-            advice = f"Restore it on a machine whose SQLite is as new as the server's. {_from_archive()}"
-            yield Obstacle(f"{here} cannot read the definition of table {name}", advice)
+            advice = f"It can be restored with a Python whose SQLite is as new as the server's.\n{_from_archive()}"
+            yield Obstacle(f"{here} cannot read the SQL of the table {name}", advice)
         elif not _is_utf8(name + "".join(column.name for column in table.writable_columns)):
             yield Obstacle(f"the name of table {name}, or of one of its columns, is not UTF-8", _from_archive())
         elif table.hidden_rowid and len(table.writable_columns) >= _MOST_COLUMNS:

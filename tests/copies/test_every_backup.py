@@ -247,4 +247,4 @@ def test_a_table_in_syntax_that_is_unknown_here_is_not_called_damaged(node: Sand
     novel = "CREATE TABLE t (a CHECK (a <=> 1))"
     make(Path("a.db"), f"CREATE TABLE t (a); PRAGMA writable_schema=ON; UPDATE sqlite_schema SET sql = '{novel}'")
     done = dqshell(node, "restore", "a.db", "library")
-    assert (done.code, done.stderr) == (1, Facts(sqlite3.sqlite_version, "definition of table t", "as new as")), done
+    assert (done.code, done.stderr) == (1, Facts(sqlite3.sqlite_version, "SQL of the table t", "as new as")), done

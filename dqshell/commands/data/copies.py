@@ -120,10 +120,10 @@ def _warn_unless_restorable(console: Console, path: str) -> None:
     if obstacle is None:
         return
     if obstacle.is_certain:
-        console.warning(f"{path} was made, but restore cannot restore it: {obstacle.reason}")
+        console.warning(f"{path} was made, but cannot be restored: {obstacle.reason}")
         console.tell("hint", obstacle.advice, shown=True)
     else:
-        console.notice(f"whether {path} can be restored is not known: {obstacle.reason}. {obstacle.advice}")
+        console.notice(f"whether {path} can be restored is not known: {obstacle.reason}.\n{obstacle.advice}")
 
 
 def _back_up(call: Call, database: str, path: str, node: str | None) -> Manifest:
