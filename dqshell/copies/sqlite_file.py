@@ -1,4 +1,4 @@
-"""Read an SQLite file on this machine, and check whether everything in it can be restored."""
+"""Read an SQLite file on this machine, in order to restore it."""
 
 from __future__ import annotations
 
@@ -9,12 +9,9 @@ from typing import TypeVar
 
 from ..datadir.page_file import open_database
 from ..datadir.soundness import check
-from ..datadir.unknown_schema import cannot_read, unknown_among
 from ..driver import Value
-from ..driver.bulk.batch import MAX_PARAMS
-from ..driver.quirks.typed_values import Fitted, needs_fitting
 from ..driver.sessions.exactly_once.token import TABLE
-from ..errors import DataError, Error
+from ..errors import Error
 from ..sqltext.quoting import fold, quoted
 from ..sqltext.schema import SchemaObject, SchemaReader, Table
 from ..storage.header import JOURNAL_MODE, MAGIC
@@ -48,6 +45,7 @@ class SqliteFile:
         indexes    the SQL of each, in the order of creation, after the number of rows in its table
         views      the SQL of each, in the order of creation
         triggers   the same
+        schema     answers other questions about it
         settings   PRAGMAs that belong to the database, with their values
         unchecked  notices about what this machine's SQLite could not check
 
@@ -58,7 +56,6 @@ class SqliteFile:
         self.path = path
         self._connection = _open(path)
         self.size = 0
-        self._fitted: dict[str, dict[int, Fitted]] = {}  # by table, and position of the column
         try:
             self._read("BEGIN")
             verdict = check(self._connection, path, progress)
@@ -81,58 +78,19 @@ class SqliteFile:
         self._connection.close()
 
     def rows(self, table: str, columns: Sequence[str], most: int) -> Iterator[list[tuple[Value, ...]]]:
-        """Yield all rows of a table as they will be restored, `most` at a time."""
-        fitted = self._fitted.get(table)
+        """Yield all rows of a table `most` at a time. The `columns` are SQL."""
         cursor = self._read(f"SELECT {', '.join(columns)} FROM {quoted(table)}")
         while rows := _ask_sqlite(lambda: cursor.fetchmany(most), self.path):
-            if fitted:
-                rows = [
-                    tuple(fitted[place][value] if place in fitted else value for place, value in enumerate(row))
-                    for row in rows
-                ]
             yield rows
-
-    def check_values(self, progress: ReportProgress) -> None:
-        """Raise DataError, which names the row, for a value that cannot be restored.
-
-        The protocol cannot transfer a text with a NUL, and some columns accept only some values (see typed_values.py).
-        """
-        for table in self.tables:
-            if table.is_virtual:
-                continue
-            progress(f"looking at {table.name}")
-            for column in table.columns:
-                where = f"typeof({column}) = 'text' AND instr({column}, char(0))"
-                key = table.columns[0]
-                row = self._read(f"SELECT {key} FROM {quoted(table.name)} WHERE {where} LIMIT 1").fetchone()
-                if row:
-                    raise DataError(
-                        f"{self.path}: table {table.name}, the row with {key} = {row[0]!r}: the text in {column} "
-                        "has a NUL character, where the protocol would cut it off",
-                        advice="Change it, or store it as a BLOB. Nothing was restored.",
-                    )
-            for place, fitted in self._fitted[table.name].items():
-                self._check_column(table, table.columns[place], fitted)
-
-    def _check_column(self, table: StoredTable, column: str, fitted: Fitted) -> None:
-        """Raise DataError for the first value that the declared type of this column does not accept."""
-        key = table.columns[0]
-        where = f"typeof({column}) NOT IN ('integer', 'null')"
-        for key_value, value in self._read(f"SELECT {key}, {column} FROM {quoted(table.name)} WHERE {where}"):
-            try:
-                fitted[value]  # the look-up converts the value, or raises
-            except DataError as error:
-                raise DataError(
-                    f"{self.path}: table {table.name}, the row with {key} = {key_value!r}: {error.message}",
-                    advice="Servers crash when a client selects it. Change it in a copy of the file, and restore that.",
-                ) from None
 
     def _read_schema(self) -> None:
         """Read the size, the settings and the schema into the attributes."""
         pages, free, length = (self._read(f"PRAGMA {name}").fetchone()[0] for name in _SIZE)
         self.size = int(pages - free) * int(length)
         self.settings = {name: int(self._read(f"PRAGMA {name}").fetchone()[0]) for name in _SETTINGS}
-        schema = SchemaReader(lambda sql, params: _ask_sqlite(self._read(sql, params).fetchall, self.path))
+        self.schema = schema = SchemaReader(
+            lambda sql, params: _ask_sqlite(self._read(sql, params).fetchall, self.path)
+        )
         everything = schema.objects()
         # SQLite makes its own objects again. The table of commit tokens is ours, and no part of the user's data.
         objects = [item for item in everything if item.sql and not item.is_internal and item.table != TABLE]
@@ -147,9 +105,6 @@ class SqliteFile:
         self.has_statistics = "sqlite_stat1" in names
 
     def _read_tables(self, objects: Sequence[SchemaObject], schema: SchemaReader) -> list[StoredTable]:
-        if unknown := unknown_among(self._connection, objects):
-            advice = "Run dqshell with a Python that has a newer SQLite. Nothing was restored."
-            raise Error(f"{self.path} cannot be restored from here: {cannot_read(unknown)}", advice=advice)
         shadows = {name for _, name, kind, *_ in self._read("PRAGMA main.table_list") if kind == "shadow"}
         stored = {table.name: table for table in schema.stored_tables()}
         tables = []
@@ -158,37 +113,21 @@ class SqliteFile:
                 tables.append(StoredTable(definition, is_shadow=False))
                 continue
             columns = _restored_columns(stored[definition.name])
-            self._note_types(stored[definition.name], columns)
             [(count,)] = self._read(f"SELECT count(*) FROM {quoted(definition.name)}").fetchall()
             tables.append(StoredTable(definition, definition.name in shadows, columns, count))
         return tables
-
-    def _note_types(self, table: Table, columns: Sequence[str]) -> None:
-        """Remember the columns whose declared types accept only some values."""
-        types = {quoted(column.name): column.type.upper() for column in table.columns}
-        self._fitted[table.name] = {
-            place: Fitted(column, types[column])
-            for place, column in enumerate(columns)
-            if needs_fitting(types.get(column, ""))
-        }
 
     def _read(self, sql: str, params: Sequence[str] = ()) -> sqlite3.Cursor:
         return _ask_sqlite(lambda: self._connection.execute(sql, params), self.path)
 
 
 def _restored_columns(table: Table) -> list[str]:
-    """The columns of a table that are restored, in SQL, with its rowid. Raises DataError if they are too many."""
+    """The columns of a table that are restored, in SQL, with its rowid."""
     own = [quoted(column.name) for column in table.writable_columns]
     rowid = table.hidden_rowid
     if rowid and "_rowid_" in table.rowid_names:
         rowid = "_rowid_"  # in a message, nobody takes this name for that of a column
-    columns = [rowid, *own] if rowid else own
-    if len(columns) > MAX_PARAMS:
-        width = f"{len(own)} columns"
-        if rowid:
-            width += ", and a rowid"
-        raise DataError(f"table {table.name} has {width}; no more than {MAX_PARAMS} can be restored")
-    return columns
+    return [rowid, *own] if rowid else own
 
 
 def _lacks_wal(path: str) -> bool:

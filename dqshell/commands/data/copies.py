@@ -18,7 +18,7 @@ from ...errors import ExitCode, InterfaceError
 from ...files.importing.tokens import Tokens
 from ...output.console import Console
 from ...system.atomic_file import AtomicFile
-from ...wording import plural
+from ...wording import listed, plural
 from ..framework.call import Call
 from ..framework.options import connection_options, dry_run_option, exactly_once_option, yes_option
 from ..framework.parsing import Command, Kind
@@ -28,6 +28,7 @@ from .fetching import dump_files, from_leader
 
 if TYPE_CHECKING:
     from ...copies.backup import Manifest
+    from ...copies.restore import Restore
 
 
 @click.command(cls=Command)
@@ -101,10 +102,26 @@ def backup(
     database, path = words
     if directory is None:
         console.line(f"{path}: {_describe(_back_up(call, database, path, node))}")
-        return None
-    if at is None:
-        return _extract(console, directory, database, path)
-    return _extract_past(console, directory, database, path, at)
+        exit_code = ExitCode.OK
+    elif at is None:
+        exit_code = _extract(console, directory, database, path)
+    else:
+        exit_code = _extract_past(console, directory, database, path, at)
+    _warn_unless_restorable(console, path)
+    return exit_code
+
+
+def _warn_unless_restorable(console: Console, path: str) -> None:
+    from ...copies.obstacles import find_obstacle
+
+    obstacle = find_obstacle(path)
+    if obstacle is None:
+        return
+    if obstacle.is_certain:
+        console.warning(f"{path} was made, but cannot be restored: {obstacle.reason}")
+        console.tell("hint", obstacle.advice, shown=True)
+    else:
+        console.notice(f"whether {path} can be restored is not known: {obstacle.reason}.\n{obstacle.advice}")
 
 
 def _verify(console: Console, path: str) -> None:
@@ -202,25 +219,28 @@ def _describe(manifest: Manifest) -> str:
 @yes_option
 @dry_run_option
 @connection_options
-def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool) -> None:
+def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool) -> ExitCode | None:
     """Restore the SQLite database in FILE (a backup, or any other) into DATABASE of the running cluster.
 
     FILE is checked first. A small one is restored in one transaction, which other writers wait for; a larger one in
-    batches, into a database that does not exist yet. A database with content is replaced only with --force.
+    batches. A database with tables is replaced only with --force. If batches stop, its old content is gone.
 
     Examples:
       dqshell restore library.db library
       dqshell restore --force --dry-run library.db library
     """
     from ...copies import backup, restore
+    from ...copies.obstacles import check_restorable
     from ...copies.sqlite_file import SqliteFile
 
     check_order(file, database, "restore", "FILE", "DATABASE")
     console, target = call.console, call.target
-    if backup.has_manifest(file):
+    is_backup = backup.has_manifest(file)
+    if is_backup:
         backup.verify(file, console.progress)
     elif os.path.lexists(file + ".json"):
         console.notice(f"{file}.json is not the manifest of a backup, so {file} is not compared with it")
+    check_restorable(file)
     with (
         SqliteFile(file, console.progress) as source,
         target.session(
@@ -235,21 +255,22 @@ def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool)
     ):
         for line in source.unchecked:
             console.notice(line)
-        source.check_values(console.progress)
         if is_kubernetes(session):
             from ...kube.guards import RESTORES
 
             console.tell("warning", RESTORES.what, shown=True)
             console.tell("hint", RESTORES.advice, shown=True)
-        plan = restore.plan(session, source, force)
+        plan = restore.plan(session, source, force, is_backup, console.progress)
+        _announce(console, plan)
         if dry_run:
             if not plan.try_out():
                 console.notice("whether the server can make the tables was not tried: that would create the database")
             if session.is_missing() and session.kind.may(MIXES_DATABASES):
                 console.notice(SEVERAL_DATABASES)
             console.line(str(plan))
-            return
-        if plan.replaces:
+            return None
+        # The values in a backup were in a cluster before; those of another file may be a new danger.
+        if plan.replaces or (plan.contents.harmful and not is_backup and console.can_confirm):
             console.confirm(str(plan))
         begun = console.clock()
         # Batches need commit tokens, so that each one is applied exactly once even if the leader changes.
@@ -258,3 +279,17 @@ def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool)
             rows = plan.carry_out(console.progress)
         count = f"{rows} {plural(rows, 'row')}"
         console.line(f"{file} was restored into {database}: {count} in {console.clock() - begun:.1f} s")
+    if plan.changed:
+        console.warning(
+            f"not restored exactly: in {listed(plan.changed)}, the server's SQLite has stored texts that are a number "
+            f"followed by a NUL as that number. {file} has the texts"
+        )
+        return ExitCode.FAILED
+    return None
+
+
+def _announce(console: Console, plan: Restore) -> None:
+    for warning in plan.warnings():
+        console.warning(warning)
+    for notice in plan.notices():
+        console.notice(notice)
