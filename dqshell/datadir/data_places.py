@@ -8,14 +8,16 @@ import re
 import zlib
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
+from io import BufferedReader
 from lzma import LZMAError
 from posixpath import dirname, normpath, split
-from typing import TYPE_CHECKING, BinaryIO
+from typing import TYPE_CHECKING, BinaryIO, cast
 
 from .. import products
 from ..errors import Error, reason_of
 from ..storage.files import Folder, open_part
-from ..storage.names import is_read_by_nodes
+from ..storage.names import METADATA, is_our_copy, is_read_by_nodes
+from ..storage.segments import may_be_segment
 from ..storage.source import PIECE
 from ..system.atomic_file import cannot, explained, free_space, scratch_file
 from ..system.interrupts import look
@@ -109,6 +111,10 @@ def _places_inside(archive: _Archive, shown: str, wanted: str) -> list[DataPlace
     matching = [path for path in paths if f"{path}/".startswith(f"{wanted.rstrip('/')}/")]
     if not matching:
         raise _no_data(wanted)
+    # A subfolder without a term of its own has files that were moved there from the directory around it.
+    whole = {folder for folder, name in map(split, archive.parts) if name in METADATA}
+    around = tuple(f"{path}/" for path in matching if paths[path] in whole)
+    matching = [path for path in matching if paths[path] in whole or not path.startswith(around)]
     # The copies that recoveries keep count only if there is nothing else.
     present = [path for path in matching if not any(map(is_put_aside, paths[path].split("/")))]
     return [DataPlace("", path, _ArchivedFolder(archive, paths[path])) for path in present or matching]
@@ -161,33 +167,30 @@ class _Archive:
             look()
             path = normpath("/" + member.name)
             name = path.rpartition("/")[2]
-            is_wanted = (_may_be_data(name) or name in _BESIDE) and ".." not in member.name.split("/")
+            is_wanted = _may_be_data(name) or name in _BESIDE
             self.times[path] = member.mtime
             if member.islnk():  # the same file under a second name, as `recover` makes them
                 if part := self.parts.get(normpath("/" + member.linkname)):
                     self.parts[path] = part
-            elif not member.isfile():
-                continue
-            elif not is_wanted:
-                self.others.add(path)
-            elif is_plain and not member.issparse():
-                self.parts[path] = member.offset_data, member.size
-            else:
-                self.parts[path] = self._copy(tar, member), member.size
+            elif member.isfile():
+                with cast(BufferedReader, tar.extractfile(member)) as source:
+                    if ".." in member.name.split("/") or not (is_wanted or may_be_segment(source.peek())):
+                        self.others.add(path)
+                    elif is_plain and not member.issparse():
+                        self.parts[path] = member.offset_data, member.size
+                    else:
+                        self.parts[path] = self._copy(source, member), member.size
 
-    def _copy(self, tar: tarfile.TarFile, member: tarfile.TarInfo) -> int:
+    def _copy(self, source: BinaryIO, member: tarfile.TarInfo) -> int:
         """Append a file to the temporary one. Returns where it begins there."""
         if member.size + _SPARE > free_space(self.file):
             size = readable_size(member.size)
             raise OSError(errno.ENOSPC, f"the disk has too little space for {member.name}: {size}")
         start = self.file.seek(0, os.SEEK_END)
-        source = tar.extractfile(member)
-        assert source is not None
-        with source:
-            while piece := source.read(PIECE):
-                look()
-                while piece:  # the file has no buffer, and may accept only a part
-                    piece = piece[self.file.write(piece) :]
+        while piece := source.read(PIECE):
+            look()
+            while piece:  # the file has no buffer, and may accept only a part
+                piece = piece[self.file.write(piece) :]
         return start
 
 
@@ -206,6 +209,11 @@ class _ArchivedFolder(Folder):
     def names(self) -> list[str]:
         paths = self._archive.parts.keys() | self._archive.others
         return sorted(path.rpartition("/")[2] for path in paths if dirname(path) == self._folder)
+
+    def names_below(self) -> list[str]:
+        top = self._folder.rstrip("/") + "/"
+        inside = [path.removeprefix(top) for path in self._archive.parts if path.startswith(top)]
+        return sorted(path for path in inside if "/" in path and not is_our_copy(dirname(path)))
 
     def open(self, name: str) -> BinaryIO:
         part = self._archive.parts.get(normpath(f"{self._folder}/{name}"))

@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 
 from ..cluster.quorum import majority
-from ..driver import VOTER
+from ..driver import SPARE, VOTER
 from ..storage.damage import entries
 from ..storage.description import DataDirectory
+from ..storage.misplaced import ASIDE, NEWER
+from ..system.shell_command import shell_command
 from .app_files import unknown_files
 from .diagnosis import ODD_ENTRY, WRONG_PAGES
 from .inspect import age, only_in
@@ -25,6 +27,7 @@ def describe_losses(source: str, directories: Mapping[str, tuple[int, DataDirect
     lines += _labelled_lines(
         "unknown file", [f"{source}/{finding.file}, which is not used" for finding in unknown_files(used)]
     )
+    lines += _labelled_lines("not used", [f"{source}/{line}" for line in _notes(used, ASIDE)])
     voters = _voters(used)
     whole = _whole_voters(used, directories.values())
     # An entry is committed when a majority has it. So any majority of whole logs has all committed entries.
@@ -42,12 +45,33 @@ def describe_losses(source: str, directories: Mapping[str, tuple[int, DataDirect
         if other is not used and not is_complete:
             lost += _perhaps_lost_in(shown, other, used)
 
-    voters_read = voters & {id for id, _ in directories.values()}
+    ids = {id for id, _ in directories.values()}
+    unread = [member.address for member in used.members if member.id not in ids and member.role != SPARE]
     if is_complete and not lost:
-        lost.append("lost: nothing that was committed, because a majority of the voters was read")
-    elif not lost or len(voters_read) < majority(len(voters)):
-        lost.append(f"perhaps lost: the last changes, because only {len(whole)} of {len(voters)} voters could be read")
+        lost += _nothing_lost(source, len(whole), unread)
+    elif not lost or len(voters & ids) < majority(len(voters)):
+        line = f"perhaps lost: the last changes, because only {len(whole)} of {len(voters)} voters could be read"
+        if unread:
+            line += f"; the data of {', '.join(unread)} would tell"
+        lost.append(line)
     return lines + lost + dropped
+
+
+def _nothing_lost(source: str, voters: int, unread: Sequence[str]) -> list[str]:
+    """Say that no loss was found in the logs of so many voters. `unread`: the other members that have a log."""
+    if voters > 1:
+        return ["lost: nothing that was committed, unless segments were deleted: a majority of the voters was read"]
+    lines = ["lost: nothing that these files hold; a last segment that was deleted or moved elsewhere leaves no trace"]
+    if unread:
+        compare = shell_command("dqshell", "inspect", source, "OTHER_DIR")
+        lines.append(f"to find out whether the log went on, compare it with that of {', '.join(unread)}: {compare}")
+    return lines
+
+
+def _notes(directory: DataDirectory, kind: str) -> list[str]:
+    """The notes of one kind, without those on files whose transactions are counted."""
+    counted = {part.file for part in directory.left_out}
+    return [f"{note.file}: {note.what}" for note in directory.notes if note.kind == kind and note.file not in counted]
 
 
 def _lost_in_source(shown: str, source: DataDirectory) -> list[str]:
@@ -55,7 +79,11 @@ def _lost_in_source(shown: str, source: DataDirectory) -> list[str]:
     lost = []
     if source.lost:
         lost.append(f"lost: {source.lost.described()}, because of the damage")
-    lost += [f"lost: {part.described()} in {shown}/{part.file}, which the log lacks" for part in source.left_out]
+    for part in source.left_out:
+        # A segment in a subfolder may be another node's, unless it continues the log.
+        label = "perhaps lost" if "/" in part.file and part not in source.dropped else "lost"
+        lost.append(f"{label}: {part.described()} in {shown}/{part.file}, which the log lacks")
+    lost += [f"perhaps lost: {shown}/{line}" for line in _notes(source, NEWER)]
     kinds = {finding.kind for finding in source.damage}
     if WRONG_PAGES in kinds:
         lost.append("perhaps lost: rows of the damaged databases, which stay damaged")
@@ -69,6 +97,7 @@ def _perhaps_lost_in(shown: str, other: DataDirectory, source: DataDirectory) ->
     lost = []
     if other.lost and other.lost.last > source.end:
         lost.append(f"perhaps lost: {entries(source.end + 1, other.lost.last)}, which are damaged in {shown}")
+    lost += [f"perhaps lost: {shown}/{line}" for line in _notes(other, NEWER)]
     return lost + [f"perhaps lost: {dropped.described()} in {shown}/{dropped.file}" for dropped in other.dropped]
 
 
@@ -94,7 +123,7 @@ def unused_files(directory: DataDirectory, database: str) -> list[str]:
     others = {part.file: part for part in put_aside if database in part.transactions}
     lines = [f"{name}, which has {part.described(database)} that the log lacks" for name, part in others.items()]
     lines += [finding.file for finding in unknown_files(directory) if finding.file not in others]
-    return _labelled_lines("not used", lines)
+    return _labelled_lines("not used", [*_notes(directory, NEWER), *lines, *_notes(directory, ASIDE)])
 
 
 def _voters(directory: DataDirectory) -> set[int]:
@@ -103,7 +132,12 @@ def _voters(directory: DataDirectory) -> set[int]:
 
 def _whole_voters(directory: DataDirectory, read: Iterable[tuple[int, DataDirectory]]) -> set[int]:
     """The voters whose whole log was read. The newest log of any majority of them contains everything committed."""
-    return {id for id, other in read if id in _voters(directory) and not other.lost and not other.dropped}
+    return {id for id, other in read if id in _voters(directory) and _is_whole(other)}
+
+
+def _is_whole(directory: DataDirectory) -> bool:
+    """Whether nothing in a directory shows that its log went on."""
+    return not (directory.lost or directory.dropped or _notes(directory, NEWER))
 
 
 def _labelled_lines(label: str, texts: Sequence[str]) -> list[str]:

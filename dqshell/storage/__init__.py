@@ -8,6 +8,8 @@
     chain          which segments form the log, also if some overlap
     repeats        open segments that repeat entries of the log
     stale          open segments of an older copy, for readers of the log alone
+    misplaced      files of the log in subfolders, or under other names
+    misnumbered    closed segments whose names have the wrong indexes
     left_out       the transactions that a file has and the log lacks
     contents       the entries of one file by itself
     start          what a node makes of the same files, which may be less

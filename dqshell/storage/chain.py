@@ -8,7 +8,7 @@ their entries decide. A node goes by the names alone, and may choose worse (see 
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
@@ -41,9 +41,9 @@ class Chain:
         return self.used[0].first if self.used else self.covered + 1
 
 
-def chain(files: Folder, snapshot: int) -> Chain:
-    """Choose the segments of the log among the files. `snapshot`: its index, or 0. Raises OSError."""
-    names = files.names()
+def chain(files: Folder, snapshot: int, without: Collection[str] = ()) -> Chain:
+    """Choose the segments of the log among the files, `without` some. `snapshot`: its index, or 0. Raises OSError."""
+    names = [name for name in files.names() if name not in without]
     segments = closed_segments(names)
     chosen = _disjoint(files, [segment for segment in segments if _is_segment(files, segment)], snapshot)
     strays = sorted(set(segments) - set(chosen))

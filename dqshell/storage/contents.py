@@ -30,6 +30,7 @@ class Item:
     entry: Entry
     fingerprint: Fingerprint
     database: str | None  # the one that it changes; None if it is no transaction
+    header: bytes = b""  # that of the database, if it writes the first page
 
 
 @dataclass
@@ -87,9 +88,9 @@ def _read_batches(source: ByteSource, contents: Contents) -> None:
 
 
 def _read_item(source: ByteSource, entry: Entry) -> Item:
-    database = None
+    database, header = None, b""
     if entry.type == COMMAND:
         with suppress(Damaged):
             if frames := read_command(source, entry):
-                database = frames.database
-    return Item(entry, fingerprint(source, entry), database)
+                database, header = frames.database, frames.header(source)
+    return Item(entry, fingerprint(source, entry), database, header)

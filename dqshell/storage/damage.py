@@ -44,12 +44,16 @@ class Finding:
         gap         entries before this segment are missing
         overlap     another segment has entries with the same indexes
         misplaced   an open segment that does not follow the other segments
-        renamed     the log needs it, but no node reads it under this name
+        misnumbered a closed segment whose name has the wrong indexes
+        unfit       an entry has correct checksums, but no node could have written it
+        renamed     the log needs it, but no node reads it under this name, or in this subfolder
         packed      the log needs it, but somebody has compressed it
         missing     a file that belongs to it is not there
         behind      older than the file that it belongs to
         put-aside   a node found it corrupt, and renamed it
         unused      no node reads it any more
+        aside       in a subfolder, where no node reads it
+        newer       no node reads it, and it has more than the log
         unreadable  the system fails to read it
 
     The package `datadir` adds more kinds.
@@ -64,6 +68,7 @@ class Finding:
     at: int | None = None
     first: int = 0
     last: int = 0
+    proper_name: str = ""  # the name that the file should have, if it has another one and that is known
 
 
 @dataclass(frozen=True)
@@ -91,10 +96,11 @@ class LeftOut:
     file: str
     transactions: Mapping[str, int]  # how many there are, by database
     is_certain: bool  # if False, the snapshot may have them
+    unknown: int = 0  # how many more of its entries are so damaged that they may be anything
 
     def described(self, database: str | None = None) -> str:
         """Say how many transactions they are, in all databases or in one."""
-        return _in_words(_count(self.transactions, database), self.is_certain)
+        return _in_words(_count(self.transactions, database) + self.unknown, self.is_certain and not self.unknown)
 
 
 def _count(transactions: Mapping[str, int], database: str | None) -> int:

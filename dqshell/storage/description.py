@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from .configuration import Configuration, StoredMember
@@ -37,6 +38,7 @@ class Snapshot:
     wal: bool = False  # a database in it has a WAL, as before dqlite 1.17
     sound: bool = False  # neither file is damaged
     has_meta: bool = True  # nodes ignore a snapshot without its second file
+    headers: Mapping[str, bytes] = field(default_factory=dict)  # that of each database
 
 
 @dataclass
@@ -57,6 +59,7 @@ class DataDirectory:
     # Problems that lose data, keep the node from starting, or show that the disk fails.
     damage: list[Finding] = field(default_factory=list)
     notes: list[Finding] = field(default_factory=list)  # facts that are no damage
+    headless: list[str] = field(default_factory=list)  # the databases whose first transactions are missing
     is_whole: bool = False  # the log has everything from the first entry on, so a damaged snapshot is not needed
 
     @property

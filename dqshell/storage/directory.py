@@ -9,13 +9,15 @@ from dataclasses import replace
 from .chain import chain
 from .configuration import MOST, decode_configuration, decode_snapshot_meta
 from .contents import fingerprint
-from .damage import CutOff, Damaged, Finding, entries, finding
+from .damage import CutOff, Damaged, Finding, finding
 from .description import DataDirectory, Position, Snapshot
 from .files import Folder, HeldFolder
-from .header import is_older
+from .header import HEADER_SIZE, is_older
 from .left_out import LogComparison
 from .log import LogReader
 from .metadata import decode_metadata
+from .misnumbered import chain_without, find_misnumbered
+from .misplaced import Misplaced
 from .names import (
     INCOMPLETE,
     LOCK,
@@ -29,11 +31,9 @@ from .names import (
     snapshot_in,
     snapshot_names,
 )
-from .pages import Collector, is_compressed, read_entry, read_snapshot
-from .segments import CONFIGURATION, Entry
+from .pages import Collector, check_frames, is_compressed, read_frames, read_snapshot
+from .segments import BARRIER, COMMAND, CONFIGURATION, Entry, read_command
 from .source import ByteSource
-
-_PACKED = (".gz", ".bz2", ".xz", ".zst", ".lz4", ".zip")
 
 
 def read_directory(files: Folder | str, collector: Collector | None = None) -> DataDirectory:
@@ -93,7 +93,7 @@ class _FirstPages(Collector):
         if number == 1:
             if self.is_watching and database in self.pages:
                 self.went_back |= is_older(page, self.pages[database])
-            self.pages[database] = page[:100]
+            self.pages[database] = page[:HEADER_SIZE]
             if not self.is_wanted:
                 return
         self.collector.take(database, number, page)
@@ -117,6 +117,7 @@ class _DirectoryReader:
         self.check_term()
         self.check_incomplete_snapshots()
         self.compare_other_files(strays)
+        self.check_misplaced()
         return self.directory
 
     def damaged(self, file: str, error: Damaged | OSError) -> None:
@@ -213,7 +214,10 @@ class _DirectoryReader:
         except (Damaged, OSError) as error:
             self.damaged(name.file, error)
             sound = False
-        return Snapshot(name.file, size, name.term, name.index, configuration, compressed, wal, sound, has_meta)
+        headers = dict(self.collector.pages) if collector is self.collector else {}
+        return Snapshot(
+            name.file, size, name.term, name.index, configuration, compressed, wal, sound, has_meta, headers
+        )
 
     def read_log(self) -> Sequence[ClosedSegment]:
         """Read the log. Returns the segments that overlap it."""
@@ -223,6 +227,9 @@ class _DirectoryReader:
             self.directory.last = Position(snapshot.term, snapshot.index)
             self.directory.configuration = snapshot.configuration
         chosen = chain(self.files, self.covered)
+        if snapshot and (misnumbered := find_misnumbered(self.files, chosen, snapshot)):
+            self.directory.damage += misnumbered
+            chosen = chain_without(self.files, self.covered, misnumbered)
         chosen = replace(chosen, opened=[name for name in chosen.opened if name not in self.stale])
         self.reader = LogReader(self.files, chosen, self.directory.damage.append, self.take)
         self.reader.read()
@@ -236,7 +243,7 @@ class _DirectoryReader:
         end = max([snapshot.index for snapshot in directory.snapshots], default=0)
         newest = None
         if not isinstance(self.files, HeldFolder):  # a running node may be receiving a snapshot
-            parts = [part for name in self.names if (part := snapshot_in(name))]
+            parts = [part for name in filter(is_read_by_nodes, self.names) if (part := snapshot_in(name))]
             newest = max(parts, key=lambda part: part.index, default=None)
         if newest and newest.index > max(end, self.reader.next - 1):
             what = f"the snapshot is incomplete, and the log does not reach its entry {newest.index}"
@@ -248,33 +255,30 @@ class _DirectoryReader:
     def compare_other_files(self, strays: Sequence[ClosedSegment]) -> None:
         """Name the files that are no part of the log, and find the transactions that only they have."""
         directory = self.directory
-        comparison = LogComparison(directory.entries, self.covered)
+        comparison = LogComparison(directory.entries, directory.snapshot)
         # Damage that names a range of entries is counted in `lost` already.
         suspects = [damage.file for damage in directory.damage if not damage.last and _is_segment(damage.file)]
         suspects += self.classify_names()
-        next_index = 1 + max([self.covered, *(part.last for part in directory.segments if part.closed)])
-        for name in dict.fromkeys([*suspects, *(stray.file for stray in strays), *directory.foreign]):
-            segment = segment_in(name)
+        misnumbered = {damage.file for damage in directory.damage if damage.kind == "misnumbered"}
+        for name in dict.fromkeys([*suspects, *(stray.file for stray in strays)]):
+            segment = None if name in misnumbered else segment_in(name)
             try:
                 left_out = comparison.left_out(self.files, name, segment.first if segment else None)
             except PermissionError:
                 if is_read_by_nodes(name) or segment:
                     raise
-                continue  # a key, for example
+                continue
             if left_out:
                 directory.left_out.append(left_out)
-                if segment and name in directory.foreign:
-                    self.check_renamed(segment, next_index)
-            elif segment and name.endswith(_PACKED) and segment.last > directory.last.index:
-                self.lose_packed(segment)
         differing = {left_out.file for left_out in directory.left_out}
         directory.damage += [_stray_finding(stray, directory, differs=stray.file in differing) for stray in strays]
 
-    def check_renamed(self, segment: ClosedSegment, next_index: int) -> None:
-        """Report a segment under another name as damage, if it has the entry that follows the closed segments."""
-        if segment.first <= next_index <= segment.last:
-            what = f"it has {entries(segment.first, segment.last)}, but no node reads it under this name"
-            self.directory.damage.append(Finding(segment.file, "renamed", what))
+    def check_misplaced(self) -> None:
+        """Look for the end of the log in subfolders, and under other names."""
+        directory = self.directory
+        misplaced = Misplaced(directory, self.collector.pages, read_directory)
+        misplaced.check()
+        directory.lost = self.reader.loss(directory.last.index, max(misplaced.end, directory.end))
 
     def classify_names(self) -> list[str]:
         """Note the files that no node reads. Returns those that a node has put aside."""
@@ -288,13 +292,6 @@ class _DirectoryReader:
             elif name != LOCK and not is_read_by_nodes(name):
                 self.directory.foreign.append(name)
         return put_aside
-
-    def lose_packed(self, segment: ClosedSegment) -> None:
-        """Count the entries of a segment that was compressed, for example to make room on a full disk."""
-        directory = self.directory
-        what = f"it has {entries(segment.first, segment.last)}, but no node reads a compressed segment"
-        directory.damage.append(Finding(segment.file, "packed", what))
-        directory.lost = self.reader.loss(directory.last.index, max(segment.last, directory.end))
 
     def take(self, source: ByteSource, entry: Entry) -> None:
         """Take in the next entry of the log: its members, its pages, and its position. Raises _Stale, Damaged."""
@@ -313,7 +310,7 @@ class _DirectoryReader:
         # The pages of earlier entries are in the snapshot, or were replaced by newer ones there.
         if entry.index > self.covered:
             self.collector.is_watching = is_open
-            read_entry(source, entry, self.collector)
+            self.take_pages(source, entry)
             if self.collector.went_back and directory.has_all_pages:
                 raise _Stale(self.reader.file, "it has older pages than the entries before it")
         directory.entries[entry.index] = fingerprint(source, entry)
@@ -321,6 +318,20 @@ class _DirectoryReader:
             directory.terms.append(Position(entry.term, entry.index))
         if entry.index >= self.covered:
             directory.last = Position(entry.term, entry.index)
+
+    def take_pages(self, source: ByteSource, entry: Entry) -> None:
+        """Check that a node can apply an entry, and pass its pages on. Raises Damaged."""
+        if entry.type not in (COMMAND, BARRIER, CONFIGURATION):
+            raise Damaged(f"an entry of type {entry.type}", entry.at, "unfit")
+        if entry.type != COMMAND or not (frames := read_command(source, entry)):
+            return
+        header = self.collector.pages.get(frames.database, b"")
+        check_frames(source, frames, header)
+        read_frames(source, frames, self.collector)
+        # The first transaction of a database makes it grow, so it writes the first page.
+        is_headless = frames.numbers and frames.database not in self.collector.pages
+        if is_headless and frames.database not in self.directory.headless:
+            self.directory.headless.append(frames.database)
 
 
 def _stray_finding(segment: ClosedSegment, directory: DataDirectory, *, differs: bool) -> Finding:

@@ -10,12 +10,12 @@ import io
 import os
 import resource
 import stat
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, BinaryIO
 
 from ..system.interrupts import look
-from .names import is_read_by_nodes, open_segments
+from .names import is_our_copy, is_read_by_nodes, open_segments
 from .segments import end_of_batches
 from .source import ByteSource
 
@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 
 
 _TRIES = 1000  # to see all files at one moment
+_MOST_BELOW = 10_000  # files and subfolders to search; a program may keep many of its own there
 
 
 class Folder:
@@ -45,6 +46,29 @@ class Folder:
         with os.scandir(self.path) as entries:
             return sorted(entry.name for entry in entries if _may_be_file(entry) or is_read_by_nodes(entry.name))
 
+    def names_below(self) -> list[str]:
+        """The paths of the files in subfolders, and of each subfolder that was not searched, with a slash at its end.
+
+        The directories that dqshell has put aside are left out, and links to directories are not followed.
+        """
+        paths: list[str] = []
+        waiting = [""]
+        for folder in waiting:  # the list grows during the loop
+            look()
+            try:
+                with os.scandir(os.path.join(self.path, folder)) as entries:
+                    inside = sorted(entries, key=lambda entry: entry.name)
+                inner = [entry.name for entry in inside if entry.is_dir(follow_symlinks=False)]
+            except OSError:
+                paths.append(folder)
+                continue
+            if folder and len(paths) + len(waiting) + len(inside) > _MOST_BELOW:
+                paths.append(folder)
+                continue
+            waiting += [f"{folder}{name}/" for name in inner if not is_our_copy(name)]
+            paths += [folder + entry.name for entry in inside if folder and _may_be_file(entry)]
+        return paths
+
     def open(self, name: str) -> BinaryIO:
         """Open a file for reading. `name` may also be a neighbour: "../local.db". Raises OSError."""
         return open(os.path.join(self.path, name), "rb", opener=_open_regular)
@@ -58,6 +82,25 @@ class Folder:
     def modified(self, name: str) -> float:
         """When a file was last written, in seconds since 1970. Raises OSError."""
         return os.stat(os.path.join(self.path, name)).st_mtime
+
+
+class Subfolder(Folder):
+    """Some files in a subfolder of a directory, as if they were a directory of their own."""
+
+    def __init__(self, parent: Folder, folder: str, paths: Sequence[str]) -> None:
+        super().__init__("")
+        self._parent = parent
+        self._folder = folder
+        self._names = sorted(path.removeprefix(f"{folder}/") for path in paths)
+
+    def names(self) -> list[str]:
+        return self._names
+
+    def names_below(self) -> list[str]:
+        return []
+
+    def open(self, name: str) -> BinaryIO:
+        return self._parent.open(f"{self._folder}/{name}")
 
 
 class HeldFolder(Folder):

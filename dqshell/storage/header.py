@@ -1,6 +1,7 @@
 """Read the header of an SQLite database: the start of its first page (https://sqlite.org/fileformat2.html)."""
 
 MAGIC = b"SQLite format 3\0"
+HEADER_SIZE = 100
 
 # The offsets of fields. Numbers are big-endian.
 JOURNAL_MODE = 18  # 2 bytes: 1 and 1 with a journal, 2 and 2 with a WAL

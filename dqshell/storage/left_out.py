@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
-from .contents import Fingerprint, read_contents
+from .contents import Fingerprint, Item, read_contents
 from .damage import LeftOut
+from .description import Snapshot
 from .files import Folder
+from .header import is_older
 
 
 class LogComparison:
     """Compares files with a log, to find the transactions that it lacks."""
 
-    def __init__(self, entries: Mapping[int, Fingerprint], covered: int) -> None:
+    def __init__(self, entries: Mapping[int, Fingerprint], snapshot: Snapshot | None) -> None:
         self._entries = entries  # those of the log, by index
-        self._covered = covered  # the index up to which its snapshot contains everything
+        self._snapshot = snapshot
+        self._covered = snapshot.index if snapshot else 0  # the index up to which its snapshot contains everything
         self._anywhere: set[Fingerprint] | None = None  # the same entries without indexes; made on first use
 
     def left_out(self, files: Folder, name: str, first: int | None) -> LeftOut | None:
@@ -23,8 +26,11 @@ class LogComparison:
 
         `first` is the index of the file's first entry, if that is known.
         """
+        items = read_contents(files, name).items
+        if not first and self._ends_before_snapshot(list(filter(None, items))):
+            return None
         lacking: Counter[str] = Counter()
-        for position, item in enumerate(read_contents(files, name).items):
+        for position, item in enumerate(items):
             if item is None or item.database is None:
                 continue
             index = first + position if first else None
@@ -34,6 +40,15 @@ class LogComparison:
             return None
         # Without their indexes, nothing tells whether these entries are among those of the snapshot.
         return LeftOut(name, lacking, is_certain=bool(first) or not self._covered)
+
+    def _ends_before_snapshot(self, items: Sequence[Item]) -> bool:
+        """Whether entries are from an older copy: a later term has begun since, or a database has grown."""
+        snapshot = self._snapshot
+        if not (snapshot and items):
+            return False
+        headers = {item.database: item.header for item in items if item.header}
+        has_grown = any(is_older(headers.get(name, b""), header) for name, header in snapshot.headers.items())
+        return has_grown or items[-1].entry.term < snapshot.term
 
     def _has(self, fingerprint: Fingerprint, index: int | None) -> bool:
         if index is not None:

@@ -25,6 +25,7 @@ _CLOSED = re.compile(r"([0-9]{1,16})-([0-9]{1,16})", re.ASCII)
 _PADDED = re.compile(r"([0-9]{16})-([0-9]{16})", re.ASCII)
 _OPEN = re.compile(r"open-([0-9]{1,19})", re.ASCII)
 _SNAPSHOT = re.compile(r"snapshot-([0-9]{1,19})-([0-9]{1,19})-([0-9]{1,19})", re.ASCII)
+_OURS = re.compile(r"\.(new|before|undone|damaged)-[0-9]{8}-[0-9]{6}", re.ASCII)
 
 
 @dataclass(frozen=True, order=True)
@@ -64,10 +65,10 @@ def is_read_by_nodes(name: str) -> bool:
 
 
 def segment_in(name: str) -> ClosedSegment | None:
-    """The closed segment that a file is, or was before something was added to its name."""
-    original = name
-    if name.startswith(PUT_ASIDE):  # the time in corrupt-TIME-NAME could pass for an index
-        original = name.split("-", 2)[-1]
+    """The closed segment that a file is, or was before it was moved, or something was added to its name."""
+    original = name.rpartition("/")[2]
+    if original.startswith(PUT_ASIDE):  # the time in corrupt-TIME-NAME could pass for an index
+        original = original.split("-", 2)[-1]
     match = _CLOSED.fullmatch(name) or _PADDED.search(original)
     if not match:
         return None
@@ -80,6 +81,22 @@ def snapshot_in(name: str) -> SnapshotName | None:
     if not match:
         return None
     return SnapshotName(int(match[1]), int(match[2]), int(match[3]), name)
+
+
+def original_name(name: str) -> str | None:
+    """The name of a closed segment or a snapshot's file before it was moved, or something was added to it."""
+    if segment := segment_in(name):
+        return closed_name(segment.first, segment.last)
+    name = name.rpartition("/")[2]
+    match = _SNAPSHOT.search(name)
+    if not match:
+        return None
+    return match[0] + META if META in name else match[0]
+
+
+def is_our_copy(name: str) -> bool:
+    """Whether dqshell has given a directory this name, when it replaced a log."""
+    return bool(_OURS.search(name))
 
 
 def closed_segments(names: Iterable[str]) -> list[ClosedSegment]:

@@ -13,8 +13,8 @@ from io import BytesIO
 
 from . import lz4
 from .damage import CutOff, Damaged
-from .header import MAGIC, database_size, page_size
-from .segments import COMMAND, Entry, read_command
+from .header import HEADER_SIZE, MAGIC, database_size, page_size
+from .segments import Frames
 from .source import ByteSource
 
 FORMAT = 1
@@ -64,10 +64,39 @@ class SizeCollector(Collector):
             self.bytes[database] = database_size(page)
 
 
-def read_entry(source: ByteSource, entry: Entry, collector: Collector) -> None:
-    """Pass the pages in a log entry to the collector. Raises Damaged."""
-    if entry.type != COMMAND or not (frames := read_command(source, entry)):
+class HeaderCollector(Collector):
+    """Keeps the latest header of each database in `headers`, by name."""
+
+    def __init__(self) -> None:
+        self.headers: dict[str, bytes] = {}
+
+    def wants(self, _database: str, number: int) -> bool:
+        return number == 1
+
+    def take(self, database: str, _number: int, page: bytes) -> None:
+        self.headers[database] = page[:HEADER_SIZE]
+
+
+def check_frames(source: ByteSource, frames: Frames, header: bytes) -> None:
+    """Raise Damaged if a transaction does not fit its database, which has this header so far, or none.
+
+    Checksums do not show what was wrong before they were computed. A node applies such pages, and aborts then or later.
+    """
+    if not frames.numbers:
         return
+    new_header = frames.header(source)
+    if 0 in frames.numbers:
+        raise Damaged("a transaction writes a page 0", frames.at, "unfit")
+    if new_header and not new_header.startswith(MAGIC):
+        raise Damaged("a transaction writes a first page that is not SQLite's", frames.at, "unfit")
+    for size in [page_size(one) for one in (header, new_header) if one]:
+        if size != frames.page_size:
+            what = f"a transaction has pages of {frames.page_size} bytes, and its database pages of {size}"
+            raise Damaged(what, frames.at, "unfit")
+
+
+def read_frames(source: ByteSource, frames: Frames, collector: Collector) -> None:
+    """Pass the pages of a transaction to the collector. Raises Damaged."""
     for position, number in enumerate(frames.numbers):
         if collector.wants(frames.database, number):
             collector.take(frames.database, number, frames.page(source, position))

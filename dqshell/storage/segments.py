@@ -22,6 +22,7 @@ from dataclasses import dataclass
 from struct import Struct
 
 from .damage import CutOff, Damaged
+from .header import HEADER_SIZE
 from .source import PIECE, ByteSource, checksum
 
 FORMAT = 1
@@ -86,6 +87,14 @@ def read_format(source: ByteSource) -> None:
     form = int.from_bytes(source.read(0, FIRST_BATCH), "little")
     if form != FORMAT:
         raise Damaged(f"format {form} instead of {FORMAT}", 0, "format")
+
+
+def may_be_segment(head: bytes) -> bool:
+    """Whether a file that begins with these bytes may be a segment with entries."""
+    if len(head) < FIRST_BATCH + _PREAMBLE.size or int.from_bytes(head[:FIRST_BATCH], "little") != FORMAT:
+        return False
+    _, _, count = _PREAMBLE.unpack_from(head, FIRST_BATCH)
+    return bool(0 < count <= MOST_ENTRIES)
 
 
 def read_batch(source: ByteSource, offset: int) -> Batch:
@@ -199,6 +208,12 @@ class Frames:
     def page(self, source: ByteSource, place: int) -> bytes:
         """Read one of the pages from the segment. `place`: that of its number in `numbers`."""
         return source.read(self.at + place * self.page_size, self.page_size)
+
+    def header(self, source: ByteSource) -> bytes:
+        """Read the header of the database; empty if the transaction does not write the first page."""
+        if 1 not in self.numbers:
+            return b""
+        return source.read(self.at + self.numbers.index(1) * self.page_size, min(HEADER_SIZE, self.page_size))
 
 
 def read_command(source: ByteSource, entry: Entry) -> Frames | None:

@@ -18,8 +18,6 @@ from .pages import Collector, read_snapshot
 from .segments import Entry, Frames
 from .source import ByteSource
 
-_HEADER = 100  # bytes
-
 
 class StaleWatch:
     """Watches the entries of a log, in order, for signs that an open segment is from an older copy.
@@ -42,7 +40,7 @@ class StaleWatch:
         self._is_suspect |= is_watched and entry.term < self._term
         self._term = max(self._term, entry.term)
         if frames and 1 in frames.numbers:
-            header = source.read(frames.at + frames.numbers.index(1) * frames.page_size, _HEADER)
+            header = frames.header(source)
             if is_watched:
                 before = self._headers.get(frames.database) or self._first_page_in_snapshot(frames.database)
                 self._is_suspect |= is_older(header, before)

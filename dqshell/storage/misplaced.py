@@ -1,0 +1,212 @@
+"""Find the files of a log that somebody has renamed, or moved into a subfolder.
+
+That is common advice for a node that does not start. No node reads such files, and neither does the log that
+`read_directory` returns. But they may have its end:
+
+    what it is                                         how it is reported
+    a segment or snapshot that continues the log       damage, with the name that it should have
+    any other segment with transactions of its own     in `left_out`
+    a whole data directory, or a snapshot without its  a note of the kind NEWER if it has more than the log. It may be
+    name                                               another node's, so it is never damage
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from posixpath import basename, dirname
+
+from ..wording import counted
+from .contents import Item, read_contents
+from .damage import Damaged, Finding, LeftOut, entries
+from .description import DataDirectory
+from .files import Folder, HeldFolder, Subfolder
+from .header import is_older
+from .left_out import LogComparison
+from .names import INCOMPLETE, META, METADATA, ClosedSegment, is_read_by_nodes, original_name, segment_in, snapshot_in
+from .pages import HeaderCollector, is_compressed, read_snapshot
+from .segments import FIRST_BATCH, FORMAT
+
+ASIDE, NEWER = "aside", "newer"
+"""The kinds of notes on a file or subfolder that is not used, and on one that has more than the log."""
+
+_PACKED = (".gz", ".bz2", ".xz", ".zst", ".lz4", ".zip", ".packed")
+
+
+class Misplaced:
+    """Compares the files that no node reads with the log, and adds its findings to the `directory`.
+
+    `headers`: that of each database at the end of the log. `read`: reads a subfolder as a data directory.
+    """
+
+    def __init__(
+        self, directory: DataDirectory, headers: Mapping[str, bytes], read: Callable[[Folder], DataDirectory]
+    ) -> None:
+        self._directory = directory
+        self._files = directory.files
+        self._headers = headers
+        self._read = read
+        self._comparison = LogComparison(directory.entries, directory.snapshot)
+        covered = directory.snapshot.index if directory.snapshot else 0
+        # The entries at which a closed segment may be missing: at a gap, and before the open segments.
+        closed = max([covered, *(part.last for part in directory.segments if part.closed)])
+        self._wanted = {directory.last.index + 1, closed + 1}
+        self.end = 0  # the last entry of a snapshot or compressed segment that the log needs
+
+    def check(self) -> None:
+        """Look at all such files. Raises OSError."""
+        names = [*self._directory.foreign, *self._loose_files()]
+        self._check_snapshots(names)
+        # In the order of their entries, because one may continue another.
+        for name in sorted(names, key=lambda name: original_name(name) or ""):
+            try:
+                self._check_file(name)
+            except PermissionError:
+                if "/" in name:
+                    self._note(name, ASIDE, "it may not be read, so it was not checked")
+                elif segment_in(name):  # others are keys, for example
+                    raise
+
+    def _note(self, file: str, kind: str, what: str) -> None:
+        self._directory.notes.append(Finding(file, kind, what))
+
+    def _loose_files(self) -> list[str]:
+        """Note the subfolders with files of a log. Returns these files, except those of whole data directories."""
+        folders: dict[str, list[str]] = {}
+        for path in self._files.names_below():
+            if path.endswith("/"):
+                self._note(path, ASIDE, "it could not be searched for files of the log")
+            elif not basename(path).startswith(INCOMPLETE) and self._may_be_of_a_log(path):
+                folders.setdefault(dirname(path), []).append(path)
+        loose = []
+        for folder, paths in folders.items():
+            try:
+                other = self._read(Subfolder(self._files, folder, paths))
+                if self._is_of_another_cluster(other):
+                    self._note(f"{folder}/", ASIDE, "it has data of a cluster with other members")
+                elif any(basename(path) in METADATA for path in paths):
+                    self._check_copy(f"{folder}/", other)
+                else:
+                    self._note(f"{folder}/", ASIDE, "it has files of a log")
+                    loose += paths
+            except PermissionError:
+                self._note(f"{folder}/", NEWER, "it has files of a log that may not be read; try sudo")
+        return loose
+
+    def _may_be_of_a_log(self, name: str) -> bool:
+        """Whether a file has the name of a segment or snapshot, or begins like one."""
+        if is_read_by_nodes(basename(name)) or original_name(name):
+            return True
+        try:
+            with self._files.source(name) as source:
+                return is_compressed(source) or int.from_bytes(source.read(0, FIRST_BATCH), "little") == FORMAT
+        except (Damaged, OSError):
+            return False
+
+    def _is_of_another_cluster(self, other: DataDirectory) -> bool:
+        ours, theirs = ({member.address for member in one.members} for one in (self._directory, other))
+        return bool(ours and theirs) and ours.isdisjoint(theirs)
+
+    def _check_copy(self, folder: str, other: DataDirectory) -> None:
+        """Say whether a whole data directory has more than the log. An older copy has not."""
+        # Only a sound log tells the indexes of the entries in its open segments.
+        placed = {part.file: part.first for part in other.segments if other.members and not other.damage}
+        count = 0
+        for name in other.files.names():
+            segment = segment_in(name)
+            if left_out := self._comparison.left_out(other.files, name, segment.first if segment else placed.get(name)):
+                count += sum(left_out.transactions.values())
+        # Transactions cannot be counted in a snapshot, or where there is damage.
+        uncounted = max([snapshot.index for snapshot in other.snapshots], default=0)
+        if other.lost:
+            uncounted = other.lost.last
+        what = "it is a data directory of its own"
+        if count:
+            self._note(folder, NEWER, f"{what}, with {counted(count, 'transaction')} that the log lacks")
+        elif uncounted > self._directory.last.index:
+            self._note(folder, NEWER, f"{what}, whose log goes on to entry {other.end}")
+        else:
+            self._note(folder, ASIDE, f"{what}, with no transaction that the log lacks")
+
+    def _check_snapshots(self, names: Sequence[str]) -> None:
+        """Report the files of the newest snapshot among these as damage, if the log needs it."""
+        directory = self._directory
+        if isinstance(self._files, HeldFolder):  # a running node may be receiving a snapshot
+            return
+        snapshots = {name: snapshot for name in names if (snapshot := snapshot_in(original_name(name) or ""))}
+        index = max([snapshot.index for snapshot in snapshots.values()], default=0)
+        needed_from = directory.last.index + 1
+        if directory.snapshot and not directory.snapshot.sound:
+            needed_from = directory.snapshot.index
+        present = set(self._files.names())
+        for name, snapshot in snapshots.items():
+            if snapshot.index == index >= needed_from and snapshot.file not in present:
+                present.add(snapshot.file)  # a second copy of it is not needed
+                part = "the members" if snapshot.file.endswith(META) else "the data"
+                self._report(name, f"it has {part} of the snapshot up to entry {index}", snapshot.file)
+                self.end = max(self.end, index)
+
+    def _check_file(self, name: str) -> None:
+        """Compare a file with the log. Raises PermissionError."""
+        directory = self._directory
+        segment = segment_in(name)
+        if segment and name.endswith(_PACKED):
+            if segment.last > directory.last.index:
+                self._report(name, f"it has {entries(segment.first, segment.last)}", "")
+                self.end = max(self.end, segment.last)
+            return
+        left_out = self._comparison.left_out(self._files, name, segment.first if segment else None)
+        is_needed = False
+        if segment and (left_out or segment.last > directory.end):
+            items = dict(enumerate(read_contents(self._files, name).items, segment.first))
+            is_needed = left_out is not None and self._continues(segment, items)
+            # Its name tells of entries that can no longer be read.
+            first = max(segment.first, directory.end + 1)
+            readable = sum(first <= index <= segment.last for index, item in items.items() if item)
+            if (unknown := segment.last + 1 - first - readable) > 0:
+                left_out = replace(left_out or LeftOut(name, {}, is_certain=False), unknown=unknown)
+        if not left_out:
+            if not original_name(name):
+                self._check_nameless_snapshot(name)
+            return
+        directory.left_out.append(left_out)
+        if segment and is_needed:
+            self._wanted = {index for index in self._wanted if not segment.first <= index <= segment.last}
+            self._wanted.add(segment.last + 1)
+            self._report(name, f"it has {entries(segment.first, segment.last)}", original_name(name) or "")
+        elif "/" in name:  # one in the directory itself is named as an unknown file
+            self._note(name, ASIDE, "it is a segment of a log")
+
+    def _continues(self, segment: ClosedSegment, items: Mapping[int, Item | None]) -> bool:
+        """Whether a segment has the next entries. It has not if the node has gone on without it."""
+        directory = self._directory
+        index = min((index for index in self._wanted if segment.first <= index <= segment.last), default=0)
+        if not index:
+            return False
+        for number, item in items.items():
+            if item and number < index and directory.entries.get(number, item.fingerprint) != item.fingerprint:
+                return False
+        item = items.get(index)
+        return item is None or item.entry.term >= (directory.term_at(index - 1) or 0)
+
+    def _check_nameless_snapshot(self, name: str) -> None:
+        """Note a file that is a snapshot by its content, if one of its databases is larger than in the log."""
+        if not self._may_be_of_a_log(name):
+            return
+        collector = HeaderCollector()
+        with suppress(Damaged, OSError), self._files.source(name) as source:
+            read_snapshot(source, collector)
+        for database, header in collector.headers.items():
+            if database not in self._headers or is_older(self._headers[database], header):
+                self._note(name, NEWER, f"it is a snapshot with more of the database {database} than the log has")
+                return
+
+    def _report(self, name: str, what: str, proper_name: str) -> None:
+        """Report a file that the log needs as damage."""
+        if name.endswith(_PACKED):
+            finding = Finding(name, "packed", f"{what}, but no node reads a compressed file")
+        else:
+            where = "in a subfolder" if "/" in name else "under this name"
+            finding = Finding(name, "renamed", f"{what}, but no node reads it {where}", proper_name=proper_name)
+        self._directory.damage.append(finding)
