@@ -16,7 +16,7 @@ from ..driver import VOTER
 from ..storage.configuration import StoredMember
 from ..storage.damage import Finding, entries
 from ..storage.description import DataDirectory
-from ..storage.names import META, METADATA, closed_name, closed_segments, segment_in, snapshot_in
+from ..storage.names import META, METADATA, closed_segments, snapshot_in
 from ..storage.start import Start, predict_start
 from ..system.shell_command import shell_command
 
@@ -25,8 +25,6 @@ WRONG_PAGES = "wrong-pages"
 
 ODD_ENTRY = "odd-entry"
 """The kind of finding for the first entry that differs from the one in most other directories."""
-
-_REVERSIBLE = ("renamed", "packed")  # what somebody did, and can take back
 
 
 @dataclass(frozen=True)
@@ -80,7 +78,8 @@ class Diagnostician:
             return diagnoses
         # The remedies do not bring the whole log back, so none that changes the node's files may be advised.
         for position, diagnosis in enumerate(diagnoses):
-            if not diagnosis.is_harmless and diagnosis.finding.kind not in _REVERSIBLE:
+            is_reversible = diagnosis.finding.proper_name or diagnosis.finding.kind == "packed"
+            if not diagnosis.is_harmless and not is_reversible:
                 diagnoses[position] = self._give_up(diagnosis.finding, diagnosis.means)
         return diagnoses
 
@@ -126,13 +125,13 @@ class Diagnostician:
 
     def _diagnose(self, finding: Finding) -> Diagnosis:
         """Explain one finding, as if it were the only damage."""
-        if finding.kind == WRONG_PAGES:
+        if finding.proper_name:
+            return self._diagnose_renamed(finding)
+        if finding.kind in (WRONG_PAGES, "unfit", "misnumbered"):
             if self.start.fails_at:
                 return self._give_up(finding)
             means = "The node starts with it or not, depending on the release, and has wrong or missing rows."
             return self._give_up(finding, means)
-        if finding.kind == "renamed":
-            return self._diagnose_renamed(finding)
         if finding.kind == "packed":
             return Diagnosis(
                 finding, self._verdict, "Unpack it before the node starts, and inspect the directory again."
@@ -156,9 +155,7 @@ class Diagnostician:
         return "Start this node when the other members have a leader."
 
     def _diagnose_renamed(self, finding: Finding) -> Diagnosis:
-        segment = segment_in(finding.file)
-        assert segment
-        command = shell_command("mv", "-i", "--", finding.file, closed_name(segment.first, segment.last))
+        command = shell_command("mv", "-i", "--", finding.file, finding.proper_name)
         advice = "Unless it was renamed on purpose, do this first, and inspect the directory again:"
         return Diagnosis(finding, self._verdict, advice, [command])
 

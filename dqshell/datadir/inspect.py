@@ -79,7 +79,7 @@ def inspect(
         notes.append(Diagnosis(finding, "There is too little free space to copy them.", "Set TMPDIR to a larger disk."))
     if directory.snapshot:
         compresses = product_of(owner, directory, place.shown, cluster).compresses
-        for diagnosis, is_fatal in _check_format(directory.snapshot, library(), compresses):
+        for diagnosis, is_fatal in check_format(directory.snapshot, library(), compresses):
             if is_fatal:
                 damage.append(diagnosis)
             else:
@@ -94,7 +94,7 @@ def inspect(
     return Inspection(place, directory, member, running, reason, sizes.bytes, damage, notes, start, owner.names)
 
 
-def _check_format(snapshot: Snapshot, version: str, compresses: bool) -> Iterator[tuple[Diagnosis, bool]]:
+def check_format(snapshot: Snapshot, version: str, compresses: bool) -> Iterator[tuple[Diagnosis, bool]]:
     """Yield what keeps some releases from loading a sound snapshot, and whether this machine has one of them.
 
     `version`: that of libdqlite here, or "". `compresses`: the node's program leaves compression on.
@@ -127,6 +127,11 @@ def read_and_check(files: Folder, copies: Copies, progress: ReportProgress) -> D
     flaws = copies.find_flaws(progress)
     directory.damage += [
         Finding(f"database {name}", WRONG_PAGES, f"SQLite says: {flaw}") for name, flaw in flaws.items()
+    ]
+    directory.damage += [
+        Finding(f"database {name}", WRONG_PAGES, "the log lacks its first transactions")
+        for name in directory.headless
+        if name not in flaws
     ]
     return directory
 
