@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
 
@@ -26,7 +26,7 @@ from .app_files import JOIN, address_line, belongs_to_app, new_app_files
 from .data_owner import APP, BARE, CLUSTER, INFO, Owner, owner_of, product_of, why_running
 from .data_places import DataPlace
 from .diagnosis import ODD_ENTRY, WRONG_PAGES
-from .inspect import age, find_odd_entries, own_member, read_and_check
+from .inspect import age, check_format, find_odd_entries, own_member, read_and_check
 from .losses import describe_losses
 from .page_file import Copies
 from .recover_directory import mark_of
@@ -75,6 +75,7 @@ class Recovery:
     losses: list[str] = field(default_factory=list)  # data that is or may be lost
     dangers: list[str] = field(default_factory=list)  # reasons not to do it
     running: list[str] = field(default_factory=list)  # reasons to believe that a node runs; each is a danger
+    obstacles: list[str] = field(default_factory=list)  # reasons why the node may abort even afterwards
     corrected: list[str] | None = None  # the product's files that were changed, too; None until that has succeeded
 
     @property
@@ -121,7 +122,7 @@ class Recovery:
             lines.append(f"{INFO} gets: ID {self.after[0].id}, address {self.after[0].address}")
         if JOIN in texts:
             lines.append(f"the file {JOIN} is removed, because the node is a member")
-        return lines + self.losses
+        return lines + self.losses + [f"the node may abort even so: {obstacle}" for obstacle in self.obstacles]
 
     def texts(self) -> dict[str, str | None]:
         """The files of go-dqlite's app that change."""
@@ -161,11 +162,17 @@ def _product_tables(copies: Copies, owner: Owner) -> tuple[Tables, dict[str, str
     return {}, names
 
 
-def plan(homes: Sequence[Home], keep: Sequence[str], moves: Mapping[str, str], cluster: str | None = None) -> Recovery:
+def plan(
+    homes: Sequence[Home],
+    keep: Sequence[str],
+    moves: Mapping[str, str],
+    cluster: str | None = None,
+    library: Callable[[], str] = str,
+) -> Recovery:
     """Choose the newest directory, and plan the new cluster.
 
     `keep` and the keys of `moves` name members by address, id, name, or a prefix. `cluster`: the product that the
-    user named. Raises InterfaceError, Refused.
+    user named. `library`: as for `inspect`. Raises InterfaceError, Refused.
     """
     source = _choose_source(homes)
     before = source.directory.members
@@ -187,6 +194,7 @@ def plan(homes: Sequence[Home], keep: Sequence[str], moves: Mapping[str, str], c
     recovery.losses = describe_losses(source.shown, {home.shown: (home.id, home.directory) for home in homes})
     recovery.running = running(homes)
     recovery.dangers = _dangers(recovery)
+    recovery.obstacles = _obstacles(recovery, library)
     return recovery
 
 
@@ -273,6 +281,18 @@ def _dangers(recovery: Recovery) -> list[str]:
     return dangers + [f"a node runs: {reason}" for reason in recovery.running]
 
 
+def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[str]:
+    """What a recovery does not mend, and a node may not survive."""
+    directory = recovery.source.directory
+    obstacles = [f"the {finding.file} is damaged" for finding in directory.damage if finding.kind == WRONG_PAGES]
+    snapshot = directory.snapshot
+    if snapshot and (snapshot.wal or not snapshot.compressed):  # otherwise, the library need not be loaded
+        for diagnosis, is_fatal in check_format(snapshot, library(), recovery.product.compresses):
+            if is_fatal:
+                obstacles.append(f"libdqlite on this machine cannot load {snapshot.file}: {diagnosis.finding.what}")
+    return obstacles
+
+
 def running(homes: Sequence[Home]) -> list[str]:
     """Reasons to believe that a node of these directories, or another member on this machine, is running."""
     addresses = dict.fromkeys(member.address for home in homes for member in home.directory.members)
@@ -302,7 +322,12 @@ def next_steps(recovery: Recovery) -> Iterator[str]:
     start = product.service(target.path).start
     how_to_start = f": {start}" if start else ""
     yield from product.steps_before_start(recovered, recovery.corrected is not None)
-    yield f"Start {named(first)}{how_to_start}. It leads within seconds."
+    if recovery.obstacles:
+        yield f"Start {named(first)}{how_to_start}. It may abort, at once or later, because {recovery.obstacles[0]}."
+        save = shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", target.shown)
+        yield f"If it does, keep the data of all nodes, and save what can be read for a new cluster: {save}"
+    else:
+        yield f"Start {named(first)}{how_to_start}. It leads within seconds."
     if others and recovery.moved and target.owner.kind == APP:
         # go-dqlite's app refuses to start, or finds no other node, if these files have old addresses.
         yield f"Copy {os.path.join(target.path, CLUSTER)} into the data directory of {named(*others)}."

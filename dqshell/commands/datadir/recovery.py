@@ -16,6 +16,8 @@ from ...driver.transport.dial import check_address
 from ...errors import Error, InterfaceError, Outcome, Refused, reason_of
 from ...output.console import Console
 from ...output.steps import show_steps
+from ...sandbox.installed import installed_version
+from ...system.shell_command import shell_command
 from ...wording import joined
 from ..framework.call import Call
 from ..framework.options import data_options, dry_run_option, force_option, readonly_options, yes_option
@@ -73,7 +75,7 @@ def recover(
     with find_data(paths) as places:
         homes = [_read_home(console, place) for place in places]
         _check_product(homes, call.product, force)
-        recovery = plan(homes, nodes, moves, call.product)
+        recovery = plan(homes, nodes, moves, call.product, installed_version)
         _show_plan(console, recovery, dry_run, force)
         if not dry_run:
             _carry_out(console, recovery, force)
@@ -184,6 +186,9 @@ def _remedy(recovery: Recovery) -> str:
         return "Stop all nodes first. --force does it anyway."
     if recovery.moved and (instead := recovery.product.move_objection(recovery.source.tables)[1]):
         return instead
+    if any(finding.proper_name for finding in recovery.source.directory.damage):
+        inspect = shell_command("dqshell", "inspect", recovery.source.shown)
+        return f"--force goes on without these files. To see how to put them back, run: {inspect}"
     return "--force does it anyway."
 
 
