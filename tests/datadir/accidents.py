@@ -2,6 +2,7 @@
 
 Each accident returns what it did, or None if the directory has no file for it. `HARMLESS` ones destroy no entry, and
 leave it clear where each belongs. After those and `DETECTABLE` ones, it is clear which entries are missing.
+After `TRACEABLE` ones, all entries are still somewhere in the directory, so no loss may go unannounced.
 """
 
 from __future__ import annotations
@@ -11,7 +12,10 @@ import shutil
 from pathlib import Path
 from random import Random
 
-from tests.datadir.real_directories import Directories
+from dqshell.storage.contents import read_contents
+from dqshell.storage.files import Folder
+from dqshell.storage.segments import encode_frames, encode_segment, read_command
+from tests.datadir.real_directories import DATABASE, Directories
 
 CLOSED = "0" + "[0-9]" * 15 + "-" + "[0-9]" * 16
 
@@ -80,6 +84,106 @@ class Accidents:
         path.rename(self.home / name)
         return f"mv {path.name} {name}"
 
+    def _last_segments(self) -> list[Path]:
+        """The last one or two segments with entries, which people are told to move away."""
+        opened = sorted(self.home.glob("open-*[0-9]"), key=lambda path: (len(path.name), path.name))
+        paths = [path for path in (*sorted(self.home.glob(CLOSED)), *opened) if path.read_bytes().strip(b"\0")]
+        return paths[-self.chance.choice([1, 1, 2]) :]
+
+    def moved_into_a_subfolder(self) -> str | None:
+        snapshot = sorted(self.home.glob("snapshot-*"), key=lambda path: int(path.name.split("-")[2]))[-2:]
+        paths = self._last_segments() + self.chance.choice([[], [], snapshot])
+        folder = self.home / self.chance.choice(["aside", "old/broken"])
+        folder.mkdir(parents=True, exist_ok=True)
+        for path in paths:
+            path.rename(folder / path.name)
+        return f"mv {' '.join(path.name for path in paths)} {folder.name}/"
+
+    def end_renamed(self) -> str | None:
+        pattern = self.chance.choice(["{name}.old", "broken-{name}", "_{name}_", "segment{number}"])
+        paths = self._last_segments()
+        for number, path in enumerate(paths):
+            path.rename(self.home / pattern.format(name=path.name, number=number))
+        return f"mv {' '.join(path.name for path in paths)} {pattern}"
+
+    def end_only_in_a_copy(self) -> str | None:
+        shutil.copytree(self.home, self.home / "saved", ignore=shutil.ignore_patterns("saved"), dirs_exist_ok=True)
+        paths = self._last_segments()
+        for path in paths:
+            path.unlink()
+        return f"cp * saved/; rm {' '.join(path.name for path in paths)}"
+
+    def copy_in_a_subfolder(self) -> str | None:
+        source = self.chance.choice([*self.made.older, *self.made.other, *self.made.newest[:1]])
+        shutil.copytree(source, self.home / f"copy{source.name}", dirs_exist_ok=True)
+        return f"all of {source.name} in a subfolder"
+
+    def numbered_from_one(self) -> str | None:
+        """A node got a snapshot, was killed, and numbered the entries after it from 1 on (canonical/raft#218)."""
+        indexes = [int(path.name.split("-")[2]) for path in self.home.glob("snapshot-*.meta")]
+        if not indexes:
+            return None
+        index = self.chance.choice(indexes)
+        later = {number: entry for number, entry in self._entries().items() if number > index}
+        if not later:
+            return None
+        for path in [*self.home.glob(CLOSED), *self.home.glob("open-*"), *self.home.glob("snapshot-*")]:
+            if path.name.split("-")[2:3] != [str(index)]:
+                path.unlink()
+        (self.home / f"{1:016}-{len(later):016}").write_bytes(encode_segment(later.values()))
+        return f"the {len(later)} entries after {index} are numbered from 1 on"
+
+    def _entries(self) -> dict[int, tuple[int, int, bytes]]:
+        """Term, type and data of the entries in all segments, by index."""
+        entries, first = {}, 1
+        for path in [*sorted(self.home.glob(CLOSED)), *sorted(self.home.glob("open-?"))]:
+            if path.name[0] == "0":
+                first = int(path.name[:16])
+            data = path.read_bytes()
+            for item in read_contents(Folder(str(self.home)), path.name).sound:
+                entry = item.entry
+                entries[first] = entry.term, entry.type, data[entry.at : entry.at + entry.size]
+                first += 1
+        return entries
+
+    def wrong_pages(self) -> str | None:
+        """Checksums are right, but a page is not. Nodes abort with an assertion on sizes, as in lxc/incus#665."""
+        files = Folder(str(self.home))
+        for path in self._last_segments()[-1:]:
+            items = read_contents(files, path.name).sound
+            if not (with_header := [item for item in items if item.header]):
+                return None
+            victim = self.chance.choice([with_header[-1], *with_header])
+            with files.source(path.name) as source:
+                entries = [(one.entry.term, one.entry.type, source.read(one.entry.at, one.entry.size)) for one in items]
+                frames = read_command(source, victim.entry)
+                assert frames
+                pages = {number: frames.page(source, place) for place, number in enumerate(frames.numbers)}
+            faults = {
+                "another page size in the header": {**pages, 1: pages[1][:16] + b"\4\0" + pages[1][18:]},
+                "too many pages in the header": {**pages, 1: pages[1][:28] + b"\0\0\1\0" + pages[1][32:]},
+                "zeros for the first page": {**pages, 1: bytes(4096)},
+                "short pages": {number: page[:512] for number, page in pages.items()},
+            }
+            fault = self.chance.choice(list(faults))
+            entries[items.index(victim)] = *entries[items.index(victim)][:2], encode_frames(DATABASE, faults[fault])
+            zeros = bytes(8192) if path.name.startswith("open-") else b""
+            path.write_bytes(encode_segment(entries) + zeros)
+            return f"{fault}, in {path.name}"
+        return None
+
+    def closed_up(self) -> str | None:
+        """A segment was deleted, and the later ones were renamed to close the gap."""
+        if not (path := self._any(CLOSED)):
+            return None
+        first, last = map(int, path.name.split("-"))
+        path.unlink()
+        for later in sorted(self.home.glob(CLOSED)):
+            begin, end = (int(number) - (last + 1 - first) for number in later.name.split("-"))
+            if begin >= first:
+                later.rename(self.home / f"{begin:016}-{end:016}")
+        return f"rm {path.name}, and the later ones renamed"
+
     def without_zeros(self) -> str | None:
         if path := self._any(CLOSED):
             path.rename(self.home / _without_zeros(path.name))
@@ -130,4 +234,5 @@ def _without_zeros(name: str) -> str:
 
 KINDS = [name for name in vars(Accidents) if not name.startswith("_")]
 DETECTABLE = {"overwritten", "misnumbered"}
-HARMLESS = {"extended", "without_zeros", "unknown_file", "closed_segment_from_elsewhere"}
+HARMLESS = {"extended", "without_zeros", "unknown_file", "closed_segment_from_elsewhere", "copy_in_a_subfolder"}
+TRACEABLE = {"renamed", "moved_into_a_subfolder", "end_renamed", "end_only_in_a_copy", "numbered_from_one"}

@@ -12,6 +12,7 @@ import re
 import shlex
 import shutil
 import sqlite3
+import subprocess
 import sys
 from collections import Counter
 from collections.abc import Sequence
@@ -24,7 +25,7 @@ from dqshell.datadir.data_places import DataPlace
 from dqshell.datadir.inspect import Inspection, inspect
 from tests.cli.program import within
 from tests.conftest import reserved_ports
-from tests.datadir.accidents import DETECTABLE, HARMLESS, KINDS, Accidents
+from tests.datadir.accidents import DETECTABLE, HARMLESS, KINDS, TRACEABLE, Accidents
 from tests.datadir.real_directories import DATABASE, ROWS, Directories, Rows, Verdict, make_directories, start_a_copy
 
 NEVER = 10_000  # entries between snapshots
@@ -46,6 +47,9 @@ class Trial:
         (self.home / "server-info").write_text(f"v1\n{made.address}\n1\n")
         self.is_harmless = HARMLESS.issuperset(kinds)
         self.is_clear = (HARMLESS | DETECTABLE).issuperset(kinds)
+        self.is_traceable = (HARMLESS | TRACEABLE).issuperset(kinds)
+        # A node may abort on pages that do not belong together, and no prediction tells when.
+        self.may_abort = not {"wrong_pages", "closed_up", "numbered_from_one"}.isdisjoint(kinds)
 
     def start(self, home: Path) -> Verdict:
         return start_a_copy(home, self.launcher, self.made.address)
@@ -86,6 +90,8 @@ class Trial:
     def check_verdict(self, inspection: Inspection, node: Verdict, rows: Rows | None) -> None:
         start, last = inspection.start, inspection.directory.last.index
         said = " ".join(one.means for one in inspection.damage)
+        if self.may_abort and "starts with it or not" in said:
+            return
         assert node.starts == ("does not start" not in said) == (not start.fails_at), f"{start}; the node: {node.says}"
         if node.starts and rows is not None and not start.wrong and inspection.directory.has_all_pages:
             if not inspection.damage or start.last == last:
@@ -94,12 +100,16 @@ class Trial:
                 assert 0 <= len(rows) - len(node.rows) <= last - start.last, f"{start}; {len(node.rows)} rows"
         named = {one.finding.file for one in (*inspection.damage, *inspection.notes)}
         usual = re.compile(r"metadata[12]|dqlite-lock|server-info|\d+-\d+|open-\d+|snapshot-\d+-\d+-\d+(\.meta)?")
+        named = {name.partition("/")[0] for name in named}
         assert all(usual.fullmatch(name) or name in named for name in os.listdir(self.home)), "a file is not named"
 
     def check_advice(self, inspection: Inspection, rows: Rows | None) -> None:
         """Do what `inspect` says, unless that is `recover`."""
         damage = inspection.damage
-        if not damage or any(one.is_loss or one.finding.kind == "renamed" for one in damage):
+        if any(one.finding.proper_name for one in damage):
+            self.check_renaming(inspection)
+            return
+        if not damage or any(one.is_loss for one in damage):
             return
         mended = self.home.with_name("mended")
         shutil.copytree(self.home, mended)
@@ -114,6 +124,21 @@ class Trial:
         assert node.starts, f"the node does not start after the advice: {node.says}"
         assert node.rows == rows, f"the node has other rows after the advice: {node.says}"
 
+    def check_renaming(self, inspection: Inspection) -> None:
+        """Put files back as `inspect` says. If it then misses nothing, the node must have all rows."""
+        if not self.is_traceable:
+            return
+        mended = self.home.with_name("mended")
+        shutil.copytree(self.home, mended)
+        for one in inspection.damage:
+            if one.finding.proper_name:
+                subprocess.run(one.to_type[0], shell=True, cwd=mended, stdin=subprocess.DEVNULL, check=True)
+        again = inspect(DataPlace(str(mended), "mended"))
+        assert not any(one.finding.proper_name for one in again.damage), "more files are to be put back"
+        if not (again.damage or again.directory.left_out or any(one.finding.kind == "newer" for one in again.notes)):
+            node = self.start(mended)
+            assert node.rows == self.made.rows, f"the node lacks rows after the files were put back: {node.says}"
+
     def check_recovery(self, inspection: Inspection, before: Verdict, rows: Rows | None) -> None:
         recovered = self.home.with_name("recovered")
         shutil.copytree(self.home, recovered)
@@ -123,10 +148,19 @@ class Trial:
             assert sorted(os.listdir(recovered)) == sorted(os.listdir(self.home))
             return
         node = self.start(recovered)
+        if "It leads within seconds" not in done.stdout:
+            assert "may abort" in done.stdout, done
+            assert not self.is_harmless, done
+            if self.may_abort:
+                return
+        elif rows is not None or self.may_abort:
+            assert node.rows is not None or "no such table" in node.says, f"a leader was promised: {node.says}"
         assert node.starts, f"the node does not start after recover: {node.says}"
         assert rows is None or node.rows == rows, f"recover and backup have other rows: {node.says}"
         if self.is_harmless:
             assert "lost: nothing" in done.stderr, done
+        if self.is_traceable and node.rows != self.made.rows:
+            assert "lost: nothing" not in done.stderr, done
         if self.is_real(before.rows) and "stay damaged" not in done.stderr:
             announced = sum(map(int, re.findall(r"lost: .*?(\d+) transaction", done.stderr)))
             assert len(set(before.rows) - set(node.rows or ())) <= announced, done
