@@ -18,21 +18,18 @@ import errno
 import os
 import re
 import shutil
-import stat
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from time import gmtime, strftime
-from typing import BinaryIO
 
 from ..errors import Cancelled, Effect, Error, Interrupted, Refused, reason_of
 from ..storage.directory import read_directory
 from ..storage.files import Folder
 from ..storage.names import INCOMPLETE, LOCK, PUT_ASIDE, segment_in, snapshot_in
 from ..storage.recovery import RecoveredLog, find_flaw
-from ..storage.source import PIECE
 from ..system.atomic_file import cannot, explained, lock, sync_directory
-from ..system.interrupts import look
 from ..system.shell_command import shell_command
+from .file_copies import NOT_SUPPORTED, copy_access, copy_all, copy_content, link, write_new
 from .packed import SUFFIX
 
 UNFINISHED = "dqshell-unfinished"
@@ -41,7 +38,6 @@ ASIDE = ".aside"
 
 _EXCHANGE = 2  # RENAME_EXCHANGE
 _HERE = -100  # AT_FDCWD
-_NOT_SUPPORTED = (errno.EINVAL, errno.ENOSYS, errno.ENOTSUP)
 
 
 def replace(directory: str, source: Folder, log: RecoveredLog, texts: Mapping[str, str | None]) -> str:
@@ -222,7 +218,7 @@ def exchange(path: str, other: str) -> None:
         code = errno.ENOSYS
     elif renameat2(_HERE, os.fsencode(path), _HERE, os.fsencode(other), _EXCHANGE) != 0:
         code = ctypes.get_errno()
-    if code in _NOT_SUPPORTED:
+    if code in NOT_SUPPORTED:
         _exchange_in_steps(path, other)
     elif code:
         raise OSError(code, os.strerror(code), path)
@@ -247,7 +243,7 @@ def _exchange_in_steps(path: str, other: str) -> None:
 def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Mapping[str, str | None]) -> None:
     """Write the new directory: the files that are not dqlite's, the `texts`, and the log."""
     os.mkdir(new, 0o700)
-    _write(os.path.join(new, UNFINISHED), b"", None)
+    write_new(os.path.join(new, UNFINISHED), b"", None)
     names = os.listdir(directory)
     data = _data_files(names)
     first = min(data, key=lambda name: (not name.startswith("metadata"), name), default=None)
@@ -255,14 +251,14 @@ def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Ma
     model = os.path.join(directory, first) if first else None
     for name in names:
         if name not in data and name not in texts and name != UNFINISHED:
-            _copy(os.path.join(directory, name), os.path.join(new, name))
+            copy_all(os.path.join(directory, name), os.path.join(new, name))
     for name, text in texts.items():
         if text is not None:
             old = os.path.join(directory, name)
             own_model = old if os.path.exists(old) else model
-            _write(os.path.join(new, name), text.encode(), own_model)
+            write_new(os.path.join(new, name), text.encode(), own_model)
     _write_log(new, directory, source, log, model)
-    _copy_access(new, directory)
+    copy_access(new, directory)
     sync_directory(new)
 
 
@@ -272,12 +268,12 @@ def _write_log(new: str, directory: str, source: Folder, log: RecoveredLog, mode
     is_same_directory = not is_archive and os.path.realpath(source.path) == directory
     for kept in log.kept:
         old, path = os.path.join(directory, kept.source), os.path.join(new, kept.name)
-        if is_same_directory and not kept.size and _link(old, path):  # a whole file can be shared, which needs no space
+        if is_same_directory and not kept.size and link(old, path):  # a whole file can be shared, which needs no space
             continue
         with source.open(kept.source) as file:
-            _copy_content(file, path, old if is_same_directory else model, kept.size)
+            copy_content(file, path, old if is_same_directory else model, kept.size)
     for name, content in log.written.items():
-        _write(os.path.join(new, name), content, model)
+        write_new(os.path.join(new, name), content, model)
 
 
 def _verify(new: str, log: RecoveredLog) -> None:
@@ -297,74 +293,6 @@ def _data_files(names: Iterable[str]) -> set[str]:
         for name in names
         if name.startswith(prefixes) or name.endswith(SUFFIX) or segment_in(name) or snapshot_in(name)
     }
-
-
-def _link(old: str, new: str) -> bool:
-    """Give a file a second name. Returns False if the file system does not allow that."""
-    try:
-        os.link(old, new)
-    except OSError as error:
-        if error.errno in (errno.EPERM, errno.EXDEV, errno.EMLINK, *_NOT_SUPPORTED):
-            return False
-        raise
-    return True
-
-
-def _copy(old: str, new: str) -> None:
-    """Copy a file that is not dqlite's, with owner and mode. Skip sockets and pipes, which programs recreate."""
-    mode = os.lstat(old).st_mode
-    if stat.S_ISLNK(mode):
-        os.symlink(os.readlink(old), new)
-        _copy_owner(new, old)
-    elif stat.S_ISDIR(mode):
-        os.mkdir(new)
-        for name in os.listdir(old):
-            _copy(os.path.join(old, name), os.path.join(new, name))
-        _copy_access(new, old)
-        sync_directory(new)
-    elif stat.S_ISREG(mode):
-        with open(old, "rb") as source:
-            _copy_content(source, new, old)
-
-
-def _copy_content(source: BinaryIO, new: str, model: str | None, size: int | None = None) -> None:
-    """Copy a file, or its first `size` bytes. Owner, mode and times are taken from `model`."""
-    with open(new, "xb") as target:
-        end = size or source.seek(0, os.SEEK_END)
-        source.seek(0)
-        while (left := end - source.tell()) > 0:
-            look()
-            piece = source.read(min(left, PIECE))
-            if not piece:
-                raise OSError(errno.EIO, "a file became shorter", new)
-            target.write(piece)
-        target.flush()
-        if model:
-            _copy_access(new, model)
-        os.fsync(target.fileno())
-
-
-def _write(path: str, content: bytes, model: str | None) -> None:
-    """Write a new file, and sync it. It gets the owner and mode of `model`."""
-    with open(path, "xb") as file:
-        file.write(content)
-        file.flush()
-        if model:
-            _copy_access(path, model)
-            os.utime(path)  # the times of the model were copied, too
-        os.fsync(file.fileno())
-
-
-def _copy_access(path: str, model: str) -> None:
-    """Copy owner, mode, access lists and labels from another file or directory."""
-    _copy_owner(path, model)
-    shutil.copystat(model, path)
-
-
-def _copy_owner(path: str, model: str) -> None:
-    status = os.lstat(model)
-    if (status.st_uid, status.st_gid) != (os.geteuid(), os.getegid()):
-        os.chown(path, status.st_uid, status.st_gid, follow_symlinks=False)
 
 
 def _unused_name(directory: str, mark: str) -> str:
