@@ -156,7 +156,7 @@ class Diagnostician:
 
     def _diagnose_renamed(self, finding: Finding) -> Diagnosis:
         command = shell_command("mv", "-i", "--", finding.file, finding.proper_name)
-        advice = "Unless it was renamed on purpose, do this first, and inspect the directory again:"
+        advice = f"Unless that was done on purpose, first run this in {self._shown}, and inspect it again:"
         return Diagnosis(finding, self._verdict, advice, [command])
 
     def _diagnose_stray(self, finding: Finding) -> Diagnosis:
