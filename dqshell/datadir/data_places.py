@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from io import BufferedReader
 from lzma import LZMAError
-from posixpath import dirname, normpath, split
+from posixpath import dirname, join, normpath, split
 from typing import TYPE_CHECKING, BinaryIO, cast
 
 from .. import products
@@ -216,10 +216,10 @@ class _ArchivedFolder(Folder):
         return sorted(path for path in inside if "/" in path and not is_our_copy(dirname(path)))
 
     def open(self, name: str) -> BinaryIO:
-        part = self._archive.parts.get(normpath(f"{self._folder}/{name}"))
+        part = self._archive.parts.get(normpath(join(self._folder, name)))
         if part is None:
             raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), name)
         return open_part(self._archive.file.fileno(), *part)
 
     def modified(self, name: str) -> float:
-        return self._archive.times[normpath(f"{self._folder}/{name}")]
+        return self._archive.times[normpath(join(self._folder, name))]
