@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from ..cluster.quorum import majority
 from ..driver import SPARE, VOTER
@@ -46,26 +46,25 @@ def describe_losses(source: str, directories: Mapping[str, tuple[int, DataDirect
             lost += _perhaps_lost_in(shown, other, used)
 
     ids = {id for id, _ in directories.values()}
-    unread = [member.address for member in used.members if member.id not in ids and member.role != SPARE]
-    if is_complete and not lost:
-        lost += _nothing_lost(source, len(whole), unread)
+    if is_complete and not lost and len(whole) > 1:
+        lost.append("lost: nothing that was committed, unless segments were deleted: a majority of the voters was read")
+    elif is_complete and not lost:
+        lost.append("lost: nothing that these files hold")
+        lost.append("unknown: whether a last segment was deleted, which leaves no trace")
+        lost += _how_to_find_out(source, used, ids)
     elif not lost or len(voters & ids) < majority(len(voters)):
-        line = f"perhaps lost: the last changes, because only {len(whole)} of {len(voters)} voters could be read"
-        if unread:
-            line += f"; the data of {', '.join(unread)} would tell"
-        lost.append(line)
+        lost.append(f"perhaps lost: the last changes, because only {len(whole)} of {len(voters)} voters could be read")
+        lost += _how_to_find_out(source, used, ids)
     return lines + lost + dropped
 
 
-def _nothing_lost(source: str, voters: int, unread: Sequence[str]) -> list[str]:
-    """Say that no loss was found in the logs of so many voters. `unread`: the other members that have a log."""
-    if voters > 1:
-        return ["lost: nothing that was committed, unless segments were deleted: a majority of the voters was read"]
-    lines = ["lost: nothing that these files hold; a last segment that was deleted or moved elsewhere leaves no trace"]
-    if unread:
-        compare = shell_command("dqshell", "inspect", source, "OTHER_DIR")
-        lines.append(f"to find out whether the log went on, compare it with that of {', '.join(unread)}: {compare}")
-    return lines
+def _how_to_find_out(shown: str, source: DataDirectory, read: Collection[int]) -> list[str]:
+    """Name the members whose logs may show that this one went on, if there are any. Spares get no entries."""
+    unread = [member.address for member in source.members if member.id not in read and member.role != SPARE]
+    if not unread:
+        return []
+    compare = shell_command("dqshell", "inspect", shown, "OTHER_DIR")
+    return [f"to find out, compare what is left of {', '.join(unread)}: {compare}"]
 
 
 def _notes(directory: DataDirectory, kind: str) -> list[str]:

@@ -10,6 +10,7 @@ from .damage import LeftOut
 from .description import Snapshot
 from .files import Folder
 from .header import is_older
+from .misnumbered import is_misnumbered
 
 
 class LogComparison:
@@ -27,6 +28,8 @@ class LogComparison:
         `first` is the index of the file's first entry, if that is known.
         """
         items = read_contents(files, name).items
+        if first and self._snapshot and is_misnumbered(items, first, self._snapshot):
+            first = None
         if not first and self._ends_before_snapshot(list(filter(None, items))):
             return None
         lacking: Counter[str] = Counter()

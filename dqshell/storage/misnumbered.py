@@ -18,29 +18,32 @@ from .description import Snapshot
 from .files import Folder
 from .header import is_older
 from .names import ClosedSegment, closed_name, runs
-from .segments import CONFIGURATION, FIRST_BATCH, read_batch
+from .segments import CONFIGURATION, FIRST_BATCH, Entry, read_batch
 
 
 def find_misnumbered(files: Folder, chosen: Chain, snapshot: Snapshot) -> list[Finding]:
     """A finding for each segment that is named as if it came before the snapshot, but comes after it."""
     findings = []
     for run in runs([*chosen.older, *chosen.used]):
-        has_false_start = run[0].first == 1 and not _begins_a_log(files, run[0])
-        if not has_false_start and run[-1].last >= snapshot.index:  # the usual case, in which nothing more is read
+        # The usual case, in which nothing more is read.
+        if run[-1].last >= snapshot.index and (run[0].first > 1 or _begins_a_log(files, run[0])):
             continue
-        items = _named_as_covered(files, run, snapshot)
-        headers = [(item.header, snapshot.headers.get(item.database or "", b"")) for item in items if item.header]
-        has_older = any(is_older(own, other) for own, other in headers)
-        has_newer = any(is_older(other, own) for own, other in headers)
-        is_all_later = has_false_start and not has_older
-        if not (is_all_later or has_newer):
+        named_before = [segment for segment in run if segment.first <= snapshot.index]
+        items = [item for segment in named_before for item in _items_of(files, segment)]
+        if not is_misnumbered(items, run[0].first, snapshot):
             continue
-        follows_snapshot = is_all_later and all(item.entry.term >= snapshot.term for item in items)
-        for segment in run:
-            if segment.first > snapshot.index and not is_all_later:  # nothing speaks against its name
-                break
-            findings.append(_finding(segment, snapshot, is_placed=follows_snapshot))
+        is_all_later = _has_false_start(items, run[0].first) and not _has_older_pages(items, snapshot)
+        is_placed = is_all_later and all(item.entry.term >= snapshot.term for item in items if item)
+        findings += [_finding(one, snapshot, is_placed=is_placed) for one in (run if is_all_later else named_before)]
     return findings
+
+
+def is_misnumbered(items: Sequence[Item | None], first: int, snapshot: Snapshot) -> bool:
+    """Whether entries that are numbered from `first` on seem to be in the snapshot, but are not."""
+    covered = items[: max(snapshot.index + 1 - first, 0)]
+    if any(is_older(theirs, own) for own, theirs in _headers(covered, snapshot)):
+        return True
+    return _has_false_start(covered, first) and not _has_older_pages(covered, snapshot)
 
 
 def chain_without(files: Folder, covered: int, misnumbered: Sequence[Finding]) -> Chain:
@@ -53,22 +56,33 @@ def chain_without(files: Folder, covered: int, misnumbered: Sequence[Finding]) -
     return replace(chosen, opened=(), adrift=[*chosen.adrift, *adrift])
 
 
+def _is_first_entry(entry: Entry) -> bool:
+    """Whether an entry is like the first one of every log: the members, in term 1."""
+    return (entry.type, entry.term) == (CONFIGURATION, 1)
+
+
 def _begins_a_log(files: Folder, segment: ClosedSegment) -> bool:
-    """Whether a segment begins as every log does, with the members in term 1; True if it cannot be read."""
+    """Whether a segment begins with such an entry; True if it cannot be read."""
     with suppress(Damaged, OSError), files.source(segment.file) as source:
-        entry = next(read_batch(source, FIRST_BATCH).entries(1))
-        return (entry.type, entry.term) == (CONFIGURATION, 1)
+        return _is_first_entry(next(read_batch(source, FIRST_BATCH).entries(1)))
     return True
 
 
-def _named_as_covered(files: Folder, run: Sequence[ClosedSegment], snapshot: Snapshot) -> list[Item]:
-    """The sound entries that the snapshot has, if the names of their segments are right."""
-    items: list[Item] = []
-    for segment in run:
-        if segment.first <= snapshot.index:
-            count = snapshot.index + 1 - segment.first + segment.skipped
-            items += filter(None, read_contents(files, segment.file).items[:count])
-    return items
+def _has_false_start(items: Sequence[Item | None], first: int) -> bool:
+    return first == 1 and any(item and not _is_first_entry(item.entry) for item in items[:1])
+
+
+def _has_older_pages(items: Sequence[Item | None], snapshot: Snapshot) -> bool:
+    return any(is_older(own, theirs) for own, theirs in _headers(items, snapshot))
+
+
+def _headers(items: Sequence[Item | None], snapshot: Snapshot) -> list[tuple[bytes, bytes]]:
+    """Each header that these entries write, with that of the same database in the snapshot."""
+    return [(item.header, snapshot.headers.get(item.database or "", b"")) for item in items if item and item.header]
+
+
+def _items_of(files: Folder, segment: ClosedSegment) -> list[Item | None]:
+    return read_contents(files, segment.file).items[segment.skipped :][: segment.last + 1 - segment.first]
 
 
 def _finding(segment: ClosedSegment, snapshot: Snapshot, *, is_placed: bool) -> Finding:

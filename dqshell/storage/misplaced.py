@@ -141,10 +141,15 @@ class Misplaced:
             needed_from = directory.snapshot.index
         present = set(self._files.names())
         for name, snapshot in snapshots.items():
-            if snapshot.index == index >= needed_from and snapshot.file not in present:
-                present.add(snapshot.file)  # a second copy of it is not needed
-                part = "the members" if snapshot.file.endswith(META) else "the data"
-                self._report(name, f"it has {part} of the snapshot up to entry {index}", snapshot.file)
+            if snapshot.index < max(index, needed_from) or snapshot.file in present:
+                continue
+            present.add(snapshot.file)  # a second copy of it is not needed
+            part = "the members" if snapshot.file.endswith(META) else "the data"
+            what = f"it has {part} of the snapshot up to entry {index}"
+            if index > directory.last.index and snapshot.term < directory.last.term:  # the node has gone on without it
+                self._note(name, NEWER, what)
+            else:
+                self._report(name, what, snapshot.file)
                 self.end = max(self.end, index)
 
     def _check_file(self, name: str) -> None:
@@ -152,9 +157,7 @@ class Misplaced:
         directory = self._directory
         segment = segment_in(name)
         if segment and name.endswith(_PACKED):
-            if segment.last > directory.last.index:
-                self._report(name, f"it has {entries(segment.first, segment.last)}", "")
-                self.end = max(self.end, segment.last)
+            self._check_packed(segment)
             return
         left_out = self._comparison.left_out(self._files, name, segment.first if segment else None)
         is_needed = False
@@ -177,6 +180,17 @@ class Misplaced:
             self._report(name, f"it has {entries(segment.first, segment.last)}", original_name(name) or "")
         elif "/" in name:  # one in the directory itself is named as an unknown file
             self._note(name, ASIDE, "it is a segment of a log")
+
+    def _check_packed(self, segment: ClosedSegment) -> None:
+        """Go by the name of a segment that was compressed, for example to make room on a full disk."""
+        if segment.last <= self._directory.last.index:
+            return
+        what = f"it has {entries(segment.first, segment.last)}"
+        if "/" in segment.file and segment.first not in self._wanted:
+            self._note(segment.file, NEWER, what)
+        else:
+            self._report(segment.file, what, "")
+            self.end = max(self.end, segment.last)
 
     def _continues(self, segment: ClosedSegment, items: Mapping[int, Item | None]) -> bool:
         """Whether a segment has the next entries. It has not if the node has gone on without it."""

@@ -112,8 +112,9 @@ def find_flaw(log: RecoveredLog, new: DataDirectory) -> str:
     """Compare the `new` directory, read again, with the plan and with all old files. Returns the first difference, or
     "". Raises OSError."""
     old = log.old
-    if new.damage:
-        return f"{new.damage[0].file}: {new.damage[0].what}"
+    for finding in new.damage:
+        if "/" not in finding.file:  # subfolders are kept as they are, and the plan has named what they hold
+            return f"{finding.file}: {finding.what}"
     if (new.last, new.members) != (log.last, log.members):
         return f"it ends with entry {new.last.index} instead of {log.last.index}"
     covered = new.snapshot.index if new.snapshot else 0

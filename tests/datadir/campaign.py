@@ -130,10 +130,12 @@ class Trial:
             return
         mended = self.home.with_name("mended")
         shutil.copytree(self.home, mended)
-        for one in inspection.damage:
-            if one.finding.proper_name:
-                subprocess.run(one.to_type[0], shell=True, cwd=mended, stdin=subprocess.DEVNULL, check=True)
-        again = inspect(DataPlace(str(mended), "mended"))
+        again = inspection
+        for _ in range(3):  # it says to inspect again, which may show more
+            for one in again.damage:
+                if one.finding.proper_name:
+                    subprocess.run(one.to_type[0], shell=True, cwd=mended, stdin=subprocess.DEVNULL, check=True)
+            again = inspect(DataPlace(str(mended), "mended"))
         assert not any(one.finding.proper_name for one in again.damage), "more files are to be put back"
         if not (again.damage or again.directory.left_out or any(one.finding.kind == "newer" for one in again.notes)):
             node = self.start(mended)
