@@ -9,6 +9,12 @@
 Everything is written and verified before anything in DIR changes. Then the system exchanges two names (renameat2 with
 RENAME_EXCHANGE). So at any moment, DIR is either the old directory or the new one. Until then, the file UNFINISHED
 marks the new one. Nodes never write to closed segments and snapshots, so both directories share these files.
+
+Two more marks tell the next run that the process was killed after the exchange, when the rest was still to be done:
+
+    UNREPORTED             in DIR, until the product's files are corrected and the user has the next steps
+    UNDOING.before-TIME    put into the recovered directory before an undo. If the directory with that name has it, the
+                           exchange has happened, and only the new name DIR.undone-TIME is missing
 """
 
 from __future__ import annotations
@@ -18,7 +24,7 @@ import errno
 import os
 import re
 import shutil
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from time import gmtime, strftime
 
@@ -27,12 +33,12 @@ from ..storage.directory import read_directory
 from ..storage.files import Folder
 from ..storage.names import INCOMPLETE, LOCK, PUT_ASIDE, segment_in, snapshot_in
 from ..storage.recovery import RecoveredLog, find_flaw
+from ..system import small_files
 from ..system.atomic_file import cannot, explained, lock, sync_directory
-from ..system.shell_command import shell_command
 from .file_copies import NOT_SUPPORTED, copy_access, copy_all, copy_content, link, write_new
 from .packed import SUFFIX
 
-UNFINISHED = "dqshell-unfinished"
+UNFINISHED, UNREPORTED, UNDOING = "dqshell-unfinished", "dqshell-unreported", "dqshell-undoing"
 NEW, BEFORE, UNDONE = ".new-", ".before-", ".undone-"
 ASIDE = ".aside"
 
@@ -47,11 +53,12 @@ def replace(directory: str, source: Folder, log: RecoveredLog, texts: Mapping[st
     Raises Error: then the directory is unchanged, unless the error's outcome says that it was applied.
     """
     directory = os.path.realpath(directory)
-    before = _unused_name(directory, BEFORE)
+    before = directory  # for messages, until it has a name
     is_exchanged = False
     try:
         with _claimed(directory):
             try:
+                before = _unused_name(directory, BEFORE)
                 _clean_up(directory)
                 new = _unused_name(directory, NEW)
                 _make(new, directory, source, log, texts)
@@ -75,18 +82,27 @@ def replace(directory: str, source: Folder, log: RecoveredLog, texts: Mapping[st
 def put_back(directory: str) -> None:
     """Restore a directory's name if a process was killed while it exchanged names step by step. Raises Error."""
     directory = os.path.realpath(directory)
-    if not os.path.lexists(directory):
-        for path in _directories_beside(directory, BEFORE, ASIDE)[:1]:
+    for path in _directories_beside(directory, BEFORE, ASIDE)[:1]:
+        # The first of the three steps is taken back. After the second one, the third is taken.
+        name = path.removesuffix(ASIDE) if os.path.lexists(directory) else directory
+        if not os.path.lexists(name):
             with explained("rename", path):
-                os.rename(path, directory)
+                os.rename(path, name)
+
+
+def is_half_exchanged(directory: str) -> bool:
+    """Whether `put_back` has something to do."""
+    return bool(_directories_beside(directory, BEFORE, ASIDE))
 
 
 def _clean_up(directory: str) -> None:
     """Remove incomplete directories, and the mark of a completed one. Failures do no harm."""
     with suppress(OSError):
         for path in _directories_beside(directory, BEFORE):
-            # It is renamed first: half removed and without its mark, it would pass for an old directory.
-            if os.path.exists(os.path.join(path, UNFINISHED)):
+            if _is_undone(path):
+                os.rename(path, _unused_name(directory, UNDONE))
+            elif os.path.exists(os.path.join(path, UNFINISHED)):
+                # It is renamed first: half removed and without its mark, it would pass for an old directory.
                 os.rename(path, _unused_name(directory, NEW))
         for path in _directories_beside(directory, NEW):
             shutil.rmtree(path, ignore_errors=True)
@@ -115,46 +131,67 @@ def _first_existing(*paths: str) -> str:
     return next(filter(os.path.lexists, paths), paths[0])
 
 
-def undo(directory: str, before: str) -> str:
+def undo(directory: str, before: str, restore_others: Callable[[], None] = lambda: None) -> str:
     """Restore a directory as it was before a recovery. Returns the new path of the recovered one.
 
-    Raises Error: then the directory is unchanged, unless the error's outcome says that it was applied.
+    `before` may also be the result of `interrupted_undo`. `restore_others` is called once the old directory is in
+    place. Raises Error: then the directory is unchanged, unless the error's outcome says that it was applied.
     """
     directory = os.path.realpath(directory)
+    mark = UNDOING + mark_of(before)
     with _claimed(directory):
         undone = _unused_name(directory, UNDONE)
-        with explained("rename", before):
-            restored = os.stat(before)
         try:
-            exchange(directory, before)
-            os.rename(before, undone)
+            if not _is_undone(before):
+                _mark(directory, mark)
+                exchange(directory, before)
+            restore_others()
+            os.rename(before, undone)  # from here on, another undo would take the recovery before this one back
             sync_directory(os.path.dirname(directory))
-        except OSError as cause:
-            error = cannot("rename", before, cause)
+        except (OSError, Cancelled) as cause:
+            error = cannot("rename", before, cause) if isinstance(cause, OSError) else Interrupted("interrupted")
             # Each of these steps can fail after the names were exchanged. Only the disk tells whether they were.
-            if not _is_at(directory, restored):
+            recovered = _first_existing(undone, before + ASIDE, before)
+            if not os.path.lexists(directory) or not os.path.exists(os.path.join(recovered, mark)):
+                _unmark(directory, mark)
                 raise error.amended(detail=_describe_unchanged(directory, before)) from None
-            raise _after_undo(error, directory, before, undone) from None
+            state = f"{directory} is in the state before the recovery; the recovered directory is {recovered}"
+            advice = "" if recovered == undone else "Run this command again: it only finishes this undo."
+            raise error.amended(Effect.APPLIED, detail=state, advice=advice) from None
+    _unmark(undone, mark)
     return undone
 
 
-def _is_at(path: str, directory: os.stat_result) -> bool:
-    """Whether this directory has this path now."""
-    try:
-        return os.path.samestat(os.stat(path), directory)
-    except OSError:
-        return False
+def _mark(directory: str, mark: str) -> None:
+    """Put an empty file into a directory, which needs no space on a full disk. Raises OSError."""
+    os.close(os.open(os.path.join(directory, mark), os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW, 0o644))
+    sync_directory(directory)
 
 
-def _after_undo(error: Error, directory: str, before: str, undone: str) -> Error:
-    """The error for an undo that has restored the directory, but could not finish."""
-    recovered = _first_existing(undone, before, before + ASIDE)
-    state = f"{directory} is in the state before the recovery; the recovered directory is {recovered}"
-    error = error.amended(Effect.APPLIED, detail=state)
-    if recovered == undone:
-        return error
-    rename = shell_command("mv", recovered, undone)
-    return error.amended(advice=f"Do not undo it again. Rename that one, or it is taken for an old directory: {rename}")
+def _unmark(directory: str, mark: str) -> None:
+    with suppress(OSError):
+        os.unlink(os.path.join(directory, mark))
+
+
+def _is_undone(before: str) -> bool:
+    """Whether the directory with the name of an old one is in fact the recovered one."""
+    return os.path.exists(os.path.join(before, UNDOING + mark_of(before)))
+
+
+def interrupted_undo(directory: str) -> str | None:
+    """The path of the recovered directory, if an undo has put the old one back, but has not finished."""
+    return next(filter(_is_undone, _directories_beside(directory, BEFORE)), None)
+
+
+def unreported(directory: str) -> str | None:
+    """The text of the mark UNREPORTED, if the directory has it."""
+    with suppress(OSError):
+        return small_files.read(os.path.join(directory, UNREPORTED)).decode(errors="replace")
+    return None
+
+
+def mark_as_reported(directory: str) -> None:
+    _unmark(directory, UNREPORTED)
 
 
 @contextmanager
@@ -189,9 +226,13 @@ def mark_of(before: str) -> str:
 
 def copies_before(directory: str) -> list[str]:
     """The old versions of a directory, the latest first."""
-    return [
-        path for path in _directories_beside(directory, BEFORE) if not os.path.exists(os.path.join(path, UNFINISHED))
-    ]
+    paths = _directories_beside(directory, BEFORE)
+    return [path for path in paths if not (os.path.exists(os.path.join(path, UNFINISHED)) or _is_undone(path))]
+
+
+def copies_undone(directory: str) -> list[str]:
+    """The recovered versions of a directory that were undone, the latest first."""
+    return _directories_beside(directory, UNDONE)
 
 
 def is_put_aside(name: str) -> bool:
@@ -250,7 +291,7 @@ def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Ma
     # New files get the owner and mode of one that the node wrote, so that it can use them after a recovery as root.
     model = os.path.join(directory, first) if first else None
     for name in names:
-        if name not in data and name not in texts and name != UNFINISHED:
+        if name not in data and name not in texts and not name.startswith((UNFINISHED, UNREPORTED, UNDOING)):
             copy_all(os.path.join(directory, name), os.path.join(new, name))
     for name, text in texts.items():
         if text is not None:
@@ -297,9 +338,13 @@ def _data_files(names: Iterable[str]) -> set[str]:
 
 def _unused_name(directory: str, mark: str) -> str:
     """An unused name beside the directory, which contains the time."""
-    name = directory + mark + strftime("%Y%m%d-%H%M%S", gmtime())
-    path, number = name, 1
-    while os.path.lexists(path):
+    neighbours: list[str] = []
+    with suppress(OSError):  # whoever uses the name reports that
+        neighbours = os.listdir(os.path.dirname(directory))
+    first = mark + strftime("%Y%m%d-%H%M%S", gmtime())
+    end, number = first, 1
+    # The copies of a product's files get the same end, and outlast an undo.
+    while os.path.lexists(directory + end) or any(name.endswith(end) for name in neighbours):
         number += 1
-        path = f"{name}-{number}"
-    return path
+        end = f"{first}-{number}"
+    return directory + end

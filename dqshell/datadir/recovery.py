@@ -29,7 +29,7 @@ from .diagnosis import ODD_ENTRY, WRONG_PAGES
 from .inspect import age, check_format, find_odd_entries, own_member, read_and_check
 from .losses import describe_losses
 from .page_file import Copies
-from .recover_directory import mark_of
+from .recover_directory import UNREPORTED, mark_of
 
 
 @dataclass
@@ -302,11 +302,15 @@ def running(homes: Sequence[Home]) -> list[str]:
 
 def carry_out(recovery: Recovery) -> str:
     """Carry out the recovery. Returns the path of the target's old directory. Raises as `recover_directory.replace`
-    does."""
+    does.
+
+    The new directory has the mark UNREPORTED, with the index of its last entry. Remove it after the next steps.
+    """
     with explained("read", recovery.source.shown, sudo=True):
         log = recover_log(recovery.source.directory, recovery.after)
     target = recovery.target
-    before = recover_directory.replace(target.path, recovery.source.directory.files, log, recovery.texts())
+    texts = {**recovery.texts(), UNREPORTED: str(log.last.index)}
+    before = recover_directory.replace(target.path, recovery.source.directory.files, log, texts)
     with suppress(OSError):  # then the next steps say how to do it
         recovery.corrected = recovery.product.correct_files(recovery.for_the_product, mark_of(before))
     return before

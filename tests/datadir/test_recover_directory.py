@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.datadir import recover_directory
-from dqshell.datadir.recover_directory import UNFINISHED, copies_before, put_back, replace, undo
+from dqshell.datadir.recover_directory import UNFINISHED, copies_before, interrupted_undo, put_back, replace, undo
 from dqshell.errors import Cancelled, Error, Interrupted, Outcome, Refused
 from dqshell.storage.configuration import StoredMember
 from dqshell.storage.directory import read_directory
@@ -100,7 +100,7 @@ def test_an_undo_that_fails_says_which_directory_is_where(
     if in_steps:
         monkeypatch.setattr(recover_directory, "_EXCHANGE", 1 << 20)  # no such flag
     seen = set()
-    for number in range(1, 7 if in_steps else 4):  # each rename, and each sync
+    for number in range(1, 8 if in_steps else 5):  # each rename, and each sync
         data = populated(home.with_name(f"data{number}"))
         before = recover(data)
         with monkeypatch.context() as patch:
@@ -117,9 +117,12 @@ def test_an_undo_that_fails_says_which_directory_is_where(
         [recovered] = data.parent.glob(f"{data.name}.*")
         assert state(recovered) == "new"
         assert error.message.endswith(f" {recovered}")
-        # Under the name of an old directory, another undo would put the recovered one back.
-        assert (f"mv {recovered} {data}.undone-" in error.advice) == (".before-" in recovered.name)
-    assert seen == ({Outcome.NOT_APPLIED, Outcome.APPLIED} if in_steps else {Outcome.APPLIED})
+        assert ("again" in error.advice) == (".before-" in recovered.name)
+        put_back(str(data))
+        assert copies_before(str(data)) == []  # another undo must not put the recovered one back
+        if unfinished := interrupted_undo(str(data)):
+            assert (state(Path(undo(str(data), unfinished))), state(data)) == ("new", "old")
+    assert seen == {Outcome.NOT_APPLIED, Outcome.APPLIED}
 
 
 def fail_once(patch: pytest.MonkeyPatch, number: int) -> None:

@@ -13,7 +13,7 @@ from ...datadir.data_places import DataPlace, find_data
 from ...datadir.inspect import age
 from ...datadir.recovery import Home, Recovery, carry_out, next_steps, plan, read_home, running
 from ...driver.transport.dial import check_address
-from ...errors import Error, InterfaceError, Outcome, Refused, reason_of
+from ...errors import InterfaceError, Refused, reason_of
 from ...output.console import Console
 from ...output.steps import show_steps
 from ...sandbox.installed import installed_version
@@ -73,7 +73,7 @@ def recover(
         for directory in paths:
             recover_directory.put_back(directory)
     with find_data(paths) as places:
-        homes = [_read_home(console, place) for place in places]
+        homes = [_read_settled_home(console, place, dry_run) for place in places]
         _check_product(homes, call.product, force)
         recovery = plan(homes, nodes, moves, call.product, installed_version)
         _show_plan(console, recovery, dry_run, force)
@@ -106,6 +106,38 @@ def _read_home(console: Console, place: DataPlace) -> Home:
     return read_home(place, console.progress)
 
 
+def _read_settled_home(console: Console, place: DataPlace, dry_run: bool) -> Home:
+    """Read a directory, after an interrupted undo of it was finished, or an interrupted recovery was taken back.
+
+    A second recovery on top of the first one would know neither the lost members nor the losses.
+    """
+    home = _read_home(console, place)
+    if not place.path or running([home]):  # then nothing may be changed, and the plan says so
+        return home
+    if recovered := recover_directory.interrupted_undo(place.path):
+        if not dry_run:
+            _put_old_back(console, home, recovered)
+            console.notice(f"an interrupted undo of {place.shown} is finished now")
+            return _read_home(console, place)  # the product's files may name other members now
+        return home
+    last = recover_directory.unreported(place.path)
+    copies = recover_directory.copies_before(place.path)
+    if last is None or not copies:
+        return home
+    interrupted = f"an earlier recovery of {place.shown} was interrupted after it had replaced the directory"
+    if last != str(home.directory.last.index):
+        console.notice(f"{interrupted}; the node has run since, so this one begins with its present members")
+    elif dry_run:
+        console.notice(f"{interrupted}; without --dry-run, that one is undone first, so the plan may differ")
+    else:
+        console.notice(interrupted)
+        console.confirm("Undo that one first")
+        undone = _put_old_back(console, home, copies[0])
+        console.notice(f"it is undone; its directory is kept as {_as_named(place.shown, undone)}")
+        return _read_home(console, DataPlace(place.path, place.shown))
+    return home
+
+
 def _carry_out(console: Console, recovery: Recovery, force: bool) -> None:
     """Ask for confirmation, write the new directory, and say what is left to do."""
     shown = recovery.target.shown
@@ -120,44 +152,60 @@ def _carry_out(console: Console, recovery: Recovery, force: bool) -> None:
     if recovery.corrected:
         console.notice(f"the members were also corrected in {', '.join(recovery.corrected)}")
     _warn_shell(console, before)
+    recover_directory.mark_as_reported(recovery.target.path)
 
 
 def _undo(console: Console, directory: str, dry_run: bool) -> None:
     """Restore a directory as it was before its last recovery."""
     if not dry_run:
         recover_directory.put_back(directory)
+    recovered = recover_directory.interrupted_undo(directory)
     copies = recover_directory.copies_before(directory)
-    if not copies:
-        raise InterfaceError(
-            f"{directory} was not recovered here: there is no {os.path.realpath(directory)}.before-..."
-        )
+    if not (recovered or copies) or (dry_run and recover_directory.is_half_exchanged(directory)):
+        raise _nothing_to_undo(directory)
     now = _read_home(console, DataPlace(directory, directory))
-    before = _read_home(console, DataPlace(copies[0], _as_named(directory, copies[0])))
     console.line(f"now: {now.shown}, {now.position}")
-    console.line(f"then: {before.shown}, {before.position}")
+    other = recovered or copies[0]
+    shown = _as_named(directory, other)
+    if recovered:
+        console.line("an earlier undo was interrupted after it had put the old directory back; this one finishes it")
+    else:
+        console.line(f"then: {shown}, {_read_home(console, DataPlace(other, shown)).position}")
     if reasons := running([now]):
         raise Refused(f"not done: a node runs: {reasons[0]}", advice="Stop it first.")
     if dry_run:
         return
-    console.notice("it lacks all later changes")
-    console.confirm(f"Put {before.shown} back")
-    try:
-        undone = recover_directory.undo(directory, before.path)
-    except Error as error:
-        if error.outcome is Outcome.APPLIED:  # the product's files must match the directory that is in place
-            _restore_product_files(console, now, before)
-        raise
+    if not recovered:
+        console.notice("it lacks all later changes")
+        console.confirm(f"Put {shown} back")
+    undone = _put_old_back(console, now, other)
     console.line(f"{directory} is in the state before the recovery")
-    _restore_product_files(console, now, before)
-    console.notice(f"the directory as it was until now: {_as_named(directory, undone)}")
+    console.notice(f"the directory as it was until the undo: {_as_named(directory, undone)}")
     _warn_shell(console, undone)
 
 
-def _restore_product_files(console: Console, now: Home, before: Home) -> None:
-    try:
-        now.owner.family.restore_files(now.path, recover_directory.mark_of(before.path))
-    except OSError as error:
-        console.notice(f"the members in the product's files beside it could not be restored: {reason_of(error)}")
+def _nothing_to_undo(directory: str) -> InterfaceError:
+    """The error for a directory that has no old version beside it."""
+    if recover_directory.is_half_exchanged(directory):
+        return InterfaceError(
+            f"an earlier run was interrupted while it renamed {directory}", advice="Run this without --dry-run."
+        )
+    if undone := recover_directory.copies_undone(directory):
+        recovered = _as_named(directory, undone[0])
+        return InterfaceError(f"the recovery of {directory} is already undone; the recovered directory is {recovered}")
+    return InterfaceError(f"{directory} was not recovered here: there is no {os.path.realpath(directory)}.before-...")
+
+
+def _put_old_back(console: Console, now: Home, before: str) -> str:
+    """Restore the directory and the product's files. Returns and raises as `recover_directory.undo` does."""
+
+    def restore_product_files() -> None:
+        try:
+            now.owner.family.restore_files(now.path, recover_directory.mark_of(before))
+        except OSError as error:
+            console.notice(f"the members in the product's files beside it could not be restored: {reason_of(error)}")
+
+    return recover_directory.undo(now.path, before, restore_product_files)
 
 
 def _as_named(directory: str, path: str) -> str:
