@@ -59,7 +59,7 @@ class DataDirectory:
     # Problems that lose data, keep the node from starting, or show that the disk fails.
     damage: list[Finding] = field(default_factory=list)
     notes: list[Finding] = field(default_factory=list)  # facts that are no damage
-    headless: list[str] = field(default_factory=list)  # the databases whose first transactions are missing
+    holed: set[str] = field(default_factory=set)  # the databases with pages that no transaction has written
     is_whole: bool = False  # the log has everything from the first entry on, so a damaged snapshot is not needed
 
     @property

@@ -31,7 +31,7 @@ from .names import (
     snapshot_in,
     snapshot_names,
 )
-from .pages import Collector, check_frames, is_compressed, read_frames, read_snapshot
+from .pages import Collector, check_frames, is_compressed, leaves_a_hole, read_frames, read_snapshot
 from .segments import BARRIER, COMMAND, CONFIGURATION, Entry, read_command
 from .source import ByteSource
 
@@ -328,10 +328,8 @@ class _DirectoryReader:
         header = self.collector.pages.get(frames.database, b"")
         check_frames(source, frames, header)
         read_frames(source, frames, self.collector)
-        # The first transaction of a database makes it grow, so it writes the first page.
-        is_headless = frames.numbers and frames.database not in self.collector.pages
-        if is_headless and frames.database not in self.directory.headless:
-            self.directory.headless.append(frames.database)
+        if leaves_a_hole(frames, header, self.collector.pages.get(frames.database, b"")):
+            self.directory.holed.add(frames.database)
 
 
 def _stray_finding(segment: ClosedSegment, directory: DataDirectory, *, differs: bool) -> Finding:

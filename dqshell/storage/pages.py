@@ -13,7 +13,7 @@ from io import BytesIO
 
 from . import lz4
 from .damage import CutOff, Damaged
-from .header import HEADER_SIZE, MAGIC, database_size, page_size
+from .header import HEADER_SIZE, MAGIC, database_size, page_count, page_size
 from .segments import Frames
 from .source import ByteSource
 
@@ -93,6 +93,16 @@ def check_frames(source: ByteSource, frames: Frames, header: bytes) -> None:
         if size != frames.page_size:
             what = f"a transaction has pages of {frames.page_size} bytes, and its database pages of {size}"
             raise Damaged(what, frames.at, "unfit")
+
+
+def leaves_a_hole(frames: Frames, before: bytes, after: bytes) -> bool:
+    """Whether a database lacks its first or last page after a transaction. `before`, `after`: its header, or none.
+
+    A transaction writes the pages that it adds. If not, earlier ones are missing from the log.
+    """
+    if not after:
+        return bool(frames.numbers)
+    return page_count(after) > page_count(before) and page_count(after) not in frames.numbers
 
 
 def read_frames(source: ByteSource, frames: Frames, collector: Collector) -> None:

@@ -121,12 +121,13 @@ def find_flaw(log: RecoveredLog, new: DataDirectory) -> str:
     for index in range(covered + 1, old.last.index + 1):
         if new.entries.get(index) != old.entries.get(index):
             return f"entry {index} differs"
-    return _unannounced_loss(old, new)
+    return _unannounced_loss(old, new, covered)
 
 
-def _unannounced_loss(old: DataDirectory, new: DataDirectory) -> str:
+def _unannounced_loss(old: DataDirectory, new: DataDirectory, covered: int) -> str:
     """Read each old file by itself, however the log was chosen. The new log must lack just what was announced."""
     old_entries = {index: entry for index, entry in new.entries.items() if index <= old.last.index}
+    old_entries |= {index: entry for index, entry in old.entries.items() if index <= covered}  # in the snapshot
     comparison = LogComparison(old_entries, new.snapshot)
     announced = {left_out.file: left_out.transactions for left_out in old.left_out}
     # The name of an open segment does not tell the index of its first entry.

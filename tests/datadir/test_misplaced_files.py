@@ -12,7 +12,7 @@ import pytest
 
 from dqshell.storage.configuration import Configuration, StoredMember
 from dqshell.storage.directory import read_directory
-from dqshell.storage.segments import COMMAND
+from dqshell.storage.segments import COMMAND, encode_frames
 from tests.cli.program import within
 from tests.facts import Facts
 from tests.storage.build import Home, command, first_page, flip, page, segment, snapshot_data
@@ -172,8 +172,9 @@ def test_no_leader_is_promised_for_a_snapshot_that_this_release_cannot_load(
     assert planned(home) == Facts("may abort", "not compressed")
 
 
-def test_no_leader_is_promised_for_a_database_without_its_beginning(home: Path) -> None:
-    Home(home).write(13, [command("other", [3], [page(1)])])
+@pytest.mark.parametrize("pages", [{3: page(1)}, {1: first_page(9)}], ids=["first", "last"])
+def test_no_leader_is_promised_for_a_database_that_once_lacked_a_page(home: Path, pages: dict[int, bytes]) -> None:
+    Home(home).write(13, [encode_frames("other", pages), encode_frames("other", {1: first_page(1)})])
     assert list(inspected(home)) == ["database other"]
     done = within("recover", str(home), "--keep", "1", "--yes", "--force")
     assert (done.code, done.stdout) == (0, Facts("may abort", "database other", "dqshell backup"))
