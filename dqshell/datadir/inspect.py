@@ -129,9 +129,8 @@ def read_and_check(files: Folder, copies: Copies, progress: ReportProgress) -> D
         Finding(f"database {name}", WRONG_PAGES, f"SQLite says: {flaw}") for name, flaw in flaws.items()
     ]
     directory.damage += [
-        Finding(f"database {name}", WRONG_PAGES, "the log lacks its first transactions")
-        for name in directory.headless
-        if name not in flaws
+        Finding(f"database {name}", WRONG_PAGES, "the log lacks some of its pages")
+        for name in sorted(directory.holed - flaws.keys())
     ]
     return directory
 
