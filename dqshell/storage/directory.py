@@ -31,7 +31,7 @@ from .names import (
     snapshot_in,
     snapshot_names,
 )
-from .pages import Collector, check_frames, is_compressed, leaves_a_hole, read_frames, read_snapshot
+from .pages import Collector, check_frames, is_compressed, read_frames, read_snapshot
 from .segments import BARRIER, COMMAND, CONFIGURATION, Entry, read_command
 from .source import ByteSource
 
@@ -325,11 +325,9 @@ class _DirectoryReader:
             raise Damaged(f"an entry of type {entry.type}", entry.at, "unfit")
         if entry.type != COMMAND or not (frames := read_command(source, entry)):
             return
-        header = self.collector.pages.get(frames.database, b"")
-        check_frames(source, frames, header)
-        read_frames(source, frames, self.collector)
-        if leaves_a_hole(frames, header, self.collector.pages.get(frames.database, b"")):
+        if not check_frames(source, frames, self.collector.pages.get(frames.database, b"")):
             self.directory.holed.add(frames.database)
+        read_frames(source, frames, self.collector)
 
 
 def _stray_finding(segment: ClosedSegment, directory: DataDirectory, *, differs: bool) -> Finding:

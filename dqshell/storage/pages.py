@@ -77,32 +77,32 @@ class HeaderCollector(Collector):
         self.headers[database] = page[:HEADER_SIZE]
 
 
-def check_frames(source: ByteSource, frames: Frames, header: bytes) -> None:
-    """Raise Damaged if a transaction does not fit its database, which has this header so far, or none.
+def check_frames(source: ByteSource, frames: Frames, header: bytes) -> bool:
+    """Check that a transaction fits its database, which has this header so far, or none. Raises Damaged.
 
     Checksums do not show what was wrong before they were computed. A node applies such pages, and aborts then or later.
+    Returns False if the database then lacks its first or last page. A transaction writes the pages that it adds, so
+    earlier ones must be missing from the log.
     """
     if not frames.numbers:
-        return
+        return True
+    if header:
+        _check_page_size(frames, header)
+    lowest = min(frames.numbers)
+    if lowest > 1:
+        return bool(header)
     new_header = frames.header(source)
-    if 0 in frames.numbers:
-        raise Damaged("a transaction writes a page 0", frames.at, "unfit")
-    if new_header and not new_header.startswith(MAGIC):
+    if not lowest or not new_header.startswith(MAGIC):
         raise Damaged("a transaction writes a first page that is not SQLite's", frames.at, "unfit")
-    for size in [page_size(one) for one in (header, new_header) if one]:
-        if size != frames.page_size:
-            what = f"a transaction has pages of {frames.page_size} bytes, and its database pages of {size}"
-            raise Damaged(what, frames.at, "unfit")
+    _check_page_size(frames, new_header)
+    count = page_count(new_header)
+    return count <= page_count(header) or count in frames.numbers
 
 
-def leaves_a_hole(frames: Frames, before: bytes, after: bytes) -> bool:
-    """Whether a database lacks its first or last page after a transaction. `before`, `after`: its header, or none.
-
-    A transaction writes the pages that it adds. If not, earlier ones are missing from the log.
-    """
-    if not after:
-        return bool(frames.numbers)
-    return page_count(after) > page_count(before) and page_count(after) not in frames.numbers
+def _check_page_size(frames: Frames, header: bytes) -> None:
+    if (size := page_size(header)) != frames.page_size:
+        what = f"a transaction has pages of {frames.page_size} bytes, and its database pages of {size}"
+        raise Damaged(what, frames.at, "unfit")
 
 
 def read_frames(source: ByteSource, frames: Frames, collector: Collector) -> None:

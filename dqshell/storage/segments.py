@@ -104,7 +104,7 @@ def read_batch(source: ByteSource, offset: int) -> Batch:
     if not 0 < count <= MOST_ENTRIES:
         raise Damaged(f"a batch of {count} entries", offset)
     headers = source.read(offset + _PREAMBLE.size, count * _HEADER.size)
-    if checksum(headers, checksum(count.to_bytes(8, "little"))) != header_crc:
+    if checksum(count.to_bytes(8, "little") + headers) != header_crc:
         raise Damaged("the checksum of a batch's header is wrong", offset)
     data_offset = offset + _PREAMBLE.size + len(headers)
     end = data_offset + sum(size for _, _, size in _HEADER.iter_unpack(headers))

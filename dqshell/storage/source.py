@@ -25,7 +25,8 @@ def checksum(data: bytes, before: int = 0) -> int:
     inverts the register before and after. So we mirror the data, call zlib, and mirror and invert its result. That is
     about 100 times faster than a loop.
     """
-    return _mirror(crc32(data.translate(_MIRRORED), _mirror(before) ^ _ALL) ^ _ALL)
+    register = _mirror(before) if before else 0
+    return _mirror(crc32(data.translate(_MIRRORED), register ^ _ALL) ^ _ALL)
 
 
 def _mirror(register: int) -> int:
