@@ -128,10 +128,8 @@ def read_and_check(files: Folder, copies: Copies, progress: ReportProgress) -> D
     directory.damage += [
         Finding(f"database {name}", WRONG_PAGES, f"SQLite says: {flaw}") for name, flaw in flaws.items()
     ]
-    directory.damage += [
-        Finding(f"database {name}", WRONG_PAGES, "the log lacks some of its pages")
-        for name in sorted(directory.holed - flaws.keys())
-    ]
+    holed = {f"database {name}" for name in directory.holed} - {finding.file for finding in directory.damage}
+    directory.damage += [Finding(file, WRONG_PAGES, "the log lacks some of its pages") for file in sorted(holed)]
     return directory
 
 
