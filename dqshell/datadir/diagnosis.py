@@ -118,7 +118,7 @@ class Diagnostician:
         if start.fails_at:
             return "The node does not start."
         if start.wrong:
-            return f"The node starts, but with wrong data from entry {start.wrong} on."
+            return f"The node starts, but with wrong data from entry {start.wrong} on, and may abort."
         if start.last < self._directory.end:
             return f"The node starts, but loses {entries(start.last + 1, self._directory.end)}."
         return f"The node starts, with all entries up to {start.last}."
