@@ -48,6 +48,8 @@ class Trial:
         self.is_harmless = HARMLESS.issuperset(kinds)
         self.is_clear = (HARMLESS | DETECTABLE).issuperset(kinds)
         self.is_traceable = (HARMLESS | TRACEABLE).issuperset(kinds)
+        if {"numbered_from_one", "closed_segment_from_elsewhere"}.issubset(kinds):
+            self.is_traceable = False  # the second may overwrite the first, under the same name
         # A node may abort on pages that do not belong together, and no prediction tells when.
         self.may_abort = not {"wrong_pages", "closed_up", "numbered_from_one"}.isdisjoint(kinds)
 
@@ -90,7 +92,7 @@ class Trial:
     def check_verdict(self, inspection: Inspection, node: Verdict, rows: Rows | None) -> None:
         start, last = inspection.start, inspection.directory.last.index
         said = " ".join(one.means for one in inspection.damage)
-        if self.may_abort and "starts with it or not" in said:
+        if self.may_abort and ("starts with it or not" in said or (not node.starts and "may abort" in said)):
             return
         assert node.starts == ("does not start" not in said) == (not start.fails_at), f"{start}; the node: {node.says}"
         if node.starts and rows is not None and not start.wrong and inspection.directory.has_all_pages:
