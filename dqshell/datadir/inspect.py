@@ -76,7 +76,7 @@ def inspect(
     notes += check_both_missing(directory, owner, member)
     if directory.snapshot:
         compresses = product_of(owner, directory, place.shown, cluster).compresses
-        for diagnosis, is_fatal in _check_format(directory.snapshot, library(), compresses):
+        for diagnosis, is_fatal in check_format(directory.snapshot, library(), compresses):
             if is_fatal:
                 damage.append(diagnosis)
             else:
@@ -91,7 +91,7 @@ def inspect(
     return Inspection(place, directory, member, running, reason, sizes.bytes, damage, notes, start, owner.names)
 
 
-def _check_format(snapshot: Snapshot, version: str, compresses: bool) -> Iterator[tuple[Diagnosis, bool]]:
+def check_format(snapshot: Snapshot, version: str, compresses: bool) -> Iterator[tuple[Diagnosis, bool]]:
     """Yield what keeps some releases from loading a sound snapshot, and whether this machine has one of them.
 
     `version`: that of libdqlite here, or "". `compresses`: the node's program leaves compression on.
@@ -131,6 +131,8 @@ def read_and_check(files: Folder, copies: Copies, progress: ReportProgress) -> D
     if failure := copies.failure:
         what = f"SQLite did not check all databases: {failure.message}. {failure.advice}"
         directory.notes.append(Finding("", UNCHECKED, what.rstrip(". ")))
+    holed = {f"database {name}" for name in directory.holed} - {finding.file for finding in directory.damage}
+    directory.damage += [Finding(file, WRONG_PAGES, "the log lacks some of its pages") for file in sorted(holed)]
     return directory
 
 

@@ -9,6 +9,12 @@
 Everything is written and verified before anything in DIR changes. Then the system exchanges two names (renameat2 with
 RENAME_EXCHANGE). So at any moment, DIR is either the old directory or the new one. Until then, the file UNFINISHED
 marks the new one. Nodes never write to closed segments and snapshots, so both directories share these files.
+
+Two more marks tell the next run that the process was killed after the exchange, when the rest was still to be done:
+
+    UNREPORTED             in DIR, until the product's files are corrected and the user has the next steps
+    UNDOING.before-TIME    put into the recovered directory before an undo. If the directory with that name has it, the
+                           exchange has happened, and only the new name DIR.undone-TIME is missing
 """
 
 from __future__ import annotations
@@ -18,30 +24,26 @@ import errno
 import os
 import re
 import shutil
-import stat
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from time import gmtime, strftime
-from typing import BinaryIO
 
 from ..errors import Cancelled, Effect, Error, Interrupted, Refused, reason_of
 from ..storage.directory import read_directory
 from ..storage.files import Folder
 from ..storage.names import INCOMPLETE, LOCK, PUT_ASIDE, segment_in, snapshot_in
 from ..storage.recovery import RecoveredLog, find_flaw
-from ..storage.source import PIECE
+from ..system import small_files
 from ..system.atomic_file import cannot, explained, lock, sync_directory
-from ..system.interrupts import look
-from ..system.shell_command import shell_command
+from .file_copies import NOT_SUPPORTED, copy_access, copy_all, copy_content, link, write_new
 from .packed import SUFFIX
 
-UNFINISHED = "dqshell-unfinished"
+UNFINISHED, UNREPORTED, UNDOING = "dqshell-unfinished", "dqshell-unreported", "dqshell-undoing"
 NEW, BEFORE, UNDONE = ".new-", ".before-", ".undone-"
 ASIDE = ".aside"
 
 _EXCHANGE = 2  # RENAME_EXCHANGE
 _HERE = -100  # AT_FDCWD
-_NOT_SUPPORTED = (errno.EINVAL, errno.ENOSYS, errno.ENOTSUP)
 
 
 def replace(directory: str, source: Folder, log: RecoveredLog, texts: Mapping[str, str | None]) -> str:
@@ -51,11 +53,12 @@ def replace(directory: str, source: Folder, log: RecoveredLog, texts: Mapping[st
     Raises Error: then the directory is unchanged, unless the error's outcome says that it was applied.
     """
     directory = os.path.realpath(directory)
-    before = _unused_name(directory, BEFORE)
+    before = directory  # for messages, until it has a name
     is_exchanged = False
     try:
         with _claimed(directory):
             try:
+                before = _unused_name(directory, BEFORE)
                 _clean_up(directory)
                 new = _unused_name(directory, NEW)
                 _make(new, directory, source, log, texts)
@@ -79,18 +82,27 @@ def replace(directory: str, source: Folder, log: RecoveredLog, texts: Mapping[st
 def put_back(directory: str) -> None:
     """Restore a directory's name if a process was killed while it exchanged names step by step. Raises Error."""
     directory = os.path.realpath(directory)
-    if not os.path.lexists(directory):
-        for path in _directories_beside(directory, BEFORE, ASIDE)[:1]:
+    for path in _directories_beside(directory, BEFORE, ASIDE)[:1]:
+        # The first of the three steps is taken back. After the second one, the third is taken.
+        name = path.removesuffix(ASIDE) if os.path.lexists(directory) else directory
+        if not os.path.lexists(name):
             with explained("rename", path):
-                os.rename(path, directory)
+                os.rename(path, name)
+
+
+def is_half_exchanged(directory: str) -> bool:
+    """Whether `put_back` has something to do."""
+    return bool(_directories_beside(directory, BEFORE, ASIDE))
 
 
 def _clean_up(directory: str) -> None:
     """Remove incomplete directories, and the mark of a completed one. Failures do no harm."""
     with suppress(OSError):
         for path in _directories_beside(directory, BEFORE):
-            # It is renamed first: half removed and without its mark, it would pass for an old directory.
-            if os.path.exists(os.path.join(path, UNFINISHED)):
+            if _is_undone(path):
+                os.rename(path, _unused_name(directory, UNDONE))
+            elif os.path.exists(os.path.join(path, UNFINISHED)):
+                # It is renamed first: half removed and without its mark, it would pass for an old directory.
                 os.rename(path, _unused_name(directory, NEW))
         for path in _directories_beside(directory, NEW):
             shutil.rmtree(path, ignore_errors=True)
@@ -119,46 +131,67 @@ def _first_existing(*paths: str) -> str:
     return next(filter(os.path.lexists, paths), paths[0])
 
 
-def undo(directory: str, before: str) -> str:
+def undo(directory: str, before: str, restore_others: Callable[[], None] = lambda: None) -> str:
     """Restore a directory as it was before a recovery. Returns the new path of the recovered one.
 
-    Raises Error: then the directory is unchanged, unless the error's outcome says that it was applied.
+    `before` may also be the result of `interrupted_undo`. `restore_others` is called once the old directory is in
+    place. Raises Error: then the directory is unchanged, unless the error's outcome says that it was applied.
     """
     directory = os.path.realpath(directory)
+    mark = UNDOING + mark_of(before)
     with _claimed(directory):
         undone = _unused_name(directory, UNDONE)
-        with explained("rename", before):
-            restored = os.stat(before)
         try:
-            exchange(directory, before)
-            os.rename(before, undone)
+            if not _is_undone(before):
+                _mark(directory, mark)
+                exchange(directory, before)
+            restore_others()
+            os.rename(before, undone)  # from here on, another undo would take the recovery before this one back
             sync_directory(os.path.dirname(directory))
-        except OSError as cause:
-            error = cannot("rename", before, cause)
+        except (OSError, Cancelled) as cause:
+            error = cannot("rename", before, cause) if isinstance(cause, OSError) else Interrupted("interrupted")
             # Each of these steps can fail after the names were exchanged. Only the disk tells whether they were.
-            if not _is_at(directory, restored):
+            recovered = _first_existing(undone, before + ASIDE, before)
+            if not os.path.lexists(directory) or not os.path.exists(os.path.join(recovered, mark)):
+                _unmark(directory, mark)
                 raise error.amended(detail=_describe_unchanged(directory, before)) from None
-            raise _after_undo(error, directory, before, undone) from None
+            state = f"{directory} is in the state before the recovery; the recovered directory is {recovered}"
+            advice = "" if recovered == undone else "Run this command again: it only finishes this undo."
+            raise error.amended(Effect.APPLIED, detail=state, advice=advice) from None
+    _unmark(undone, mark)
     return undone
 
 
-def _is_at(path: str, directory: os.stat_result) -> bool:
-    """Whether this directory has this path now."""
-    try:
-        return os.path.samestat(os.stat(path), directory)
-    except OSError:
-        return False
+def _mark(directory: str, mark: str) -> None:
+    """Put an empty file into a directory, which needs no space on a full disk. Raises OSError."""
+    os.close(os.open(os.path.join(directory, mark), os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW, 0o644))
+    sync_directory(directory)
 
 
-def _after_undo(error: Error, directory: str, before: str, undone: str) -> Error:
-    """The error for an undo that has restored the directory, but could not finish."""
-    recovered = _first_existing(undone, before, before + ASIDE)
-    state = f"{directory} is in the state before the recovery; the recovered directory is {recovered}"
-    error = error.amended(Effect.APPLIED, detail=state)
-    if recovered == undone:
-        return error
-    rename = shell_command("mv", recovered, undone)
-    return error.amended(advice=f"Do not undo it again. Rename that one, or it is taken for an old directory: {rename}")
+def _unmark(directory: str, mark: str) -> None:
+    with suppress(OSError):
+        os.unlink(os.path.join(directory, mark))
+
+
+def _is_undone(before: str) -> bool:
+    """Whether the directory with the name of an old one is in fact the recovered one."""
+    return os.path.exists(os.path.join(before, UNDOING + mark_of(before)))
+
+
+def interrupted_undo(directory: str) -> str | None:
+    """The path of the recovered directory, if an undo has put the old one back, but has not finished."""
+    return next(filter(_is_undone, _directories_beside(directory, BEFORE)), None)
+
+
+def unreported(directory: str) -> str | None:
+    """The text of the mark UNREPORTED, if the directory has it."""
+    with suppress(OSError):
+        return small_files.read(os.path.join(directory, UNREPORTED)).decode(errors="replace")
+    return None
+
+
+def mark_as_reported(directory: str) -> None:
+    _unmark(directory, UNREPORTED)
 
 
 @contextmanager
@@ -193,9 +226,13 @@ def mark_of(before: str) -> str:
 
 def copies_before(directory: str) -> list[str]:
     """The old versions of a directory, the latest first."""
-    return [
-        path for path in _directories_beside(directory, BEFORE) if not os.path.exists(os.path.join(path, UNFINISHED))
-    ]
+    paths = _directories_beside(directory, BEFORE)
+    return [path for path in paths if not (os.path.exists(os.path.join(path, UNFINISHED)) or _is_undone(path))]
+
+
+def copies_undone(directory: str) -> list[str]:
+    """The recovered versions of a directory that were undone, the latest first."""
+    return _directories_beside(directory, UNDONE)
 
 
 def is_put_aside(name: str) -> bool:
@@ -222,7 +259,7 @@ def exchange(path: str, other: str) -> None:
         code = errno.ENOSYS
     elif renameat2(_HERE, os.fsencode(path), _HERE, os.fsencode(other), _EXCHANGE) != 0:
         code = ctypes.get_errno()
-    if code in _NOT_SUPPORTED:
+    if code in NOT_SUPPORTED:
         _exchange_in_steps(path, other)
     elif code:
         raise OSError(code, os.strerror(code), path)
@@ -247,22 +284,22 @@ def _exchange_in_steps(path: str, other: str) -> None:
 def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Mapping[str, str | None]) -> None:
     """Write the new directory: the files that are not dqlite's, the `texts`, and the log."""
     os.mkdir(new, 0o700)
-    _write(os.path.join(new, UNFINISHED), b"", None)
+    write_new(os.path.join(new, UNFINISHED), b"", None)
     names = os.listdir(directory)
     data = _data_files(names)
     first = min(data, key=lambda name: (not name.startswith("metadata"), name), default=None)
     # New files get the owner and mode of one that the node wrote, so that it can use them after a recovery as root.
     model = os.path.join(directory, first) if first else None
     for name in names:
-        if name not in data and name not in texts and name != UNFINISHED:
-            _copy(os.path.join(directory, name), os.path.join(new, name))
+        if name not in data and name not in texts and not name.startswith((UNFINISHED, UNREPORTED, UNDOING)):
+            copy_all(os.path.join(directory, name), os.path.join(new, name))
     for name, text in texts.items():
         if text is not None:
             old = os.path.join(directory, name)
             own_model = old if os.path.exists(old) else model
-            _write(os.path.join(new, name), text.encode(), own_model)
+            write_new(os.path.join(new, name), text.encode(), own_model)
     _write_log(new, directory, source, log, model)
-    _copy_access(new, directory)
+    copy_access(new, directory)
     sync_directory(new)
 
 
@@ -272,12 +309,12 @@ def _write_log(new: str, directory: str, source: Folder, log: RecoveredLog, mode
     is_same_directory = not is_archive and os.path.realpath(source.path) == directory
     for kept in log.kept:
         old, path = os.path.join(directory, kept.source), os.path.join(new, kept.name)
-        if is_same_directory and not kept.size and _link(old, path):  # a whole file can be shared, which needs no space
+        if is_same_directory and not kept.size and link(old, path):  # a whole file can be shared, which needs no space
             continue
         with source.open(kept.source) as file:
-            _copy_content(file, path, old if is_same_directory else model, kept.size)
+            copy_content(file, path, old if is_same_directory else model, kept.size)
     for name, content in log.written.items():
-        _write(os.path.join(new, name), content, model)
+        write_new(os.path.join(new, name), content, model)
 
 
 def _verify(new: str, log: RecoveredLog) -> None:
@@ -299,79 +336,15 @@ def _data_files(names: Iterable[str]) -> set[str]:
     }
 
 
-def _link(old: str, new: str) -> bool:
-    """Give a file a second name. Returns False if the file system does not allow that."""
-    try:
-        os.link(old, new)
-    except OSError as error:
-        if error.errno in (errno.EPERM, errno.EXDEV, errno.EMLINK, *_NOT_SUPPORTED):
-            return False
-        raise
-    return True
-
-
-def _copy(old: str, new: str) -> None:
-    """Copy a file that is not dqlite's, with owner and mode. Skip sockets and pipes, which programs recreate."""
-    mode = os.lstat(old).st_mode
-    if stat.S_ISLNK(mode):
-        os.symlink(os.readlink(old), new)
-        _copy_owner(new, old)
-    elif stat.S_ISDIR(mode):
-        os.mkdir(new)
-        for name in os.listdir(old):
-            _copy(os.path.join(old, name), os.path.join(new, name))
-        _copy_access(new, old)
-        sync_directory(new)
-    elif stat.S_ISREG(mode):
-        with open(old, "rb") as source:
-            _copy_content(source, new, old)
-
-
-def _copy_content(source: BinaryIO, new: str, model: str | None, size: int | None = None) -> None:
-    """Copy a file, or its first `size` bytes. Owner, mode and times are taken from `model`."""
-    with open(new, "xb") as target:
-        end = size or source.seek(0, os.SEEK_END)
-        source.seek(0)
-        while (left := end - source.tell()) > 0:
-            look()
-            piece = source.read(min(left, PIECE))
-            if not piece:
-                raise OSError(errno.EIO, "a file became shorter", new)
-            target.write(piece)
-        target.flush()
-        if model:
-            _copy_access(new, model)
-        os.fsync(target.fileno())
-
-
-def _write(path: str, content: bytes, model: str | None) -> None:
-    """Write a new file, and sync it. It gets the owner and mode of `model`."""
-    with open(path, "xb") as file:
-        file.write(content)
-        file.flush()
-        if model:
-            _copy_access(path, model)
-            os.utime(path)  # the times of the model were copied, too
-        os.fsync(file.fileno())
-
-
-def _copy_access(path: str, model: str) -> None:
-    """Copy owner, mode, access lists and labels from another file or directory."""
-    _copy_owner(path, model)
-    shutil.copystat(model, path)
-
-
-def _copy_owner(path: str, model: str) -> None:
-    status = os.lstat(model)
-    if (status.st_uid, status.st_gid) != (os.geteuid(), os.getegid()):
-        os.chown(path, status.st_uid, status.st_gid, follow_symlinks=False)
-
-
 def _unused_name(directory: str, mark: str) -> str:
     """An unused name beside the directory, which contains the time."""
-    name = directory + mark + strftime("%Y%m%d-%H%M%S", gmtime())
-    path, number = name, 1
-    while os.path.lexists(path):
+    neighbours: list[str] = []
+    with suppress(OSError):  # whoever uses the name reports that
+        neighbours = os.listdir(os.path.dirname(directory))
+    first = mark + strftime("%Y%m%d-%H%M%S", gmtime())
+    end, number = first, 1
+    # The copies of a product's files get the same end, and outlast an undo.
+    while os.path.lexists(directory + end) or any(name.endswith(end) for name in neighbours):
         number += 1
-        path = f"{name}-{number}"
-    return path
+        end = f"{first}-{number}"
+    return directory + end

@@ -13,8 +13,8 @@ from io import BytesIO
 
 from . import lz4
 from .damage import CutOff, Damaged
-from .header import MAGIC, database_size, page_size
-from .segments import COMMAND, Entry, read_command
+from .header import HEADER_SIZE, MAGIC, database_size, page_count, page_size
+from .segments import Frames
 from .source import ByteSource
 
 FORMAT = 1
@@ -64,10 +64,49 @@ class SizeCollector(Collector):
             self.bytes[database] = database_size(page)
 
 
-def read_entry(source: ByteSource, entry: Entry, collector: Collector) -> None:
-    """Pass the pages in a log entry to the collector. Raises Damaged."""
-    if entry.type != COMMAND or not (frames := read_command(source, entry)):
-        return
+class HeaderCollector(Collector):
+    """Keeps the latest header of each database in `headers`, by name."""
+
+    def __init__(self) -> None:
+        self.headers: dict[str, bytes] = {}
+
+    def wants(self, _database: str, number: int) -> bool:
+        return number == 1
+
+    def take(self, database: str, _number: int, page: bytes) -> None:
+        self.headers[database] = page[:HEADER_SIZE]
+
+
+def check_frames(source: ByteSource, frames: Frames, header: bytes) -> bool:
+    """Check that a transaction fits its database, which has this header so far, or none. Raises Damaged.
+
+    Checksums do not show what was wrong before they were computed. A node applies such pages, and aborts then or later.
+    Returns False if the database then lacks its first or last page. A transaction writes the pages that it adds, so
+    earlier ones must be missing from the log.
+    """
+    if not frames.numbers:
+        return True
+    if header:
+        _check_page_size(frames, header)
+    lowest = min(frames.numbers)
+    if lowest > 1:
+        return bool(header)
+    new_header = frames.header(source)
+    if not lowest or not new_header.startswith(MAGIC):
+        raise Damaged("a transaction writes a first page that is not SQLite's", frames.at, "unfit")
+    _check_page_size(frames, new_header)
+    count = page_count(new_header)
+    return count <= page_count(header) or count in frames.numbers
+
+
+def _check_page_size(frames: Frames, header: bytes) -> None:
+    if (size := page_size(header)) != frames.page_size:
+        what = f"a transaction has pages of {frames.page_size} bytes, and its database pages of {size}"
+        raise Damaged(what, frames.at, "unfit")
+
+
+def read_frames(source: ByteSource, frames: Frames, collector: Collector) -> None:
+    """Pass the pages of a transaction to the collector. Raises Damaged."""
     for position, number in enumerate(frames.numbers):
         if collector.wants(frames.database, number):
             collector.take(frames.database, number, frames.page(source, position))

@@ -112,8 +112,9 @@ def find_flaw(log: RecoveredLog, new: DataDirectory) -> str:
     """Compare the `new` directory, read again, with the plan and with all old files. Returns the first difference, or
     "". Raises OSError."""
     old = log.old
-    if new.damage:
-        return f"{new.damage[0].file}: {new.damage[0].what}"
+    for finding in new.damage:
+        if "/" not in finding.file:  # subfolders are kept as they are, and the plan has named what they hold
+            return f"{finding.file}: {finding.what}"
     if (new.last, new.members) != (log.last, log.members):
         return f"it ends with entry {new.last.index} instead of {log.last.index}"
     covered = new.snapshot.index if new.snapshot else 0
@@ -126,7 +127,8 @@ def find_flaw(log: RecoveredLog, new: DataDirectory) -> str:
 def _unannounced_loss(old: DataDirectory, new: DataDirectory, covered: int) -> str:
     """Read each old file by itself, however the log was chosen. The new log must lack just what was announced."""
     old_entries = {index: entry for index, entry in new.entries.items() if index <= old.last.index}
-    comparison = LogComparison(old_entries, covered)
+    old_entries |= {index: entry for index, entry in old.entries.items() if index <= covered}  # in the snapshot
+    comparison = LogComparison(old_entries, new.snapshot)
     announced = {left_out.file: left_out.transactions for left_out in old.left_out}
     # The name of an open segment does not tell the index of its first entry.
     placed = {segment.file: segment.first - segment.skipped for segment in old.segments if not segment.closed}

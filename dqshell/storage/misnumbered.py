@@ -1,0 +1,94 @@
+"""Recognise closed segments whose names have the wrong indexes.
+
+A node that receives a snapshot deletes its closed segments. If it was killed soon after, libraft before July 2021 named
+the open ones as if they began with entry 1 (canonical/raft#218). By these names, the snapshot has their entries. In
+fact, they follow it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+
+from .chain import Chain, chain
+from .contents import Item, read_contents
+from .damage import Damaged, Finding
+from .description import Snapshot
+from .files import Folder
+from .header import is_older
+from .names import ClosedSegment, closed_name, runs
+from .segments import CONFIGURATION, FIRST_BATCH, Entry, read_batch
+
+
+def find_misnumbered(files: Folder, chosen: Chain, snapshot: Snapshot) -> list[Finding]:
+    """A finding for each segment that is named as if it came before the snapshot, but comes after it."""
+    findings = []
+    for run in runs([*chosen.older, *chosen.used]):
+        # The usual case, in which nothing more is read.
+        if run[-1].last >= snapshot.index and (run[0].first > 1 or _begins_a_log(files, run[0])):
+            continue
+        named_before = [segment for segment in run if segment.first <= snapshot.index]
+        items = [item for segment in named_before for item in _items_of(files, segment)]
+        if not is_misnumbered(items, run[0].first, snapshot):
+            continue
+        is_all_later = _has_false_start(items, run[0].first) and not _has_older_pages(items, snapshot)
+        is_placed = is_all_later and all(item.entry.term >= snapshot.term for item in items if item)
+        findings += [_finding(one, snapshot, is_placed=is_placed) for one in (run if is_all_later else named_before)]
+    return findings
+
+
+def is_misnumbered(items: Sequence[Item | None], first: int, snapshot: Snapshot) -> bool:
+    """Whether entries that are numbered from `first` on seem to be in the snapshot, but are not."""
+    covered = items[: max(snapshot.index + 1 - first, 0)]
+    if any(is_older(theirs, own) for own, theirs in _headers(covered, snapshot)):
+        return True
+    return _has_false_start(covered, first) and not _has_older_pages(covered, snapshot)
+
+
+def chain_without(files: Folder, covered: int, misnumbered: Sequence[Finding]) -> Chain:
+    """Choose the segments of the log among the others."""
+    chosen = chain(files, covered, without={finding.file for finding in misnumbered})
+    if chosen.used or chosen.cut_off:
+        return chosen
+    # The open segments follow the misnumbered ones, and not the snapshot.
+    adrift = [name for name in chosen.opened if read_contents(files, name).items]
+    return replace(chosen, opened=(), adrift=[*chosen.adrift, *adrift])
+
+
+def _is_first_entry(entry: Entry) -> bool:
+    """Whether an entry is like the first one of every log: the members, in term 1."""
+    return (entry.type, entry.term) == (CONFIGURATION, 1)
+
+
+def _begins_a_log(files: Folder, segment: ClosedSegment) -> bool:
+    """Whether a segment begins with such an entry; True if it cannot be read."""
+    with suppress(Damaged, OSError), files.source(segment.file) as source:
+        return _is_first_entry(next(read_batch(source, FIRST_BATCH).entries(1)))
+    return True
+
+
+def _has_false_start(items: Sequence[Item | None], first: int) -> bool:
+    return first == 1 and any(item and not _is_first_entry(item.entry) for item in items[:1])
+
+
+def _has_older_pages(items: Sequence[Item | None], snapshot: Snapshot) -> bool:
+    return any(is_older(own, theirs) for own, theirs in _headers(items, snapshot))
+
+
+def _headers(items: Sequence[Item | None], snapshot: Snapshot) -> list[tuple[bytes, bytes]]:
+    """Each header that these entries write, with that of the same database in the snapshot."""
+    return [(item.header, snapshot.headers.get(item.database or "", b"")) for item in items if item and item.header]
+
+
+def _items_of(files: Folder, segment: ClosedSegment) -> list[Item | None]:
+    return read_contents(files, segment.file).items[segment.skipped :][: segment.last + 1 - segment.first]
+
+
+def _finding(segment: ClosedSegment, snapshot: Snapshot, *, is_placed: bool) -> Finding:
+    """`is_placed`: the run of the segment begins right after the snapshot."""
+    what = f"the numbers in its name are wrong: it has later changes than the snapshot up to entry {snapshot.index}"
+    proper_name = ""
+    if is_placed:
+        proper_name = closed_name(snapshot.index + segment.first, snapshot.index + segment.last)
+    return Finding(segment.file, "misnumbered", what, proper_name=proper_name)
