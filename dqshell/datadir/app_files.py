@@ -63,7 +63,8 @@ def check_both_missing(directory: DataDirectory, owner: Owner, member: StoredMem
     if owner.kind != APP and belongs_to_app(directory, owner) and not is_first_node:
         finding = Finding("", "missing", f"there is neither {INFO} nor {CLUSTER}")
         means = "Without them, a program made with go-dqlite starts under another ID."
-        yield Diagnosis(finding, means, "Put them back. dqshell recover writes them, too.")
+        recover = shell_command("dqshell", "recover", "DIR")
+        yield Diagnosis(finding, means, f"Put them back. `{recover}` writes them, too.")
 
 
 def check_app_files(directory: DataDirectory, member: StoredMember | None, shown: str) -> Iterator[Diagnosis]:

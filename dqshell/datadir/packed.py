@@ -61,10 +61,11 @@ class PackedFolder(Folder):
         run = runs[self._choose_run(runs)]
         if run[0].first > 1 and not self.bases(run):
             first, last = self.missing() or (1, run[0].first - 1)
-            advice = "Run dqshell archive again: it copies what the node still has."
+            again = shell_command("dqshell", "archive", "DIR", self.path)
+            advice = f"Run `{again}` again: it copies what the node still has."
             if first > 1:
-                opening = shell_command("dqshell", "sql", "--at", str(first - 1))
-                advice += f" {opening} has what was before the gap."
+                opening = shell_command("dqshell", "sql", "DATABASE", "--directory", self.path, "--at", str(first - 1))
+                advice += f" `{opening}` has what was before the gap."
             raise Error(
                 f"{self.path} has a gap: without {entries(first, last)}, no later moment can be rebuilt",
                 advice=advice,

@@ -27,6 +27,7 @@ from ..storage.source import ByteSource
 from ..storage.stale import StaleWatch
 from ..system.atomic_file import explained
 from ..system.interrupts import look
+from ..system.shell_command import shell_command
 from .outline import EntryEffect, read_effect, read_outline
 
 _COPY_SECONDS = 5.0  # files whose times are all this close together may have got them from being copied
@@ -192,7 +193,7 @@ class Log:
             if finding.kind in ("misplaced", "behind")
         }
         if not isinstance(self.files, PackedFolder):
-            for name in self.files.names():
+            for name in (*self.files.names(), *self.files.names_below()):
                 segment = segment_in(name)
                 if segment and segment.last > self.last and not is_read_by_nodes(name):
                     reasons[name] = "no node reads it under this name"
@@ -215,7 +216,7 @@ class Log:
         """Raise InterfaceError, whose message begins with `context`, if a needed snapshot turned out to be damaged."""
         for finding in self.damage:
             if finding.file.startswith("snapshot"):
-                advice = "Run dqshell inspect on it."
+                advice = f"To see what can be done, run: {shell_command('dqshell', 'inspect', self.place.shown)}"
                 if isinstance(self.files, PackedFolder):
                     advice = "Move that file out of the archive. Then an older snapshot is used, if there is one."
                 raise InterfaceError(f"{context}: {finding.file}: {finding.what}", advice=advice)

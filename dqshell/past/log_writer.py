@@ -22,6 +22,7 @@ from ..storage.header import JOURNAL_MODE, page_size
 from ..storage.recovery import recover_log
 from ..storage.segments import encode_frames
 from ..system.atomic_file import scratch_file
+from ..system.shell_command import shell_command
 from .changes import Change, rows_at
 from .log import Log
 from .moment import Moment
@@ -90,7 +91,8 @@ class Amendment:
             raise Refused(f"a node runs: {why}", advice="Stop all nodes first.")
         if directory.damage or directory.last.index != self._log.last:
             reason = directory.damage[0].what if directory.damage else "it was changed in the meantime"
-            raise Refused(f"{place.shown} is not written to: {reason}", advice="Run dqshell inspect on it.")
+            advice = f"To see what can be done, run: {shell_command('dqshell', 'inspect', place.shown)}"
+            raise Refused(f"{place.shown} is not written to: {reason}", advice=advice)
         log = recover_log(directory, members, encode_frames(self._database, self.pages))
         voters = sum(member.role == VOTER for member in members)
         return replace(place.path, place.files, log, {}), voters

@@ -24,6 +24,7 @@ from ..storage.pages import Collector, read_snapshot
 from ..storage.source import ByteSource
 from ..system.atomic_file import cannot, scratch_file, scratch_space
 from ..system.interrupts import look
+from ..system.shell_command import shell_command
 from .btree import cells, children, is_inner
 from .log import Log, LogEvent
 from .schema import ROOT
@@ -147,7 +148,8 @@ class Moment(Collector):
         except OSError as error:
             if error.errno:  # it has none if a file of an archive is damaged
                 raise cannot("read", self.log.place.shown, error, sudo=True) from None
-            damaged = DamagedSegment(f"{name}: {error}", advice="Run dqshell archive --verify.")
+            verify = shell_command("dqshell", "archive", "--verify", "--", self.log.place.shown)
+            damaged = DamagedSegment(f"{name}: {error}", advice=f"To find all damaged files, run: {verify}")
             damaged.last = self.log.ends[bisect_right(self.log.segments, name) - 1]
             raise damaged from None
 

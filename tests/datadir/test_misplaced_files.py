@@ -74,6 +74,11 @@ def test_a_segment_that_continues_the_log_is_damage_until_it_is_back(home: Path,
     assert (inspected(home), read_directory(str(home)).last.index) == ({}, 12)
 
 
+def test_history_names_a_segment_in_a_subfolder(home: Path) -> None:
+    move(home, LAST, f"aside/{LAST}")
+    assert within("history", "--directory", str(home)).stderr == Facts(f"aside/{LAST}", "left out")
+
+
 def test_a_snapshot_and_all_segments_are_put_back(home: Path) -> None:
     Home(home).closed(3, 4)
     for path in [*home.glob("snap*"), *home.glob("*5-*8"), home / LAST]:

@@ -166,9 +166,10 @@ def _accept_gaps(console: Console, to: str) -> None:
         console.notice(f"{to} has no gap")
         return
     if overview.parts[-1].base is None:
+        again = shell_command("dqshell", "archive", "DIR", to)
         raise Error(
             f"the gap was not accepted: {to} has no snapshot after it, so the present cannot be rebuilt",
-            advice="Run dqshell archive again: it copies the node's next snapshot. Then accept the gap.",
+            advice=f"Run `{again}` again: it copies the node's next snapshot. Then accept the gap.",
         )
     accept(to, overview.gaps)
     for gap in overview.gaps:
