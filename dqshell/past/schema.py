@@ -70,6 +70,7 @@ class TableDecoder:
         self.columns = [column.name for column in table.columns]  # the names of all columns
         self.keys = [self.columns.index(column) for column in table.primary_key]  # positions of the primary key
         self.is_rowid = table.is_keyed_by_rowid  # whether the only column of the key represents the rowid
+        self.has_generated = any(column.is_generated for column in table.columns)
         # Only the table's page is filled, so SQLite must not answer from one of its indexes, which are empty.
         self._select = f"SELECT * FROM {quoted(name)} NOT INDEXED"
 
@@ -173,6 +174,7 @@ class Schema:
         self.all = {(entry.kind, entry.name): entry for entry in definitions}  # by kind and name
         self.by_root = {entry.root: entry for entry in self.all.values() if entry.root}
         self.roots = {ROOT, *self.by_root}
+        self.with_rows = {root: entry for root, entry in self.by_root.items() if has_rows(entry)}  # tables, by root
         self.tables = frozenset(entry.name for entry in self.all.values() if entry.kind == "table")
 
     def renamed(self, new: Schema, written: Container[int]) -> dict[str, str]:
