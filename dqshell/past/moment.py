@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import os
 from bisect import bisect_right
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack
 from typing import BinaryIO
 
@@ -30,7 +30,8 @@ from .log import Log, LogEvent
 from .schema import ROOT
 
 _MOST_SEGMENTS = 8  # that are open at the same time; to unpack one takes 4 MB
-_PAGES_AT_ONCE = 64  # when a snapshot is copied
+_MOST_KEPT = 1024  # pages that are newer in memory than in the file
+_PAGES_AT_ONCE = 64  # that are read from a snapshot or a segment
 
 _Fetch = Callable[[LogEvent, int], bytes]  # returns the page at a position among those of a transaction
 
@@ -54,6 +55,7 @@ class Pages(PageFile):
         self._owns_file = file is None
         self._known = bytearray(1024)  # 1 for each known page, by number; with room for more
         self._deferred: dict[int, tuple[_Fetch, LogEvent, int]] = {}
+        self._kept: dict[int, bytes] = {}
 
     def close(self) -> None:
         if self._owns_file:
@@ -62,20 +64,23 @@ class Pages(PageFile):
     @property
     def last(self) -> int:
         """The greatest number of a page that may be known."""
-        return max(len(self._known) - 1, max(self._deferred, default=0))
+        return max(len(self._known) - 1, max(self._deferred, default=0), max(self._kept, default=0))
 
     def clear(self) -> None:
         super().clear()
         self._known.clear()
+        self._kept.clear()
 
     def knows(self, number: int) -> bool:
-        return number < len(self._known) and self._known[number] == 1
+        return number in self._kept or (number < len(self._known) and self._known[number] == 1)
 
     def read(self, number: int) -> bytes | None:
         """Return a page, or None if its content is unknown."""
         if number in self._deferred:
             fetch, event, position = self._deferred[number]
             self.write(number, fetch(event, position))
+        if number in self._kept:
+            return self._kept[number]
         if not self.knows(number):
             return None
         self.flush()
@@ -85,13 +90,25 @@ class Pages(PageFile):
         self.page_size = len(page)
         self._learn(number, 1)
         self._deferred.pop(number, None)
+        self._kept.pop(number, None)
         super().write(number, page)
+
+    def keep(self, written: Mapping[int, bytes]) -> None:
+        """Take the pages of a transaction for `read`. The next ones often replace them, so the file gets them late."""
+        for number, page in written.items():
+            self.page_size = len(page)
+            self._deferred.pop(number, None)
+            self._kept[number] = page
+        if len(self._kept) > _MOST_KEPT:
+            for number, page in sorted(self._kept.items()):
+                self.write(number, page)
 
     def defer(self, event: LogEvent, fetch: _Fetch) -> None:
         """Note the pages of a transaction, and `fetch` one only if it is read."""
         assert event.frames
         for position, number in enumerate(event.frames.numbers):
             self._deferred[number] = fetch, event, position
+            self._kept.pop(number, None)
 
     def write_run(self, number: int, pages: bytes) -> None:
         """Write consecutive pages after the first one of the database."""
@@ -141,10 +158,15 @@ class Moment(Collector):
 
     def new_page(self, event: LogEvent, position: int) -> bytes:
         """Read the page at this position among those that a transaction has written."""
+        return self._read(event, position, 1)
+
+    def _read(self, event: LogEvent, position: int, count: int) -> bytes:
+        """Read `count` of the pages that a transaction has written, from this position on."""
         assert event.frames
         name = self.log.segments[self.log.segment_of(event.index)]
+        size = event.frames.page_size
         try:
-            return event.frames.page(self._source(name), position)
+            return self._source(name).read(event.frames.at + position * size, count * size)
         except OSError as error:
             if error.errno:  # it has none if a file of an archive is damaged
                 raise cannot("read", self.log.place.shown, error, sudo=True) from None
@@ -156,7 +178,11 @@ class Moment(Collector):
     def new_pages(self, event: LogEvent) -> dict[int, bytes]:
         """The pages that a transaction has written, by number."""
         assert event.frames
-        return {number: self.new_page(event, position) for position, number in enumerate(event.frames.numbers)}
+        numbers, size = event.frames.numbers, event.frames.page_size
+        if len(numbers) > _PAGES_AT_ONCE:  # to read them together would take twice the memory
+            return {number: self.new_page(event, position) for position, number in enumerate(numbers)}
+        pages = self._read(event, 0, len(numbers))
+        return {number: pages[position * size : (position + 1) * size] for position, number in enumerate(numbers)}
 
     def of(self, database: str) -> Pages:
         """Return the pages of a database. One that does not exist yet has none."""
