@@ -18,7 +18,9 @@ values, and any moment can be rebuilt.
     log_writer  adds a transaction to the log of a stopped node
 
     changes     the changed rows of a transaction
-    following   the same for one table or row, without reading the other entries
+    touched     the rows on its pages, before they are decoded
+    sieve       tells from their bytes that a search need not decode them
+    following   the changes of one table or row, without reading the other entries
     trees       which table or row a page belongs to
     schema      the tables of a database, and their rows
     btree       decodes pages

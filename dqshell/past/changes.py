@@ -7,16 +7,17 @@ removed from their tree, because SQLite does not write a page that it frees.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping
+from dataclasses import dataclass
 
 from ..driver import Value
 from ..sqltext.schema import SchemaObject
 from ..storage.header import ENCODING, page_count
 from ..system.interrupts import look
-from .btree import LEAVES, Cell, Read, cells, chain, free_pages, type_of
+from .btree import LEAVES, OffsetPair, Read, cells, chain, differing_offsets, free_pages, type_of
 from .moment import Moment, Pages, earlier_places
-from .schema import OBJECTS, ROOT, Schema, TableDecoder, Unreadable, has_rows, read_table, version
+from .schema import OBJECTS, ROOT, Schema, TableDecoder, Unreadable, read_table, version
+from .touched import Side, TouchedRows, identity_of
 from .trees import OverflowOwners, Trees
 
 Key = Value | tuple[Value, ...]
@@ -56,6 +57,9 @@ class Change:
     why: str = ""  # the reason for UNREADABLE
 
 
+Sift = Callable[["RowChanges", TouchedRows, Read], list[Change] | None]
+
+
 class RowChanges:
     """Finds the changed rows of one database, transaction by transaction, beginning with the state in `pages`.
 
@@ -71,6 +75,11 @@ class RowChanges:
         self.trees = Trees(places)
         self.trees.add(self.schema.roots, pages.read)
         self.overflow_owners = OverflowOwners(self.trees)
+
+    @property
+    def is_utf_8(self) -> bool:
+        """Whether the database stores its texts in this encoding."""
+        return self._format[1] == 1
 
     def close(self) -> None:
         for table in self.tables.values():
@@ -88,8 +97,11 @@ class RowChanges:
             self._format = page_format
         return Schema(*read_table(read, ROOT, self.table("objects", OBJECTS)))
 
-    def take(self, written: dict[int, bytes]) -> list[Change]:
-        """Return the rows that a transaction changes by writing these pages, and move `pages` to the state after it."""
+    def take(self, written: dict[int, bytes], sift: Sift | None = None) -> list[Change]:
+        """Return the rows that a transaction changes by writing these pages, and move `pages` to the state after it.
+
+        If `sift` returns a list, that takes the place of the rows, which are not decoded then (see sieve.py).
+        """
         before = self.pages.read
 
         def after(number: int) -> bytes | None:
@@ -104,62 +116,80 @@ class RowChanges:
             touched.unknown.update(touched.after.keys() - touched.before.keys())
             touched.has_unknown_table = True
             self.trees.add(new.roots - old.roots, after)
-        for name in dict.fromkeys([*touched.before, *touched.after, *touched.unknown]):
-            changes += self._changes_of(name, touched, before, after)
+        sifted = sift(self, touched, after) if sift else None
+        if sifted is not None:
+            changes += sifted
+        else:
+            for name in dict.fromkeys([*touched.before, *touched.after, *touched.unknown]):
+                changes += self._changes_of(name, touched, before, after)
         if touched.has_unknown_table:
             changes.append(Change("", UNKNOWN, None, None, None))
         # This comes last, because `before` reads these pages.
-        for number, page in written.items():
-            self.pages.write(number, page)
+        self.pages.keep(written)
         self.schema = new
         return changes
 
-    def _begin_transaction(self, written: Mapping[int, bytes], after: Read) -> _TouchedRows:
+    def _begin_transaction(self, written: Mapping[int, bytes], after: Read) -> TouchedRows:
         """Return an empty collection for the rows of a transaction, with the schemas before and after it."""
         before = self.pages.read
         # SQLite counts the version in the first page up whenever the schema changes.
         if ROOT not in written or version(written[ROOT]) == version(before(ROOT)):
-            return _TouchedRows(self.schema, self.schema, written)
+            return TouchedRows(self.schema, self.schema, written)
         new = self.read_schema(after)
         if self.is_complete or before(ROOT) is not None:
-            return _TouchedRows(self.schema, new, written)
+            return TouchedRows(self.schema, new, written)
         # The first page appears in the log for the first time. The schema is not new, only unknown so far.
         self.trees.add(new.roots, before)
-        touched = _TouchedRows(new, new, written)
+        touched = TouchedRows(new, new, written)
         touched.has_unknown_table = True
         return touched
 
-    def _collect_rows(self, touched: _TouchedRows, written: Mapping[int, bytes], after: Read) -> None:
+    def _collect_rows(self, touched: TouchedRows, written: Mapping[int, bytes], after: Read) -> None:
         """Add the rows of all pages that a transaction concerns to `touched`, and update `trees`."""
         before = self.pages.read
         reassigned = self._pages_under(touched.exchanged())
         # The former owner of each page must be noted before the trees change.
         old_roots = {number: self.trees.root_of(number) for number in [*written, *reassigned]}
         removed = self.trees.change(written, touched.old.roots, touched.new.roots, before)
+        new_roots = {number: self.trees.root_of(number) for number in written}
+        # These are in no tree: overflow pages, and free ones.
+        loose = {number: written[number] for number, root in new_roots.items() if not root}
+        in_tables = [number for number, root in new_roots.items() if root in touched.new.with_rows]
+
+        # A row can keep its bytes and yet change: on an overflow page, or with the definition of its table.
+        if not loose and touched.old is touched.new:
+            touched.differing = {
+                number: differing_offsets(before(number), written[number], number)
+                for number in in_tables
+                if new_roots[number] == old_roots[number]
+            }
 
         for number, root in {**old_roots, **removed}.items():
-            touched.add_before(root, before(number), number)
+            if root in touched.old.with_rows:
+                touched.add_before(root, before(number), number)
 
-        # These pages have the same content as before, but belong to another table now.
-        for number in set(reassigned).difference(written):
-            if page := before(number):
+        self._collect_reassigned(touched, set(reassigned).difference(written))
+
+        for number in in_tables:
+            touched.add_after(new_roots[number], written[number], number)
+            if not (self.is_complete or old_roots[number] or self._is_known_or_new(number)):
+                touched.add_before(new_roots[number], None, number)  # new in this table, or unknown so far
+        if loose:
+            self.overflow_owners.wrote(loose)
+            self._find_continued(touched, loose, {*written, *reassigned}, after)
+
+    def _collect_reassigned(self, touched: TouchedRows, numbers: Iterable[int]) -> None:
+        """Add the rows of pages that have the same content as before, but belong to another table now."""
+        for number in numbers:
+            if page := self.pages.read(number):
                 touched.add_after(self.trees.root_of(number), page, number)
             else:
                 touched.has_unknown_table = True
 
-        loose = {}  # in no tree: overflow pages, and free ones
-        first = before(ROOT)
-        size = page_count(first) if first else 1 << 32  # a page behind the end is new
-        for number, page in written.items():
-            root = self.trees.root_of(number)
-            touched.add_after(root, page, number)
-            if not root:
-                loose[number] = page
-            elif not (self.is_complete or old_roots[number] or self.pages.knows(number) or number > size):
-                touched.add_before(root, None, number)  # new in this table, or unknown so far
-        if loose:
-            self.overflow_owners.wrote(loose)
-            self._find_continued(touched, loose, {*written, *reassigned}, after)
+    def _is_known_or_new(self, number: int) -> bool:
+        """Whether the content of a page is known, or the database ends before it."""
+        first = self.pages.read(ROOT)
+        return self.pages.knows(number) or (first is not None and number > page_count(first))
 
     def _pages_under(self, roots: set[int]) -> list[int]:
         """All pages of the trees with these roots."""
@@ -168,18 +198,24 @@ class RowChanges:
         return [number for number in self.trees.pages() if self.trees.root_of(number) in roots]
 
     def compare(
-        self, table: SchemaObject, old: Iterable[int], new: Iterable[int], written: Mapping[int, bytes]
+        self,
+        table: SchemaObject,
+        old: Iterable[int],
+        new: Iterable[int],
+        written: Mapping[int, bytes],
+        differing: Mapping[int, OffsetPair | None] | None = None,
     ) -> list[Change]:
         """Return the changed rows of one table, which were on the pages `old`, and are on the pages `new`.
 
-        Unlike `take`, this leaves `pages` and `trees` as they are.
+        Of the pages in `differing`, only those cells count. Unlike `take`, this leaves `pages` and `trees` as they are.
         """
         before = self.pages.read
 
         def after(number: int) -> bytes | None:
             return written.get(number) or before(number)
 
-        touched = _TouchedRows(self.schema, self.schema, written)
+        touched = TouchedRows(self.schema, self.schema, written)
+        touched.differing = differing or {}
         for number in old:
             touched.add_before(table.root, before(number), number)
         for number in new:
@@ -191,7 +227,7 @@ class RowChanges:
         return self._changes_of(table.name, touched, before, after)
 
     def _find_continued(
-        self, touched: _TouchedRows, loose: Mapping[int, bytes], seen: Container[int], after: Read
+        self, touched: TouchedRows, loose: Mapping[int, bytes], seen: Container[int], after: Read
     ) -> None:
         """Find the rows of which only overflow pages were written.
 
@@ -201,7 +237,10 @@ class RowChanges:
         # Most belong to rows on the written leaves, or are free. Only for the rest do we search the whole database.
         unexplained = touched.note_continued(loose, after)
         if unexplained:
-            unexplained.difference_update(free_pages(after))
+            for number in free_pages(after):  # the list may be long, and mostly changes at its beginning
+                unexplained.discard(number)
+                if not unexplained:
+                    return
             first_page = after(ROOT)
             unexplained = {number for number in unexplained if not first_page or number <= page_count(first_page)}
         # A leaf that is in no known tree belongs to a table whose inner pages are unknown.
@@ -220,16 +259,16 @@ class RowChanges:
             for cell in cells(page, leaf):
                 if cell.overflow and (pages := loose.keys() & set(chain(cell, after))):
                     unexplained -= pages
-                    touched.continued.add((name, _identity(cell)))
+                    touched.continued.add((name, identity_of(cell)))
 
-    def _changes_of(self, name: str, touched: _TouchedRows, before: Read, after: Read) -> list[Change]:
+    def _changes_of(self, name: str, touched: TouchedRows, before: Read, after: Read) -> list[Change]:
         """Return the changed rows of a table, or one UNREADABLE change if SQLite cannot decode them."""
         try:
             return list(self._compare_table(name, touched, before, after))
         except Unreadable as error:
             return [Change(name, UNREADABLE, None, None, None, why=f"{error.message}. {error.advice}".strip())]
 
-    def _compare_table(self, name: str, touched: _TouchedRows, before: Read, after: Read) -> Iterator[Change]:
+    def _compare_table(self, name: str, touched: TouchedRows, before: Read, after: Read) -> Iterator[Change]:
         """Yield the changed rows of a table. Raises Unreadable."""
         old, new = touched.before.get(name), touched.after.get(name)
         unchanged = touched.unchanged(name)  # these need not be decoded
@@ -263,7 +302,7 @@ class RowChanges:
         return self.tables[sql]
 
     def _decode_rows(
-        self, side: _Side | None, unchanged: set[int | bytes], read: Read
+        self, side: Side | None, unchanged: set[int | bytes], read: Read
     ) -> tuple[dict[Key, _DecodedRow], bool]:
         """Decode the rows of a table, except the unchanged ones.
 
@@ -286,86 +325,6 @@ class RowChanges:
 
 
 _ABSENT: _DecodedRow = None, None, None
-
-
-@dataclass
-class _Side:
-    """The rows of a table on the pages before or after a transaction, by rowid or else by their data."""
-
-    definition: SchemaObject
-    cells: dict[int | bytes, Cell] = field(default_factory=dict)
-
-
-class _TouchedRows:
-    """The rows on the pages that a transaction concerns, by table. A renamed table has its new name."""
-
-    def __init__(self, old: Schema, new: Schema, written: Container[int]) -> None:
-        self.old = old  # the schema before the transaction
-        self.new = new  # the schema after it; the same object unless it has changed
-        self.renamed = old.renamed(new, written) if old is not new else {}
-        self.before: dict[str, _Side] = {}
-        self.after: dict[str, _Side] = {}
-        self.continued: set[tuple[str, int | bytes]] = set()  # rows that continue on a written overflow page
-        self.unknown: set[str] = set()  # tables with pages whose earlier content is unknown
-        self.has_unknown_table = False  # whether a page belongs to an unknown table
-
-    def exchanged(self) -> set[int]:
-        """The roots that belong to another table than before. All their rows count, whether written or not."""
-        if self.old is self.new:
-            return set()
-        pairs = [(table, self.new.by_root.get(table.root)) for table in self.old.all.values() if has_rows(table)]
-        return {was.root for was, now in pairs if now and now.name != self.renamed.get(was.name, was.name)}
-
-    def add_before(self, root: int, page: bytes | None, number: int) -> None:
-        """Add the rows that a page of the tree with this root had before. `page` is None if that is unknown."""
-        definition = self.old.by_root.get(root)
-        if definition is None or not has_rows(definition):
-            return
-        name = self.renamed.get(definition.name, definition.name)
-        if page is None:
-            self.unknown.add(name)
-        else:
-            _add_cells(self.before, name, definition, page, number)
-
-    def add_after(self, root: int, page: bytes, number: int) -> str:
-        """Add the rows that a page has afterwards. Returns the name of its table, or "" if it belongs to none."""
-        definition = self.new.by_root.get(root)
-        if definition is None or not has_rows(definition):
-            return ""
-        _add_cells(self.after, definition.name, definition, page, number)
-        return definition.name
-
-    def unchanged(self, name: str) -> set[int | bytes]:
-        """The rows of a table that have the same bytes on both sides, and do not continue on a written page."""
-        old, new = self.before.get(name), self.after.get(name)
-        if not old or not new:
-            return set()
-        if old.definition.root != new.definition.root and old.definition.sql != new.definition.sql:
-            return set()  # it is another table of the same name, in which the same bytes may mean something else
-        same = {key for key, cell in old.cells.items() if key in new.cells and new.cells[key].data == cell.data}
-        return same - {key for table, key in self.continued if table == name}
-
-    def note_continued(self, overflow: Iterable[int], after: Read) -> set[int]:
-        """Note which of the rows continue on these pages. Returns the pages that belong to none of them."""
-        rest = set(overflow)
-        for name, side in self.after.items():
-            for key, cell in side.cells.items():
-                if rest and cell.overflow and (pages := rest.intersection(chain(cell, after))):
-                    self.continued.add((name, key))
-                    rest -= pages
-        return rest
-
-
-def _add_cells(sides: dict[str, _Side], name: str, definition: SchemaObject, page: bytes, number: int) -> None:
-    look()
-    side = sides.setdefault(name, _Side(definition))
-    for cell in cells(page, number):
-        side.cells[_identity(cell)] = cell
-
-
-def _identity(cell: Cell) -> int | bytes:
-    """Return what tells a cell from the others in its tree, without decoding it."""
-    return cell.data if cell.rowid is None else cell.rowid
 
 
 def _in_key_order(keys: Iterable[Key]) -> Iterable[Key]:

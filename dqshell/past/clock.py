@@ -106,7 +106,7 @@ def time_of(value: object) -> float:
             if sign == "-":
                 offset = -offset
             return time - offset
-    elif isinstance(value, (int, float)):
+    elif isinstance(value, (int, float)) and value >= _UNITS[-1][0]:
         for least, per_second in _UNITS:
             if least <= value < least * 1e3:
                 return value / per_second

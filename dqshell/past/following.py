@@ -6,11 +6,12 @@ No row changes unless its transaction writes a page that leads to it or holds a 
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from contextlib import suppress
 
 from ..sqltext.quoting import fold
 from ..sqltext.schema import SchemaObject
-from .btree import Cell, cells, chain, child_with, is_inner
+from .btree import Cell, cells, chain, child_with, differing_offsets, is_inner
 from .changes import Change, RowChanges
 from .log import LogEvent
 from .moment import Moment
@@ -95,9 +96,10 @@ class _WatchedTable:
         for number in self._trees.pages():
             self._watch(number)
 
-    def _watch(self, number: int) -> None:
+    def _watch(self, number: int, offsets: Iterable[int] | None = None) -> None:
+        """Watch a page of the tree. With `offsets`, only these cells may have overflow pages."""
         read = self._rows.pages.read
-        page_cells = cells(read(number) or b"", number)
+        page_cells = cells(read(number) or b"", number, offsets)
         self._chains[number] = [overflow for cell in page_cells if cell.overflow for overflow in chain(cell, read)]
         self.watched.update(dict.fromkeys([number, *self._chains[number]], number))
 
@@ -107,14 +109,20 @@ class _WatchedTable:
         old_pages = {self.watched[number] for number in written if number in self.watched}
         old_pages.update(self._trees.change(written, roots, roots, pages.read))
         new_pages = [number for number in {*old_pages, *written} if self._trees.root_of(number)]
-        changes = self._rows.compare(self._table, old_pages, new_pages, written)
-        for number, page in written.items():
-            pages.write(number, page)
+        # On a page without long values, a row that keeps its bytes has not changed.
+        differing = {
+            number: differing_offsets(pages.read(number), written[number], number)
+            for number in new_pages
+            if number in written and self._chains.get(number) == []
+        }
+        changes = self._rows.compare(self._table, old_pages, new_pages, written, differing)
+        pages.keep(written)
         for number in old_pages:
             for gone in [number, *self._chains.pop(number, ())]:
                 self.watched.pop(gone, None)
         for number in new_pages:
-            self._watch(number)
+            _, offsets = differing.get(number) or (None, None)
+            self._watch(number, offsets)
         return changes
 
 
@@ -153,7 +161,6 @@ class _WatchedRow:
         changes = []
         if cell != self._cell or any(watched.get(number) for number in written):
             changes = self._rows.compare(self._table, [self._leaf], [leaf], written)
-        for number, page in written.items():
-            self._rows.pages.write(number, page)
+        self._rows.pages.keep(written)
         self._leaf, self._cell, self.watched = leaf, cell, watched
         return [change for change in changes if change.rowid == self._rowid or change.why]  # `why`: it is unreadable

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
+from math import inf
 from struct import error as struct_error
 
 from ..datadir.packed import PackedFolder
@@ -15,18 +16,23 @@ from ..sqltext.quoting import fold
 from ..storage.configuration import StoredMember
 from ..storage.damage import entries
 from ..system.interrupts import look
-from .changes import UNKNOWN, UNREADABLE, Change, RowChanges, rows_at
+from .changes import UNKNOWN, UNREADABLE, Change, RowChanges, Sift, rows_at
 from .clock import EntryClock
 from .following import Follower
 from .log import Log, LogEvent
 from .moment import DamagedSegment, Moment
 from .schema import Unreadable
+from .sieve import TIMES, Sieve
 
 ELECTION, MEMBERS = "election", "members"
+
+ReportEntry = Callable[[int, int, int], None]
+"""Is told each entry before it is read, with the first and the last of those to read."""
 
 _PAGES_PER_ENTRY = 20  # to look at this many pages of a table takes as long as to decode an entry
 _NODE_KEEPS = 10_000  # entries, at most
 _MOST_HELD = 32  # steps that wait for the next exact time
+_LARGE_STEP = 1024  # changes; to hold many steps with more would take too much memory
 _VAGUE_INTERVAL = 600.0  # seconds; known times that are further apart say too little about the entries between
 
 
@@ -43,17 +49,31 @@ class HistoryEntry:
 
 
 def history(
-    log: Log, first: int, last: int, database: str | None = None, table: str | None = None, key: str | None = None
+    log: Log,
+    first: int,
+    last: int,
+    database: str | None = None,
+    table: str | None = None,
+    key: str | None = None,
+    *,
+    text: str | None = None,
+    progress: ReportEntry | None = None,
 ) -> Iterator[HistoryEntry]:
     """Yield what the entries from `first` to `last` have changed, in one database or in all.
 
     With `table`, only its changes are yielded, and those that may be its. With `key`, its other rows may be left out.
+    With `text`, rows that do not contain it may be left out.
     """
-    reader = _HistoryReader(log, last, database, table, key)
+    holds_steps = not isinstance(log.files, PackedFolder)
+    sift = None
+    # For a table, an entry without changes is no step. The sieve would make more of them, and so alter the times.
+    if text is not None and table is None:
+        sift = Sieve(text, most_rows=_LARGE_STEP if holds_steps else inf).sift  # a large step ends the holding
+    reader = _HistoryReader(log, last, database, table, key, sift, progress)
     while first <= last:
         try:
             steps = reader.steps(first)
-            if not isinstance(log.files, PackedFolder):
+            if holds_steps:
                 steps = _with_ordered_times(steps)
             yield from steps
             return
@@ -73,7 +93,7 @@ def _with_ordered_times(steps: Iterator[HistoryEntry]) -> Iterator[HistoryEntry]
         if step.is_exact:
             held = deque(_no_later_than(step.time, earlier) for earlier in held)
         held.append(step)
-        is_large = len(step.changes) > _MOST_HELD**2  # to hold many of these would take too much memory
+        is_large = len(step.changes) > _LARGE_STEP
         while held and (step.is_exact or is_large or len(held) > _MOST_HELD):
             yield held.popleft()
     yield from held
@@ -88,12 +108,23 @@ def _no_later_than(time: float, step: HistoryEntry) -> HistoryEntry:
 class _HistoryReader:
     """Turns the entries of a log into steps, up to the entry `last`. The arguments are those of `history`."""
 
-    def __init__(self, log: Log, last: int, database: str | None, table: str | None, key: str | None) -> None:
+    def __init__(
+        self,
+        log: Log,
+        last: int,
+        database: str | None,
+        table: str | None,
+        key: str | None,
+        sift: Sift | None,
+        progress: ReportEntry | None,
+    ) -> None:
         self._log = log
         self._last = last
         self._database = database
         self._table = table
         self._key = key
+        self._sift = sift
+        self._progress = progress
         self._clock = EntryClock(log)
         self._rows: dict[str, RowChanges | Follower] = {}  # by database
         self._unreadable: set[str] = set()  # databases
@@ -120,6 +151,8 @@ class _HistoryReader:
                 break
             look()
             self.index = event.index
+            if self._progress:
+                self._progress(event.index, first, self._last)
             if event.elected or event.members is not None:
                 # The steps are made even if they are not shown, because that sets the clock.
                 steps = list(_cluster_steps(event, members, self._clock))
@@ -139,7 +172,7 @@ class _HistoryReader:
             if isinstance(rows, Follower):
                 changes = rows.take(event)
             else:
-                changes = rows.take(moment.new_pages(event))
+                changes = rows.take(moment.new_pages(event), self._sift)
             tables = rows.schema.tables
         except (IndexError, ValueError, struct_error, Unreadable) as error:
             why = error.message if isinstance(error, Unreadable) else f"the database {database!r} is damaged"
@@ -156,6 +189,8 @@ class _HistoryReader:
         time = self._clock.time(event, changes)
         if self._table is not None:
             changes = _changes_in(fold(self._table), changes)
+        if self._sift:
+            changes = [change for change in changes if change.change != TIMES]
         return HistoryEntry(event, time, database, changes, self._clock.is_exact, tables)
 
     def _change_finder(self, moment: Moment, index: int, database: str) -> RowChanges | Follower:

@@ -24,7 +24,7 @@ from ..sqltext.patterns import CLOSED_STRING
 from ..sqltext.quoting import fold, text_literal
 from ..storage.segments import Frames
 from .changes import DELETE, INSERT, UNKNOWN, UNREADABLE, UPDATE, Change, Key, RowChanges, changed_columns
-from .history import HistoryEntry, history
+from .history import HistoryEntry, ReportEntry, history
 from .log import Log, open_newest
 from .moment import Moment
 from .times import SECONDS, read_time
@@ -65,6 +65,7 @@ class Selection:
     kinds: Sequence[str] = ()  # the kinds of changes; all if there are none
     without: Sequence[str] = ()  # tables to leave out
     hides_noise: bool = False  # whether to leave out the heartbeats of a product
+    progress: ReportEntry | None = None
 
     @contextmanager
     def open(self, places: Sequence[DataPlace]) -> Iterator[tuple[Log, Iterator[HistoryEntry], HiddenEntries]]:
@@ -171,12 +172,16 @@ class Selection:
     def _steps_between(self, log: Log, first: int, last: int, hidden: HiddenEntries) -> Iterator[HistoryEntry]:
         """Yield the selected steps from `first` to `last`, and note in `hidden` what is left out."""
         begin, end = self._span()
-        for step in history(log, first, last, self.database, self.table, self.key):
+        for step in history(
+            log, first, last, self.database, self.table, self.key, text=self.grep, progress=self.progress
+        ):
             # Only an exact time proves that all later entries, or all earlier ones, are outside the span.
             if step.is_exact and step.time > end:
                 break
             if step.is_exact and step.time < begin:
                 hidden.near.clear()
+                continue
+            if not step.changes:
                 continue
             is_inside = begin <= step.time <= end
             # What the filters remove from a step outside the span is not worth a notice.

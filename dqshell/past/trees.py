@@ -9,7 +9,7 @@ from __future__ import annotations
 from array import array
 from collections.abc import Collection, Iterable, Mapping
 
-from .btree import Read, cells, children, is_inner, next_page
+from .btree import Read, cells, children, differing_offsets, is_inner, next_page
 
 _MOST_KEPT = 300  # inner pages whose children are remembered
 _NO_PAGES: frozenset[int] = frozenset()
@@ -60,12 +60,12 @@ class Trees:
 
     def root_of(self, number: int) -> int:
         """The root of the tree that a page belongs to; 0 if it belongs to none that is known."""
-        above = self.above(number)
-        while above != number:
-            if not above:
-                return 0
-            number, above = above, self.above(above)
-        return number
+        parents = self._above  # this runs for each written page, so it does without calls of `above`
+        while 0 < number < len(parents):
+            if parents[number] == number:
+                return number
+            number = parents[number]
+        return 0
 
     def change(
         self, written: Mapping[int, bytes], old_roots: Collection[int], new_roots: Collection[int], before: Read
@@ -75,8 +75,12 @@ class Trees:
         `before` reads the earlier content of a page. Returns the pages that the transaction has removed from their
         trees, each with its former root.
         """
-        inner = {number: set(children(page, number)) for number, page in written.items() if is_inner(page, number)}
         were_inner = self._earlier_children(written, before)
+        inner = {
+            number: _children_after(before(number), page, number, were_inner.get(number))
+            for number, page in written.items()
+            if is_inner(page, number)
+        }
         if not inner and not were_inner and old_roots == new_roots:
             return {}  # leaves and overflow pages do not change the shape of a tree
         self._remember_children(written, inner)
@@ -174,6 +178,16 @@ class Trees:
             waiting += next_pages - reached
             reached |= next_pages
         return reached
+
+
+def _children_after(old: bytes | None, new: bytes, number: int, earlier: set[int] | None) -> set[int]:
+    """The children of a written inner page. Most are among the `earlier` ones, and need not be decoded again."""
+    if earlier and old and (offsets := differing_offsets(old, new, number)):
+        below = earlier.copy()
+        below.difference_update(children(old, number, offsets[0]))
+        below.update(children(new, number, offsets[1]))
+        return below
+    return set(children(new, number))
 
 
 def _are_inner(siblings: Iterable[int], read: Read) -> bool:

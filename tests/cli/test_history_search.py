@@ -6,6 +6,7 @@ import json
 import os
 from datetime import datetime, timezone
 from io import BytesIO, StringIO
+from itertools import count
 from pathlib import Path
 from time import time
 
@@ -88,6 +89,24 @@ def test_changes_are_selected(home: str, words: str, found: list[int]) -> None:
 def test_heartbeats_are_left_out_with_a_notice_but_not_for_programs(home: str) -> None:
     assert history(home).stderr == Facts("heartbeats", 3, "--heartbeats")
     assert json.loads(history(home, "-f", "json").stdout)[-1]["entry"] == 10
+
+
+def test_a_long_search_shows_its_progress_on_a_terminal(home: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    seconds = count()
+    monkeypatch.setattr("dqshell.commands.past.history.monotonic", lambda: next(seconds))  # each entry takes one
+    monkeypatch.setattr("dqshell.past.history._MOST_HELD", 0)
+
+    def screen(*words: str, is_terminal: bool = True) -> str:
+        both = StringIO()
+        environment = Environment(BytesIO(), both, both, {**SETTLED, "TERM": "xterm"})
+        environment.stdout_is_terminal = environment.stderr_is_terminal = is_terminal
+        assert run(["history", "library", "--directory", home, "--grep", "web", *words], environment) == 0
+        return both.getvalue()
+
+    shown = screen()
+    assert shown.index("entry 2 of 1 to 10: 10%") < shown.index("delete profiles 1") < shown.index("entry 7 of")
+    assert not any("reading" in line.rpartition("\r\x1b[K")[2] for line in shown.split("\n"))  # each was cleared
+    assert "reading" not in screen("-q") + screen("-f", "json") + screen(is_terminal=False)
 
 
 def test_a_mistyped_table_gives_a_warning(home: str) -> None:

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import closing
 from dataclasses import replace
 from datetime import datetime
 from difflib import get_close_matches
+from time import monotonic
 from typing import Any
 
 import click
@@ -34,6 +36,8 @@ from .summary import show_summary
 from .undo import print_undo, read_span
 
 _MOST_NAMED = 10  # entries that cannot be read
+_PROGRESS_AFTER = 1.0  # seconds; a shorter run shows no progress
+_INTERVAL = 0.2  # seconds between two updates
 
 
 @click.command(cls=Command)
@@ -120,7 +124,9 @@ def _list_changes(
     """Show the selected changes, and then what the list lacks. Raises Error."""
     console = call.console
     database, table = selection.database, selection.table
-    with find_data([directory]) as places, selection.open(places) as (log, selected, left_out):
+    progress = _Progress(console)
+    selection = replace(selection, progress=progress.update)
+    with closing(progress), find_data([directory]) as places, selection.open(places) as (log, selected, left_out):
         for notice in log.left_out():
             console.notice(notice)
         # Damage may be the reason why a database or a table is not found. It is reported at the end.
@@ -196,6 +202,31 @@ def _name_entries(indexes: Sequence[int]) -> str:
     if len(indexes) == 1:
         return f"entry {indexes[0]}"
     return f"{len(indexes)} of the entries {indexes[0]} to {indexes[-1]}"
+
+
+class _Progress:
+    """While entries are read, passes on what was found so far, and shows on a terminal how far the reading is."""
+
+    def __init__(self, console: Console) -> None:
+        self._console = console
+        self._begun = monotonic()
+        self._due = self._begun + _INTERVAL
+
+    def update(self, index: int, first: int, last: int) -> None:
+        now = monotonic()
+        if now < self._due:
+            return
+        self._due = now + _INTERVAL
+        console = self._console
+        console.pausing()  # the next match may be far away
+        # JSON ends the line of a row only when the next one comes, so the progress would overwrite that row.
+        has_open_line = console.on_terminal and console.settings.mode == "json"
+        if now - self._begun >= _PROGRESS_AFTER and not has_open_line:
+            percent = 100 * (index - first) // (last + 1 - first)
+            console.progress(f"reading entry {index} of {first} to {last}: {percent}%")
+
+    def close(self) -> None:
+        self._console.progress("")
 
 
 class _Caveats:
