@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import islice
 from struct import pack, unpack_from
 from typing import NamedTuple
 
@@ -30,6 +31,7 @@ _INNER = (INNER_INDEX, INNER_TABLE)
 LEAVES = (LEAF_INDEX, LEAF_TABLE)
 _TYPES = (INNER_INDEX, INNER_TABLE, LEAF_INDEX, LEAF_TABLE)
 _DATABASE_HEADER = 100  # bytes at the start of page 1
+_MANY_CELLS = 16  # to find more changed ones on a page one by one saves no time
 _LONGEST_CHAIN = 1 << 21  # pages; a damaged chain may have no end
 
 
@@ -125,7 +127,7 @@ def differing_offsets(old: bytes | None, new: bytes, number: int) -> OffsetPair 
     """The offsets of the cells in two versions of a page, in their order, without most of the cells that both have.
 
     A page may hold hundreds of cells, of which a transaction changes one. The others usually keep their place and their
-    bytes, and to see that takes much less time than to decode them. Returns None if the pages cannot be compared.
+    bytes, and to see that takes much less time than to decode them. Returns None if all cells must be decoded.
     """
     if old is None or number == 1 or len(old) != len(new) or old[0] != new[0] or old[0] not in _TYPES:
         return None
@@ -139,7 +141,9 @@ def differing_offsets(old: bytes | None, new: bytes, number: int) -> OffsetPair 
     if new.endswith(old[content:]):  # no cell was overwritten
         return gone, come
     staying = _unpacked(old_list[: 2 * head] + old_list[len(old_list) - 2 * tail :])
-    places = sorted(map(staying.index, _overwritten(old, new, staying)))
+    places = sorted(map(staying.index, islice(_overwritten(old, new, staying), _MANY_CELLS)))
+    if len(places) == _MANY_CELLS:
+        return None
     first = [staying[place] for place in places if place < head]
     last = [staying[place] for place in places if place >= head]
     return [*first, *gone, *last], [*first, *come, *last]

@@ -220,6 +220,21 @@ def test_a_text_is_found_wherever_a_page_ends_in_it(tmp_path: Path) -> None:
     assert entries(home, "néédle") == list(range(2, len(places) + 3))
 
 
+def test_a_change_on_an_overflow_page_is_found_beside_another_on_its_leaf(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    use_small_limits(monkeypatch)
+    home = home_with(
+        tmp_path,
+        "INSERT INTO t(v) VALUES (printf('%9000s', 'thread')), ('a'), ('b'), ('c')",
+        "UPDATE t SET v = printf('%9000s', 'needle') WHERE rowid = 1; UPDATE t SET v = 'd' WHERE rowid = 4",
+        "UPDATE t SET v = 'e' WHERE rowid = 4",
+    )
+    assert within("archive", str(home), str(tmp_path / "archive")).code == 0
+    followed, _ = found(tmp_path / "archive", Selection(table="t", grep="needle"))
+    assert entries(home, "needle") == [step.event.index for step in followed] == [3]
+
+
 def test_values_that_no_record_holds_are_found(tmp_path: Path) -> None:
     home = home_with(
         tmp_path,
@@ -233,6 +248,15 @@ def test_values_that_no_record_holds_are_found(tmp_path: Path) -> None:
 
 def test_a_text_is_found_in_utf_16(tmp_path: Path) -> None:
     assert entries(home_with(tmp_path, "INSERT INTO t(v) VALUES ('Needle')", encoding="UTF-16le"), "needle") == [2]
+
+
+def test_a_large_transaction_that_does_not_match_alters_no_time(tmp_path: Path) -> None:
+    large = f"{NUMBERS} INSERT INTO t(v) SELECT i FROM n, (VALUES (1), (2))"
+    home = home_with(tmp_path, "INSERT INTO t(v) VALUES ('Needle')", large, f"INSERT INTO t(v) VALUES ({BEGIN + 60})")
+    for file in home.iterdir():
+        time = BEGIN if file.name == "metadata1" else BEGIN + 3600
+        os.utime(file, (time, time))
+    assert found(home, Selection(grep="needle"))[0] == found(home, Selection())[0][:1]
 
 
 def test_a_search_reports_the_rows_that_cannot_be_decoded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
