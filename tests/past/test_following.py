@@ -6,6 +6,7 @@ For more seeds: python -m tests.past.test_following N
 from __future__ import annotations
 
 import sys
+from contextlib import closing
 from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
@@ -16,11 +17,13 @@ from dqshell.datadir.data_places import DataPlace
 from dqshell.datadir.packed import PackedFolder
 from dqshell.past.changes import SCHEMA, UNREADABLE
 from dqshell.past.history import history
-from dqshell.past.log import open_log
+from dqshell.past.log import LogEvent, open_log
+from dqshell.past.moment import Pages
+from dqshell.storage.segments import Frames
 from tests.cli.program import within
 from tests.past.recorded import Recorded, record
 from tests.past.test_history import check
-from tests.storage.build import Home
+from tests.storage.build import SIZE, Home, page
 
 
 def compare(path: Path, seed: int) -> int:
@@ -69,6 +72,15 @@ def test_an_index_with_long_keys_may_get_the_root_of_a_table(tmp_path: Path) -> 
     with open_log(DataPlace(str(home), "home")) as log:
         [step] = history(log, 2, 2)
     assert [(one.change, one.table) for one in step.changes if one.change != SCHEMA] == [("delete", "old")]
+
+
+def test_a_page_that_was_skipped_replaces_one_in_memory(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("dqshell.past.moment._MOST_KEPT", 1)
+    with closing(Pages()) as pages:
+        pages.keep({2: page(1)})
+        pages.defer(LogEvent(2, 1, Frames("library", SIZE, [2], 0)), lambda *_: page(2))
+        pages.keep({3: page(3), 4: page(4)})  # too many, so all go to the file
+        assert [pages.read(number) for number in (2, 3, 4)] == [page(2), page(3), page(4)]
 
 
 if __name__ == "__main__":
