@@ -8,17 +8,15 @@ run. Time is CPU time, but that of the first line is by the clock.
 from __future__ import annotations
 
 import os
-import subprocess
 import sys
 import tempfile
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
-from time import monotonic
 
 from dqshell.archive.copying import ArchiveRun, copy_new
 from dqshell.archive.store import Store
 from dqshell.datadir.data_places import DataPlace
-from tests.bench.big import PROGRAM, Run
+from tests.bench.big import PROGRAM, Run, first_line_after
 from tests.past.recorded import Recorded
 from tests.storage.build import Home, snapshot_data
 
@@ -68,12 +66,7 @@ def measure(path: Path, count: int) -> None:
     print(f"archive: {sum(map(os.path.getsize, (path / 'archive').iterdir())) / 1e6:.0f} MB")
     for selection in "rare --key 1", "small --key 3", "large --key 17":
         command = [PROGRAM, "history", "-q", "--directory", str(path / "archive"), "--table", *selection.split()]
-        run, begun = Run(command), monotonic()
-        with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
-            assert process.stdout
-            assert process.stdout.readline()
-            first = monotonic() - begun
-            process.kill()
+        run, first = Run(command), first_line_after(command)
         print(f"--table {selection}: {run.cpu:.1f} s of CPU time, {run.memory:.0f} MiB, first line after {first:.1f} s")
 
 

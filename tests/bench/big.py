@@ -72,6 +72,17 @@ class Run:
         assert process.returncode == 0, command
 
 
+def first_line_after(command: Sequence[str]) -> float:
+    """The seconds by the clock until a program has written its first line into a pipe."""
+    begun = time.perf_counter()
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
+        assert process.stdout
+        assert process.stdout.readline()
+        seconds = time.perf_counter() - begun
+        process.kill()
+    return seconds
+
+
 def go_shell(address: str, *arguments: str) -> list[str]:
     """The command line of go-dqlite's shell."""
     return [GO_SHELL, "-s", address, DATABASE, *arguments]

@@ -29,7 +29,17 @@ GOALS = {
         ("read   read_sql, connection", "s", ">=", 80),
     ],
     "archive": [("500 small writes a second", "CPU time each,", "<=", 10)],  # percent of a core
-    "archived_history": [("--table rare", "1:", "<=", 5)],  # seconds
+    # In seconds. A row whose pages are in nearly all files of an archive has to wait for xz.
+    "archived_history": [
+        ("--table rare", "1:", "<=", 5),
+        ("--table small", "3:", "<=", 10),
+        ("--table large", "17:", "<=", 10),
+    ],
+    "grep": [
+        ("LXD, archive, rare", "text:", "<=", 15),  # seconds
+        ("LXD, archive, common", "first line after", "<=", 2),
+        ("small rows, archive, rare", "text:", "<=", 15),
+    ],
     "kube": [
         *[("ten times the rows", "take", "<=", 10)] * 2,
         *[(f"top of {shape}: the tables", "after", "<=", 3) for shape in ("backlog", "objects")],  # seconds
