@@ -141,7 +141,8 @@ def back_up(
                     os.unlink(leftover)
         # SQLite tries the CHECK constraints only if it may write.
         check = partial(check_file, main.partial, progress, options="mode=rw")
-        check_copy(main, database, check, notice, "Try another node with --node.")
+        elsewhere = shell_command("dqshell", "backup", database, "FILE", "--node", "NODE")
+        check_copy(main, database, check, notice, f"Try another node: `{elsewhere}`.")
         return publish(main, manifest_file, progress, database, connection.address, role, begun)
 
 

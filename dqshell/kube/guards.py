@@ -26,17 +26,17 @@ class Danger:
 
     @property
     def advice(self) -> str:
-        commands = [f"`{shell_command('dqshell', 'kube', *command.split())}`" for command in self.commands]
+        commands = [f"`{shell_command('dqshell', *command.split())}`" for command in self.commands]
         return self.instead.format(*commands)
 
 
 _NEW_ROWS = "Kubernetes notices only new rows in kine"
-_WRITERS = ("delete", "undelete", "restore")
+_WRITERS = ("kube delete", "kube undelete", "kube restore")
 
 DELETES = Danger(
     f"{_NEW_ROWS}. An object whose rows are deleted stays listed, but is not found, and cannot be deleted",
     "{} deletes an object. If the table is too large, see {}.",
-    ("delete RESOURCE NAME", "top"),
+    ("kube delete RESOURCE NAME", "kube top"),
 )
 REWRITES = Danger(
     f"{_NEW_ROWS}. After this, its lists and controllers go on with the old values",
@@ -47,12 +47,12 @@ RESTORES = Danger(
     f"{_NEW_ROWS}. After this, its lists and controllers are frozen until k8s-dqlite and then the API server are "
     "restarted on each node",
     "{} needs no restart.",
-    ("restore FILE",),
+    ("kube restore FILE",),
 )
 UNDOES = Danger(
     f"{_NEW_ROWS}. After an undo, objects are listed but not found, or found but not listed",
     "Use {} for a deleted object, or {}.",
-    ("undelete RESOURCE NAME", "restore DIR --at ENTRY"),
+    ("kube undelete RESOURCE NAME", "kube restore DIR --at ENTRY"),
 )
 LOCKS = Danger(
     "this is Kubernetes' database. While a write transaction is open, its writes fail after 0.6 s",

@@ -18,7 +18,7 @@ from ..past.changes import INSERT
 from ..past.history import history
 from ..past.log import Log, open_newest
 from ..past.opened import FileNode, is_sqlite_file, open_file, open_moment, session_on
-from ..past.selection import ESTIMATE, during, entry_of
+from ..past.selection import during, entry_of, estimate_notice
 from ..past.times import read_time
 from . import dbctl
 from .clock import PAUSE, renewal
@@ -163,7 +163,7 @@ def _entry_at(log: Log, database: str, at: str) -> tuple[int, str]:
         index = log.last if wanted > before.time else before.entry
         return index, f"{database} as it was after entry {index}; the last lease is from {_local_time(before.time)}"
     index = entry_of(log, at)
-    return index, f"{database} as it was after entry {index}; {ESTIMATE}"
+    return index, f"{database} as it was after entry {index}; {estimate_notice()}"
 
 
 def _interpolated(before: _Renewal, after: _Renewal, wanted: float) -> int:

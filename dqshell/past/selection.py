@@ -23,6 +23,7 @@ from ..errors import Error, InterfaceError
 from ..sqltext.patterns import CLOSED_STRING
 from ..sqltext.quoting import fold, text_literal
 from ..storage.segments import Frames
+from ..system.shell_command import shell_command
 from .changes import DELETE, INSERT, UNKNOWN, UNREADABLE, UPDATE, Change, Key, RowChanges, changed_columns
 from .history import HistoryEntry, ReportEntry, history
 from .log import Log, open_newest
@@ -31,9 +32,6 @@ from .times import SECONDS, read_time
 
 _KEY_PART = re.compile(rf"(\s*{CLOSED_STRING}\s*|[^,]*),")  # a quoted text may contain commas
 _WIDENING = 8  # how many times further back to look if too few transactions were found
-
-ESTIMATE = "that entry is an estimate: `dqshell history` shows what came before and after it"
-"""The notice for an entry that `entry_of` has chosen for a time."""
 
 
 @dataclass
@@ -342,6 +340,11 @@ def _archived_range(archive: PackedFolder, since: str | None, until: str | None,
         newest = archive.runs()[-1][-1].last
         first = max(min(last, newest) - count, 0)
     return first, last
+
+
+def estimate_notice() -> str:
+    """What to say of an entry that was chosen by a time."""
+    return f"that entry is an estimate: `{shell_command('dqshell', 'history')}` shows what came before and after it"
 
 
 def entry_of(log: Log, text: str) -> int:

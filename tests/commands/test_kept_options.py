@@ -39,17 +39,6 @@ NOT_ADVICE = {
     "commands/sql/run.py": "To begin:",  # examples
     "output/wrapping.py": "  dqshell sql ",
 }
-NOT_CONVERTED = (
-    "commands/kube/top.py",
-    "commands/past/archive.py",
-    "datadir/app_files.py",
-    "datadir/packed.py",
-    "kube/compaction.py",
-    "past/log.py",
-    "past/log_writer.py",
-    "past/moment.py",
-    "past/selection.py",
-)
 
 
 def _mistakes(node: ast.AST, is_in_function: bool = False) -> Iterator[str]:
@@ -72,7 +61,7 @@ def test_every_command_in_a_message_is_made_by_shell_command() -> None:
     for path in sorted(PACKAGE.rglob("*.py")):
         name = str(path.relative_to(PACKAGE))
         source = path.read_text("utf-8")
-        if name not in NOT_CONVERTED and ("dqshell" in source or "shell_command" in source):
+        if "dqshell" in source or "shell_command" in source:
             found = _mistakes(ast.parse(source))
             wrong += [f"{name}: {text}" for text in found if not text.startswith(NOT_ADVICE.get(name, ()))]
     assert not wrong, "\n".join([*wrong, 'Call shell_command("dqshell", ...) where the message is made.'])

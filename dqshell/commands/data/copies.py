@@ -183,7 +183,7 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
     from ...datadir.soundness import check_file
     from ...past.log import open_newest
     from ...past.opened import write_moment
-    from ...past.selection import ESTIMATE, during, entry_of
+    from ...past.selection import during, entry_of, estimate_notice
 
     with (
         find_data([directory]) as places,
@@ -200,7 +200,7 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
         manifest = publish(main, note, console.progress, database, log.place.shown, f"entry {index}", written)
     console.line(f"{path}: {_describe(manifest)}")
     if not moment.isdecimal():
-        console.notice(ESTIMATE)
+        console.notice(estimate_notice())
     return ExitCode.OK
 
 

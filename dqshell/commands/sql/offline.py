@@ -19,7 +19,7 @@ from ...past.lines import lines_of
 from ...past.log import Log, open_newest
 from ...past.log_writer import Amendment
 from ...past.opened import FileNode, is_sqlite_file, open_file, open_moment
-from ...past.selection import ESTIMATE, during, entry_of
+from ...past.selection import during, entry_of, estimate_notice
 from ...system.shell_command import shell_command
 from ..framework.dot_command import DotCommandSpec, Shell
 from ..prompt.catalog import COMMANDS, ClusterCommand
@@ -110,7 +110,7 @@ def _report_moment(console: Console, log: Log, database: str, index: int, is_est
     when = strftime("%Y-%m-%d %H:%M:%S", localtime(log.bounds(index)[1]))
     console.notice(f"{database} as it was after entry {index}, written by {when}")
     if is_estimated:
-        console.notice(ESTIMATE)
+        console.notice(estimate_notice())
 
 
 def _why_unchangeable(log: Log, node: FileNode) -> str:

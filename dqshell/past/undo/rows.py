@@ -154,8 +154,8 @@ def _check_known(log: Log, step: HistoryEntry) -> None:
             advice = f"Entries from {log.certain_from} on can."
             raise InterfaceError(f"{context}: the node has removed what its rows were before", advice=advice)
         if lost := _what_is_lost(change):
-            opening = shell_command("dqshell", "sql", "--at", str(index - 1))
-            advice = f"The old values are there: open the database with {opening}."
+            opening = shell_command("dqshell", "sql", "--at", str(index - 1), "--", step.database or "DATABASE")
+            advice = f"The old values are there: open the database with `{opening}`."
             raise InterfaceError(f"{context}: it has dropped or renamed {lost}", advice=advice)
 
 
