@@ -1,21 +1,25 @@
-"""A real kube-apiserver on a real etcd, both on loopback. ./dev peers fetches the programs."""
+"""The real programs of Kubernetes, and etcd, all on loopback. ./dev peers fetches the programs."""
 
 from __future__ import annotations
 
 import json
 import os
 import shutil
+import ssl
 import subprocess
 import time
 from base64 import b64decode
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
+from http.client import HTTPResponse, HTTPSConnection
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 from tests.conftest import ROOT, reserved_ports
 
+_TOKEN = "secret"
 _PATIENCE = 200  # seconds
 
 
@@ -25,7 +29,8 @@ def program(name: str) -> str:
 
 
 @contextmanager
-def _running(words: list[str], log: Path, is_ready: Callable[[], bool]) -> Iterator[None]:
+def running(words: list[str], log: Path, is_ready: Callable[[], bool]) -> Iterator[None]:
+    """A server, from when it is ready."""
     with log.open("wb") as file, subprocess.Popen(words, stdout=file, stderr=file) as process:
         try:
             deadline = time.monotonic() + _PATIENCE
@@ -51,7 +56,7 @@ def etcd(home: Path) -> Iterator[str]:
         words = [program("etcd"), f"--data-dir={home}/data", f"--initial-cluster=default={peer}"]
         words += [f"--listen-client-urls={url}", f"--advertise-client-urls={url}"]
         words += [f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}"]
-        with _running(words, home / "log", lambda: _etcdctl(url, "get", "x").returncode == 0):
+        with running(words, home / "log", lambda: _etcdctl(url, "get", "x").returncode == 0):
             yield url
 
 
@@ -66,8 +71,10 @@ def etcd_keys(url: str) -> dict[str, tuple[int, bytes, int]]:
 
 class Kubectl:
     def __init__(self, home: Path, port: int) -> None:
-        self.words = [program("kubectl"), f"--server=https://127.0.0.1:{port}", "--token=secret"]
-        self.words += [f"--certificate-authority={home}/apiserver.crt", "--kubeconfig=/dev/null"]
+        self.url = f"https://127.0.0.1:{port}"
+        self.certificate = home / "apiserver.crt"
+        self.words = [program("kubectl"), f"--server={self.url}", f"--token={_TOKEN}"]
+        self.words += [f"--certificate-authority={self.certificate}", "--kubeconfig=/dev/null"]
         self.words += [f"--cache-dir={home}/cache"]
 
     def run(self, *words: str, input: str = "") -> subprocess.CompletedProcess[str]:
@@ -78,12 +85,29 @@ class Kubectl:
         assert done.returncode == 0, done.stderr
         return done.stdout
 
+    @contextmanager
+    def request(self, method: str, path: str, body: Any = None) -> Iterator[HTTPResponse]:
+        """Ask the server as `kubectl --raw` does. Starting kubectl costs too much for what is asked all the time."""
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        tls.load_verify_locations(self.certificate)
+        form = "merge-patch+json" if method == "PATCH" else "json"
+        headers = {"Authorization": f"Bearer {_TOKEN}", "Content-Type": f"application/{form}"}
+        with closing(HTTPSConnection(self.url.removeprefix("https://"), context=tls)) as connection:
+            connection.request(method, path, body and json.dumps(body), headers)
+            with connection.getresponse() as response:
+                yield response
+
+    def ask(self, method: str, path: str, body: Any = None) -> Any:
+        """The answer to a request, or None if it failed."""
+        with self.request(method, path, body) as response:
+            return json.load(response) if response.status < 300 else None
+
 
 @contextmanager
 def apiserver(home: Path, store: str, *options: str) -> Iterator[Kubectl]:
     """An API server that keeps its objects at this URL."""
     home.mkdir()
-    (home / "tokens").write_text('secret,admin,1,"system:masters"\n')
+    (home / "tokens").write_text(f'{_TOKEN},admin,1,"system:masters"\n')
     subprocess.run(["openssl", "genrsa", "-out", home / "key", "2048"], capture_output=True, check=True)
     with reserved_ports() as port:
         words = [program("kube-apiserver"), f"--etcd-servers={store}", f"--cert-dir={home}", f"--secure-port={port}"]
@@ -92,5 +116,28 @@ def apiserver(home: Path, store: str, *options: str) -> Iterator[Kubectl]:
         words += [f"--service-account-{name}-file={home}/key" for name in ("key", "signing-key")]
         words += ["--service-account-issuer=https://cluster.invalid", "--service-cluster-ip-range=192.0.2.128/25"]
         kubectl = Kubectl(home, port)
-        with _running([*words, *options], home / "log", lambda: kubectl.run("get", "--raw=/readyz").returncode == 0):
+        with running([*words, *options], home / "log", lambda: kubectl.run("get", "--raw=/readyz").returncode == 0):
             yield kubectl
+
+
+@contextmanager
+def controller_manager(home: Path, kubectl: Kubectl) -> Iterator[None]:
+    """The controllers of the API server that has its files in `home`. Their `kubeconfig` is put there."""
+    server = {"server": kubectl.url, "certificate-authority": str(kubectl.certificate)}
+    config = {
+        "clusters": [{"name": "test", "cluster": server}],
+        "users": [{"name": "test", "user": {"token": _TOKEN}}],
+        "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
+        "current-context": "test",
+    }
+    (home / "kubeconfig").write_text(json.dumps(config))
+    words = [program("kube-controller-manager"), f"--kubeconfig={home}/kubeconfig", "--secure-port=0"]
+    words += [f"--service-account-private-key-file={home}/key", f"--root-ca-file={kubectl.certificate}"]
+    words += [f"--flex-volume-plugin-dir={home}/plugins", "--kube-api-qps=200", "--kube-api-burst=400"]
+    # No kubelet renews the node's lease, and a busy machine must not cost the controllers theirs.
+    words += ["--controllers=*,-node-lifecycle-controller"]
+    words += ["--leader-elect-lease-duration=120s", "--leader-elect-renew-deadline=100s"]
+    # What the volume controller would do within 15 s, it does before a test has stopped looking.
+    words += ["--pvclaimbinder-sync-period=2s"]
+    with running(words, home / "controllers.log", lambda: kubectl.run("get", "sa", "default").returncode == 0):
+        yield
