@@ -70,7 +70,7 @@ class Trial:
         workload.install(chance, 15 if self.happen is accidents.bad_rollout else chance.randint(1, 3), owners)
         self.backed_up = workload.read()
         self.backup = self.cluster.top / f"{workload.namespace}.db"
-        self._dqshell("backup", "k8s", str(self.backup))
+        assert self._dqshell("backup", "k8s", str(self.backup)) == 0, "no backup"
         self.output = ""
         self.happen(self.cluster, workload, chance)
 
@@ -84,28 +84,34 @@ class Trial:
             if not Path(volume["spec"]["hostPath"]["path"]).exists()
         }
 
-    def _dqshell(self, *words: str) -> None:
+    def _dqshell(self, *words: str) -> int:
         self.cluster.catch_up()
         done = dqshell("-s", self.cluster.address, *words)
-        self.output = done.stdout + done.stderr
-        assert done.code == 0, f"exit code {done.code}"
+        self.output += done.stdout + done.stderr
+        return done.code
 
     def _mend(self) -> None:
         workload = self.workload
         cure = self.cure.format(backup=self.backup, namespace=workload.namespace, definition=workload.definition)
-        try:
-            self._dqshell("kube", *cure.split(), "--yes")
-        finally:
-            self._check_files()  # a lost file is worse than an exit code
-            self.cluster.node.slow_to_end.discard(workload.namespace)
-        wait_until_none(lambda: self._problems(workload.read()), "after the command")
+        code = self._dqshell("kube", *cure.split(), "--yes")
+        self.cluster.node.slow_to_end.discard(workload.namespace)
+        if self.happen is accidents.terminating_namespace and "again when it is gone" in self.output:
+            # A kubelet that has begun to end a pod does not turn back, and no controller makes this one anew.
+            workload("wait", "--for=delete", "pod/tool")
+            code = self._dqshell("kube", *cure.split(), "--yes")
+        self._follow(r"kubectl (delete pod .*)")
+        wait_until_none(lambda: self._problems(workload.read()), f"after exit code {code}")
+        assert code == 0, f"exit code {code}, although all is well"
 
-        for command in re.findall(r"kubectl (patch .*)", self.output):
-            self.cluster.kubectl(*shlex.split(command))
+        self._follow(r"when all is well:\s+kubectl (patch .*)")
         time.sleep(_AFTERMATH)
         now = workload.read()
         problems = [*self._problems(now), *self._wrong_policies(now), *self._needless_work(now)]
         assert not problems, f"in the end: {'; '.join(problems)}"
+
+    def _follow(self, advice: str) -> None:
+        for command in dict.fromkeys(re.findall(advice, self.output)):
+            self.cluster.kubectl(*shlex.split(command))
 
     def _concerns(self, namespace: str) -> bool:
         """Other trials may run beside this one, unless it restores the whole cluster."""
@@ -115,19 +121,13 @@ class Trial:
         namespaces = [one for one in self.cluster.disk.iterdir() if self._concerns(one.name)]
         return [file for one in namespaces for file in one.glob("*/*")]
 
-    def _check_files(self) -> None:
-        lost = [str(file.relative_to(self.cluster.disk)) for file in self.files if not file.exists()]
-        assert not lost, f"FILES ARE LOST: {', '.join(lost)}"
-
     def _problems(self, now: Objects) -> list[str]:
-        self._check_files()
+        lost = [str(file.relative_to(self.cluster.disk)) for file in self.files if not file.exists()]
+        assert not lost, f"FILES ARE LOST: {', '.join(lost)}"  # no waiting mends that
         wanted, found = declared(self.backed_up), declared(now)
-        beyond_help = [f"PersistentVolumeClaim/{name}" for name in self.without_data]
-        if self.happen is accidents.terminating_namespace:
-            beyond_help.append("Pod/tool")  # a kubelet that has begun to end a pod does not turn back
-        for name in beyond_help:
-            wanted.pop(name, None)
-            found.pop(name, None)
+        for name in self.without_data:
+            wanted.pop(f"PersistentVolumeClaim/{name}", None)
+            found.pop(f"PersistentVolumeClaim/{name}", None)
         problems = [f"{name} is missing" for name in wanted.keys() - found.keys()]
         problems += [f"{name} is not in the backup" for name in found.keys() - wanted.keys()]
         for name in wanted.keys() & found.keys():
