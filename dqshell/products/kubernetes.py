@@ -65,7 +65,8 @@ class _Canonical(Kubernetes):
         return "k8s get-join-token"
 
     def steps_before_start(self, recovery: Recovered, is_corrected: bool) -> Iterator[str]:
-        yield "Canonical Kubernetes has a second cluster. For its command, run: dqshell -C k8sd inspect"
+        command = shell_command("dqshell", "-C", "k8sd", "inspect")
+        yield f"Canonical Kubernetes has a second cluster. For its command, run: {command}"
 
 
 def restart_advice(product: Product | None) -> str:

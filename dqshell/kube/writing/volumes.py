@@ -70,6 +70,7 @@ class _Reach:
 
     def __init__(self, draft: Draft) -> None:
         self._draft = draft
+        self._claims = {claim.name: claim for claim in states(draft.kine, draft.kine.heads(CLAIMS.prefix))}
         steps = draft.steps.values()
         self._namespaces = {step.key.namespace for step in steps if step.action is not Action.CREATE}
         self._stems = {stem for step in steps if step.references.deletes_claims for stem in step.references.claim_stems}
@@ -80,7 +81,7 @@ class _Reach:
             return True
         if self._action_on_namespace(name) not in (None, Action.CHANGE) or stem_of(name) in self._stems:
             return True
-        claim = draft.present(name) if name else None
+        claim = self._claims.get(name)
         if claim is None:
             return False
         if claim.is_terminating and claim.key.namespace in self._namespaces:
@@ -90,7 +91,7 @@ class _Reach:
     def keeps_claim(self, volume: ObjectState) -> bool:
         """Whether the volume will be bound to a claim that nothing is about to delete."""
         draft, name = self._draft, claim_of(volume)
-        claim = draft.afterwards(name) if name else None
+        claim = draft.written.get(name) if name in draft.steps else self._claims.get(name)
         if claim is None or claim.is_terminating or self._action_on_namespace(name) is Action.DELETE:
             return False
         if any(draft.action(owner) is Action.DELETE for owner in self._owners(claim)):
@@ -124,14 +125,14 @@ def _refuse_encrypted(draft: Draft, present: dict[str, ObjectState], written: di
             # An encrypted claim may be bound to any of them.
             at_risk |= {key: one for key, one in encrypted.items() if not claim.object or key == volume_of(claim)}
     if at_risk:
-        names = _volumes([volume.key.name for volume in at_risk.values()])
+        names = named_volumes([volume.key.name for volume in at_risk.values()])
         raise Refused(
             f"the policy of {names} is encrypted, so dqshell cannot keep Kubernetes from erasing the data",
             advice="If the policy is Retain, or the data may be erased, use --erase-volumes.",
         )
 
 
-def _volumes(names: list[str]) -> str:
+def named_volumes(names: list[str]) -> str:
     return f"the {plural(len(names), 'volume')} {listed(names, _NAMED)}"
 
 
@@ -140,9 +141,9 @@ def _setting_again(names: list[str], policy: str, keeps_claim: bool) -> list[str
     if keeps_claim:
         # With this test, the command does nothing to a volume that has no claim after all.
         patch.insert(0, {"op": "test", "path": "/status/phase", "value": "Bound"})
-        what = f"Retain stays the policy of {_volumes(names)}. To set {policy} again when all is well:"
+        what = f"Retain stays the policy of {named_volumes(names)}. To set {policy} again when all is well:"
     else:
-        what = f"Without a claim, the data stay in {_volumes(names)}. Only if you want to erase them:"
+        what = f"Without a claim, the data stay in {named_volumes(names)}. Only if you want to erase them:"
     command = shell_command(
         "kubectl", "patch", "pv", *names, "--type=json", "-p", json.dumps(patch, separators=(",", ":"))
     )
