@@ -8,13 +8,13 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from itertools import cycle
 from pathlib import Path
 from threading import Event
 from typing import Any
 
-from tests.peers.kubernetes import Kubectl
+from tests.peers.kubernetes import Api, Kubectl
 
 NAME = "node-1"
 MISSING_IMAGE = "missing"  # its pods never start
@@ -40,16 +40,17 @@ class Node:
         self._kubectl = kubectl
         self._pod_addresses = cycle(f"198.51.100.{number}" for number in range(1, 255))
 
-    def _ask(self, method: str, path: str, body: Any = None) -> Any:
-        return self._kubectl.ask(method, f"/api/v1/{path}", body)
+    def _ask(self, method: str, path: str, body: Any) -> Any:
+        with closing(Api(self._kubectl)) as api:
+            return api.ask(method, f"/api/v1/{path}", body)
 
     def watch(self, resource: str, objects: dict[str, Any]) -> None:
         """Keep `objects` as they are in the cluster."""
         version = 0
         while not self.stop.is_set():
             path = f"/api/v1/{resource}?watch=true&resourceVersion={version}&timeoutSeconds=1"
-            with self._kubectl.request("GET", path) as response:
-                for event in map(json.loads, response):
+            with closing(Api(self._kubectl)) as api:
+                for event in map(json.loads, api.respond("GET", path)):
                     assert event.get("type") in ("ADDED", "MODIFIED", "DELETED"), event
                     metadata = event["object"]["metadata"]
                     version = max(version, int(metadata["resourceVersion"]))

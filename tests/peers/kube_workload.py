@@ -6,11 +6,12 @@ import json
 import time
 from base64 import b64encode
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from random import Random
 from typing import Any
 
 from tests.peers.kube_node import claims_of, image_of
-from tests.peers.kubernetes import Kubectl
+from tests.peers.kubernetes import Api, Kubectl
 
 GOOD_IMAGE = "shop:1"
 Objects = dict[str, Any]  # by kind and name, as in "Pod/db-0"
@@ -35,7 +36,7 @@ def wait_until_none(problems: Callable[[], list[str]], when: str) -> None:
     deadline = time.monotonic() + _PATIENCE
     while found := problems():
         assert time.monotonic() < deadline, f"{when}: {'; '.join(found)}"
-        time.sleep(0.5)
+        time.sleep(1)
 
 
 def of_kind(objects: Objects, *kinds: str) -> Objects:
@@ -143,9 +144,11 @@ class Workload:
 
     def read(self) -> Objects:
         """Its objects, with its namespace, its definition and its volumes."""
+        paths = [path.format(here=f"namespaces/{self.namespace}", group=self.group) for path in _LISTS]
+        with closing(Api(self.kubectl)) as api:
+            answers = {path: api.ask("GET", f"/{path}") for path in paths}
         found = []
-        for path in _LISTS:
-            answer = self.kubectl.ask("GET", "/" + path.format(here=f"namespaces/{self.namespace}", group=self.group))
+        for path, answer in answers.items():
             if answer is None:
                 assert path.endswith("widgets"), f"{path} cannot be listed"
                 continue

@@ -10,7 +10,7 @@ import subprocess
 import time
 from base64 import b64decode
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import contextmanager
 from http.client import HTTPResponse, HTTPSConnection
 from pathlib import Path
 from typing import Any
@@ -85,22 +85,26 @@ class Kubectl:
         assert done.returncode == 0, done.stderr
         return done.stdout
 
-    @contextmanager
-    def request(self, method: str, path: str, body: Any = None) -> Iterator[HTTPResponse]:
-        """Ask the server as `kubectl --raw` does. Starting kubectl costs too much for what is asked all the time."""
+
+class Api(HTTPSConnection):
+    """A connection to kubectl's server. Starting kubectl costs too much for what is asked all the time."""
+
+    def __init__(self, kubectl: Kubectl) -> None:
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        tls.load_verify_locations(self.certificate)
+        tls.load_verify_locations(kubectl.certificate)
+        super().__init__(kubectl.url.removeprefix("https://"), context=tls)
+
+    def respond(self, method: str, path: str, body: Any = None) -> HTTPResponse:
         form = "merge-patch+json" if method == "PATCH" else "json"
         headers = {"Authorization": f"Bearer {_TOKEN}", "Content-Type": f"application/{form}"}
-        with closing(HTTPSConnection(self.url.removeprefix("https://"), context=tls)) as connection:
-            connection.request(method, path, body and json.dumps(body), headers)
-            with connection.getresponse() as response:
-                yield response
+        self.request(method, path, body and json.dumps(body), headers)
+        return self.getresponse()
 
     def ask(self, method: str, path: str, body: Any = None) -> Any:
         """The answer to a request, or None if it failed."""
-        with self.request(method, path, body) as response:
-            return json.load(response) if response.status < 300 else None
+        response = self.respond(method, path, body)
+        text = response.read()
+        return json.loads(text) if response.status < 300 else None
 
 
 @contextmanager

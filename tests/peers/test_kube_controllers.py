@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 import pytest
 
 from dqshell.driver import Session
-from tests.peers.kube_accidents import ACCIDENTS
 from tests.peers.kube_campaign import run_trials
 from tests.peers.kube_cluster import Kubernetes, running_kubernetes
 from tests.peers.kube_workload import Workload, claim, manifest, wait_until_none
@@ -37,6 +36,7 @@ def test_the_controllers_erase_the_volume_of_a_claim_that_a_row_deletes(kubernet
     wait_until_none(lambda: [f"{file} exists"] if file.exists() else [], "after the tombstone")
 
 
-def test_one_command_mends_each_accident_and_loses_no_file(kubernetes: Kubernetes) -> None:
-    faults = [fault for _, fault in run_trials(kubernetes, range(len(ACCIDENTS))) if fault]
+@pytest.mark.parametrize("seeds", [range(8), [8]], ids=["in a namespace", "new cluster"])
+def test_one_command_mends_each_accident_and_loses_no_file(kubernetes: Kubernetes, seeds: Sequence[int]) -> None:
+    faults = [fault for _, fault in run_trials(kubernetes, seeds) if fault]
     assert not faults, "\n".join(faults)
