@@ -22,7 +22,7 @@ _NAMED = 10  # ports in a sentence
 def obstacles(draft: Draft) -> Iterator[str]:
     """Yield warnings. Raises Error."""
     if stall := stalled_watch(draft.kine):
-        yield f"{stall.what} So they will not act on this plan either. {stall.advice}"
+        yield f"{stall.what} So this plan will not take its full effect either. {stall.advice}"
     for step in draft.steps.values():
         if step.action not in (Action.DELETE, Action.CHANGE):
             yield from _missing_parents(draft, step)
