@@ -310,6 +310,8 @@ NOT_DIALLED = {
     "kube/test_export.py": "192.0.2.1 192.0.2.10 192.0.2.11 192.0.2.12 192.0.2.13 192.0.2.130",
     "kube/test_write.py": "192.0.2.1",
     "kube/test_values.py": "web:1",
+    "peers/kube_node.py": "198.51.100.{}",
+    "peers/kube_workload.py": "192.0.2.{}",
     "peers/kubernetes.py": "192.0.2.128",
     "peers/test_kubernetes.py": "192.0.2.138",
     "products/test_knowledge.py": "[2001:db8::3]:19001 [::1]:17666",

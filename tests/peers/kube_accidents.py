@@ -83,7 +83,7 @@ def bad_rollout(cluster: Kubernetes, workload: Workload, chance: Random) -> None
     """A release changes the workers and the settings, and adds a Deployment with a claim."""
     workload("patch", "configmap", "settings", "-p", json.dumps({"data": {"colour": "red"}}))
     workload.create(claim("reports"), replicated("Deployment", "reporter", 1, "reports"))
-    workload("set", "image", "deploy", "-l", "tier=worker", "main=shop:2")
+    workload("set", "image", "deploy", "-l", "tier=worker", "main=shop:v2")
     workload.settle("after the accident")
 
 

@@ -95,7 +95,7 @@ class Trial:
         cure = self.cure.format(backup=self.backup, namespace=workload.namespace, definition=workload.definition)
         code = self._dqshell("kube", *cure.split(), "--yes")
         self.cluster.node.slow_to_end.discard(workload.namespace)
-        if f"{workload.namespace}/tool is still being deleted" in self.output:
+        if code == 1 and re.search(f"{workload.namespace}/tool .*run this again", self.output):
             # A kubelet that has begun to end a pod does not turn back, and no controller makes this one anew.
             workload("wait", "--for=delete", "pod/tool")
             code = self._dqshell("kube", *cure.split(), "--yes")

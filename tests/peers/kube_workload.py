@@ -13,7 +13,7 @@ from typing import Any
 from tests.peers.kube_node import claims_of, image_of
 from tests.peers.kubernetes import Api, Kubectl
 
-GOOD_IMAGE = "shop:1"
+GOOD_IMAGE = "shop:v1"
 Objects = dict[str, Any]  # by kind and name, as in "Pod/db-0"
 
 _PATIENCE = 60  # seconds
