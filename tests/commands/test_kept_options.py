@@ -5,6 +5,8 @@ from __future__ import annotations
 import ast
 import re
 import shlex
+import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -73,6 +75,19 @@ def test_every_command_in_a_message_is_made_by_shell_command() -> None:
 )
 def test_the_search_finds_such_commands(source: str) -> None:
     assert len(list(_mistakes(ast.parse(source)))) == 1
+
+
+def test_no_command_is_made_while_a_module_is_imported() -> None:
+    """Making one imports the module of that command, which may be the half-imported one."""
+    program = """
+from dqshell.commands.framework.catalog import COMMANDS
+from dqshell.system.shell_command import GIVEN
+GIVEN.missing = lambda given, words: exit(" ".join(words))
+for entry in COMMANDS.values():
+    entry.load()
+"""
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stderr) == (0, "")
 
 
 TLS = {"servers": "a.invalid:1", "cert": "c.pem", "key": "k.pem"}

@@ -9,7 +9,7 @@ from ...config.schema import number
 from ...driver import ROLE_NAMES, Session
 from ...errors import InterfaceError
 from ...sandbox.local import Sandbox
-from ...system.shell_command import GIVEN, shell_command
+from ...system.shell_command import GIVEN, exact_command, shell_command
 from ..framework.call import Call
 from ..framework.catalog import COMMANDS as DECLARED
 from ..framework.dot_command import DotCommandSpec as DotCommand
@@ -172,7 +172,7 @@ def _node_command(name: str) -> Command:
         _act_on_node(call, name, number, dir)
 
     help = DECLARED[f"sandbox {name}"].help
-    example = shell_command("dqshell", "sandbox", name, "1")
+    example = exact_command("dqshell", "sandbox", name, "1")
     text = f"{help[0].upper()}{help[1:]}. N counts from 1.\n\nExamples:\n  {example}"
     return click.command(name, cls=Command, help=text)(act)
 
