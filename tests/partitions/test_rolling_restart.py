@@ -58,6 +58,7 @@ def test_it_stops_if_a_node_comes_back_behind_a_firewall(site: Site, tmp_path: P
     assert site.can_write()
 
     site.heal()
+    restart(site, machines.asked[0])  # or TCP may take many seconds to repeat its attempts to connect
     until(lambda: all(site.named_leader(node) for node in site.nodes), "all to follow")
     done = machines.rolling_restart("-s", site.servers)
     assert (done.code, sorted(machines.asked)) == (0, site.addresses), done
