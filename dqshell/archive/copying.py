@@ -165,7 +165,7 @@ class _Copier:
                     if position:
                         self.write_entries(name, new[:position], time)
                     raise Error(
-                        f"dqshell cannot parse entry {entry.index} in {os.path.join(self.shown, name)}: {error.what}",
+                        f"cannot parse entry {entry.index} in {os.path.join(self.shown, name)}: {error.what}",
                         advice="The entries before it were copied. Its checksum is right, so this release of dqlite "
                         "may need a newer dqshell.",
                     ) from None

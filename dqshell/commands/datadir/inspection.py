@@ -252,7 +252,9 @@ def _sentence(text: str) -> str:
 
 
 def _paragraph(text: str, indent: str) -> list[str]:
-    return wrap(text, _WIDTH, initial_indent=indent, subsequent_indent=indent, break_on_hyphens=False)
+    return wrap(
+        text, _WIDTH, initial_indent=indent, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False
+    )
 
 
 def _describe_differences(inspections: Sequence[Inspection], newest: Inspection) -> Iterator[str]:
