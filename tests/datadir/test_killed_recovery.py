@@ -30,6 +30,8 @@ def home(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mon
     if request.param == "in steps":
         monkeypatch.setattr(recover_directory, "_EXCHANGE", 1 << 20)  # no such flag
     monkeypatch.setattr(os, "fsync", lambda _: None)  # a kill loses nothing that was written
+    monkeypatch.setenv("TMPDIR", str(tmp_path))  # a kill may leave an empty temporary file
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     return lxd_member(tmp_path, f"{LXD}/database/global", role=1)
 
 

@@ -189,7 +189,9 @@ def juju(fresh_cluster, tmp_path):
         session.run("CREATE TABLE controller_node (controller_id, dqlite_node_id, dqlite_bind_address)")
         for number, id in enumerate(ids):
             session.run("INSERT INTO controller_node VALUES (?, ?, '127.0.0.1')", (str(number), str(id)))
-    return sandbox, lambda *words: within("-C", "juju", *words, DQSHELL_ROOT=str(tmp_path))
+    # With a state of its own, or the databases of an earlier cluster on these ports would be known.
+    variables = {"DQSHELL_ROOT": str(tmp_path), "XDG_STATE_HOME": str(tmp_path / "state")}
+    return sandbox, lambda *words: within("-C", "juju", *words, **variables)
 
 
 def test_members_have_their_names_and_metrics_their_cluster(juju):
