@@ -36,8 +36,8 @@ _FILL = """
 """
 
 
-def pod(size: int) -> bytes:
-    """A Pod of about this size."""
+def pod(size: int, has_owner: bool = True) -> bytes:
+    """A Pod of about this size. One with an owner is left to its controller, and is not restored."""
     container = {"name": "web", "image": "web.invalid/web:####", "resources": {"limits": {"cpu": "1", "memory": "1Gi"}}}
     container["env"] = [{"name": f"SETTING_{number}", "value": "value-####"} for number in range(size // 120)]
     conditions = [
@@ -47,7 +47,9 @@ def pod(size: int) -> bytes:
     state = {"name": "web", "ready": True, "containerID": "containerd://@@@@@@", "image": container["image"]}
     status = {"phase": "Running", "podIP": "@@@@@@", "conditions": conditions, "containerStatuses": [state]}
     fields = {"f:spec": {f"f:field{number}": {} for number in range(size // 85)}}
-    metadata = owned_by(thing("apps/v1/ReplicaSet", "shop/web-####")) | {"labels": {"app": "web", "hash": "####"}}
+    metadata = {"labels": {"app": "web", "hash": "####"}}
+    if has_owner:
+        metadata |= owned_by(thing("apps/v1/ReplicaSet", "shop/web-####"))
     metadata["managedFields"] = [managed(name, BEGUN, fields) for name in ("kube-controller-manager", "kubelet")]
     return encode(thing("Pod", "shop/web-@@@@@@", metadata, spec={"containers": [container]}, status=status))
 
@@ -104,13 +106,12 @@ def longest_write(objects: int) -> str:
     with tempfile.TemporaryDirectory() as directory, Sandbox.private(3, latency_ms=1000) as sandbox:
         with closing(sqlite3.connect(f"{directory}/backup.db", isolation_level=None)) as connection:
             Table(lambda sql, params: connection.execute(sql, params).fetchall())
-            connection.execute(_FILL, (0, objects, objects, pod(3250)))
+            connection.execute(_FILL, (0, objects, objects, pod(3250, has_owner=False)))
         with Session(sandbox.addresses, "k8s", create=True) as session:
             Table(lambda sql, params: session.run(sql, params).fetchall())
         words = [PROGRAM, "-s", sandbox.addresses[0], "kube", "restore", f"{directory}/backup.db", "--yes", "-v"]
-        return (
-            subprocess.run(words, capture_output=True, text=True, check=True).stderr.rpartition("detail: ")[2].strip()
-        )
+        told = subprocess.run(words, capture_output=True, text=True, check=True).stderr
+        return next(line.removeprefix("detail: ") for line in told.splitlines() if "longest write" in line)
 
 
 def main() -> None:
