@@ -12,6 +12,7 @@ from contextlib import closing
 from typing import NamedTuple
 
 from ..datadir.page_file import open_database
+from ..datadir.unknown_schema import THIS_SQLITE
 from ..errors import Error, Refused
 from ..sqltext.schema import SchemaReader
 from ..system.shell_command import shell_command
@@ -51,7 +52,6 @@ def find_obstacle(path: str) -> Obstacle | None:
 
 
 def _obstacles(schema: SchemaReader) -> Iterator[Obstacle]:
-    here = f"SQLite {sqlite3.sqlite_version} on this machine"
     definitions = schema.objects("table")
     readable = {table.name: table for table in schema.stored_tables()}
     if UNFINISHED in readable:
@@ -64,7 +64,7 @@ def _obstacles(schema: SchemaReader) -> Iterator[Obstacle]:
         table = readable.get(name)
         if table is None:
             advice = f"It can be restored with a Python whose SQLite is as new as the server's.\n{_from_archive()}"
-            yield Obstacle(f"{here} cannot read the SQL of the table {name}", advice)
+            yield Obstacle(f"{THIS_SQLITE} cannot read the SQL of the table {name}", advice)
         elif not _is_utf8(name + "".join(column.name for column in table.writable_columns)):
             yield Obstacle(f"the name of table {name}, or of one of its columns, is not UTF-8", _from_archive())
         elif table.hidden_rowid and len(table.writable_columns) >= _MOST_COLUMNS:
@@ -73,7 +73,8 @@ def _obstacles(schema: SchemaReader) -> Iterator[Obstacle]:
         try:
             schema.columns(name)
         except sqlite3.Error as error:
-            reason = f"the server must be able to create the virtual table {name}, which {here} cannot open: {error}"
+            reason = f"the server must be able to create the virtual table {name}, which {THIS_SQLITE} cannot open"
+            reason += f": {error}"
             yield Obstacle(reason, _from_archive(), is_certain=False)
 
 
