@@ -13,13 +13,14 @@ from ..datadir.data_places import DataPlace, find_data
 from ..datadir.packed import PackedFolder
 from ..datadir.page_file import scratch_database
 from ..driver import Listener
-from ..errors import ConfigurationError, Error, InterfaceError, reason_of
+from ..errors import ConfigurationError, InterfaceError
 from ..past.changes import INSERT
 from ..past.history import history
 from ..past.log import Log, open_newest
 from ..past.opened import FileNode, is_sqlite_file, open_file, open_moment, session_on
 from ..past.selection import during, entry_of, estimate_notice
 from ..past.times import read_time
+from ..system.atomic_file import scratch_error
 from . import dbctl
 from .clock import PAUSE, renewal
 from .kine import COLUMNS, Kine, is_kine
@@ -40,6 +41,7 @@ class Source:
     """A table `kine`, in a cluster or in files, and what is known about its origin."""
 
     kine: Kine
+    node: FileNode | None = None  # what reads the files; None for a running cluster
     is_running: bool = False  # it is the table of a running cluster
     has_revisions: bool = True  # its ids are Kubernetes' revisions; a backup of `microk8s dbctl` has none
     is_damaged: bool = False  # the newest entries are lost
@@ -77,7 +79,7 @@ def open_source(path: str, database: str, at: str | None, past: Past | None = No
             node = stack.enter_context(open_file(path, "file"))
         else:
             node = _from_dbctl(stack, path)
-        yield Source(_table(stack, node, database, path), has_revisions=is_file)
+        yield Source(_table(stack, node, database, path), node, has_revisions=is_file)
 
 
 def _table(stack: ExitStack, node: FileNode, database: str, path: str) -> Kine:
@@ -89,8 +91,7 @@ def _temporary_space() -> Iterator[None]:
     try:
         yield
     except (OSError, sqlite3.Error) as error:
-        reason = reason_of(error) if isinstance(error, OSError) else error
-        raise Error(f"cannot write a temporary file: {reason}", advice="Set TMPDIR to a larger disk.") from None
+        raise scratch_error(error) from None
 
 
 def _from_dbctl(stack: ExitStack, path: str) -> FileNode:
@@ -110,7 +111,7 @@ def _from_log(stack: ExitStack, path: str, database: str, at: str | None, past: 
         index, notice = _entry_at(log, database, at)
         notices.append(notice)
     node = stack.enter_context(open_moment(log, database, index, "file"))
-    source = Source(_table(stack, node, database, path), notices=notices + log.left_out())
+    source = Source(_table(stack, node, database, path), node, notices=notices + log.left_out())
     if log.loss and at is None:
         source.is_damaged = True
         source.notices.append(f"lost because of damage: {log.loss.described(database)}")

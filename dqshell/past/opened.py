@@ -10,6 +10,7 @@ from contextlib import closing, contextmanager
 from struct import Struct, pack
 from typing import Any, BinaryIO
 
+from ..datadir import soundness
 from ..datadir.packed import PackedFolder
 from ..datadir.page_file import open_database, scratch_database
 from ..datadir.unknown_schema import skip_unknown
@@ -20,6 +21,7 @@ from ..sqltext.schema import SchemaObject
 from ..storage.header import COUNTER, MAGIC, database_size
 from ..storage.source import PIECE
 from ..system.interrupts import forget, look, note
+from ..system.progress import ReportProgress
 from ..wire import messages
 from ..wire.framing import HANDSHAKE, Frame, encode_frame
 from ..wire.rows import DONE, PART
@@ -133,6 +135,15 @@ class FileNode:
             messages.Open: messages.Db(0),
         }
         connection.set_progress_handler(_is_interrupted, _STEPS)
+
+    def check(self, name: str, progress: ReportProgress) -> soundness.Verdict:
+        """Let SQLite check the database. Raises as `soundness.check` does."""
+        if self.unknown:  # the check must meet these definitions itself, or it takes their pages for lost
+            self.connection.execute("PRAGMA writable_schema=RESET")
+        try:
+            return soundness.check(self.connection, name, progress)
+        finally:
+            self.connection.set_progress_handler(_is_interrupted, _STEPS)  # the check has set its own
 
     def has_changed(self) -> bool:
         """Whether something was committed to the file since it was opened."""

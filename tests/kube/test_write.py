@@ -240,6 +240,20 @@ def test_a_backup_that_lacks_something_would_delete_it_and_is_refused(
     assert live.rows() == before
 
 
+def test_a_backup_is_called_damaged_only_if_it_is(live: Running, file: File) -> None:
+    file.put(SHOP, _map("shop/a"))
+    file.connection.executescript(
+        """CREATE INDEX newer ON kine(lease); PRAGMA writable_schema=ON;
+        UPDATE sqlite_master SET sql = replace(sql, 'lease)', 'lease ^ future)') WHERE name = 'newer'"""
+    )
+    assert "index newer" in live.kube("restore", file.path, "-y").stderr
+    assert live.current() == file.current()
+    before, path = live.rows(), Path(file.path)
+    path.write_bytes(path.read_bytes().replace(b"configmaps/shop/a", b"configmaps/shop/b", 1))
+    assert "integrity check" in live.kube("restore", file.path, "-y", code=1).stderr
+    assert live.rows() == before
+
+
 @pytest.mark.parametrize(("failure", "code", "words"), [(ConnectionLost, 5, "UNKNOWN"), (NotLeader, 1, "not done")])
 def test_a_failure_in_the_middle_says_how_much_was_written(
     live: Running, file: File, monkeypatch: pytest.MonkeyPatch, failure: type[Exception], code: int, words: str

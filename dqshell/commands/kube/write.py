@@ -8,7 +8,7 @@ from collections.abc import Sequence
 import click
 
 from ...copies import backup
-from ...errors import Error, ExitCode, InterfaceError, ProgrammingError
+from ...errors import ExitCode, InterfaceError, ProgrammingError
 from ...kube.catalog import ObjectCatalog
 from ...kube.kine import Kine
 from ...kube.sources import Past
@@ -123,9 +123,11 @@ def restore(call: Call, file: str, *, namespace: str | None) -> ExitCode:
             backup.verify(file, console.progress)
         console.progress(f"checking {file}")
         # Damage may hide keys of the backup, and then their objects would be deleted from the cluster.
-        integrity = source.kine.query("PRAGMA integrity_check(1)")[0][0]
-        if integrity != "ok":
-            raise Error(f"{file} is damaged: {' '.join(integrity.split())}")
+        assert source.node is not None
+        verdict = source.node.check(file, console.progress)
+        verdict.refuse_damage(file)
+        for line in verdict.notices(file):
+            console.notice(line)
         console.progress(f"comparing {file} with the cluster")
         return carry_out(call, kine, lambda: restoration(kine, source.kine, namespace))
 
