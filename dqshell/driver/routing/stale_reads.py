@@ -2,7 +2,7 @@
 
 A leader that was cut off or frozen does not notice for some seconds that another one leads, and keeps answering
 queries. Its answers look normal. So the voters must confirm that they follow it: either just before it runs a query, or
-afterwards (ReadCheck), if it can also tell that it has led the whole time. docs/current-reads.md explains why this is
+afterwards (ReadCheck), if it can also tell that it has led the whole time. docs/stale-reads.md explains why this is
 sufficient.
 """
 
