@@ -21,6 +21,7 @@ Each class owns four facts: its *outcome* (what became of the statement), whethe
 
 from ..wording import counted
 from .base import Error
+from .bugs import unforeseen
 from .classes import (
     GOES_ON,
     MAY_STILL_ARRIVE,
@@ -74,7 +75,6 @@ from .classes import (
     interrupted_too,
     partly_done,
     reason_of,
-    unforeseen,
 )
 from .facts import EXIT_CODE_MEANINGS, NOTHING_CHANGED, Effect, ExitCode, Outcome, Partial
 from .server_codes import failure_class, from_failure, known_codes, meanings_of

@@ -337,13 +337,6 @@ def interrupted_too(error: Error) -> Error:
     return both.amended(detail="interrupted", survives=error.survives, stays=error.stays)
 
 
-def unforeseen(error: Exception) -> Error:
-    """The error for an unexpected exception: a bug in dqshell, or an answer that no server should send."""
-    if isinstance(error, MemoryError):
-        return Error("out of memory")
-    return Error(f"unexpected {type(error).__name__}: {error}", advice="The server's answer may be damaged.")
-
-
 class ServerFailed(OutcomeUnknown):
     """The server failed, and did not say whether the change survives."""
 
