@@ -34,7 +34,7 @@ ROOT = Path(__file__).parent.parent
 README = ROOT / "README.md"
 PAGES = [
     f"docs/{page}.md"
-    for page in ("tutorial", "scripts", "formats", "operations", "recovery", "past", "archive", "monitoring")
+    for page in ("tutorial", "scripts", "formats", "operations", "recovery", "history", "archive", "monitoring")
 ]
 PORTS = ("9001", "9002", "9003", "9004")
 PROMPT = re.compile(r"(?P<prompt>\$ |\w+@\S+> | *\.\.\.> |.*\[y/N\] )(?P<typed>.*)")
