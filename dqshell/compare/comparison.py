@@ -29,7 +29,7 @@ from ..storage.source import ByteSource
 from ..system.atomic_file import MachineError, scratch_file, scratch_space
 from ..system.interrupts import sleep
 from ..system.progress import ReportProgress
-from .evidence import Evidence, Mark, Verdict
+from .evidence import HOLE, Evidence, Mark, Verdict
 from .lag import wait_for_mark
 from .results import BEHIND, DIFFERS, SAME, UNKNOWN, Compared, describe_difference
 
@@ -88,7 +88,7 @@ class _NodeCopy(Pages):
         for piece in main.pieces(0, main.size):
             self.hashes.extend([hash(piece[start : start + size]) for start in range(0, len(piece), size)])
         for number, page in read_wal(wal.pieces(0, wal.size), wal.size):
-            self.hashes.extend([0] * (number - len(self.hashes)))
+            self.hashes.extend([HOLE] * (number - len(self.hashes)))
             self.hashes[number - 1] = hash(page)
             self.put(page, (number - 1) * size)
         # The database may have shrunk in the WAL. Only the header of its newest first page has the real size.

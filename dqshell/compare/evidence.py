@@ -44,6 +44,10 @@ LOOKS = 5
 """How many looks confirm a difference. One is not enough: a page may alternate between two contents, and be copied at
 the wrong moments."""
 
+HOLE = 0
+"""Stands for the hash of a page that a copy lacks, although it has later ones. Old servers leave such holes after they
+have found their WAL damaged."""
+
 
 class Verdict(Enum):
     """What the evidence says about a node. The first two are not final."""
@@ -83,7 +87,7 @@ class Evidence:
         self.lasting: list[int] = []
         # For each odd page, its hash on the node; None if the node lacks it.
         pages = enumerate(zip_longest(node, leader), 1)
-        self.odd: dict[int, int | None] = {number: own for number, (own, other) in pages if own != other}
+        self.odd = {number: _hash_of(node, number) for number, (own, other) in pages if own != other}
         self._clear_free_pages()
 
     @property
@@ -152,7 +156,7 @@ class Evidence:
 
 
 def _hash_of(copy: Hashes, number: int) -> int | None:
-    """The hash of a page; None if the copy ends before it."""
-    if number > len(copy):
+    """The hash of a page; None if the copy lacks it."""
+    if number > len(copy) or copy[number - 1] == HOLE:
         return None
     return copy[number - 1]

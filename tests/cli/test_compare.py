@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import threading
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -159,13 +159,13 @@ def test_an_altered_snapshot_is_found(launcher: list[str], database: str) -> Non
         cluster.stop(number)
         assert alter_snapshots(Path(cluster.nodes[number - 1].home), b"the title 217", b"The title 217")
         cluster.start(number)
-        with writing(cluster, database):
+        # The snapshots of older servers have a WAL, whose checksum is wrong now. After 1,000 written pages, the node
+        # drops the rest of that WAL, and may be unable to send any copy.
+        with writing(cluster, database) if server_version() >= (1, 17) else nullcontext():
             done = within("-s", servers, "compare", database, "-f", "json")
         [found] = [one for one in json.loads(done.stdout) if one["state"] != "same"]
-        assert (done.code, found["node"]) == (6, cluster.addresses[number - 1])
-        if server_version() >= (1, 17):  # older ones lose whole pages, because the snapshot has a WAL with checksums
-            assert found["places"] == ["table books"]
-            assert found["rows"] == ["update books 217: title 'the title 217' -> 'The title 217'"]
+        assert (done.code, found["node"], found["places"]) == (6, cluster.addresses[number - 1], ["table books"])
+        assert found["rows"] == ["update books 217: title 'the title 217' -> 'The title 217'"]
 
 
 def test_an_index_and_a_long_value_are_found_too(fresh_cluster: ClusterFactory, database: str) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.compare.evidence import LOOKS, Evidence, Mark, Verdict
+from dqshell.compare.evidence import HOLE, LOOKS, Evidence, Mark, Verdict
 
 LEADER = [1, 2, 3]
 OTHER = [1, 2, 99]
@@ -21,6 +21,17 @@ def test_a_page_is_cleared_if_the_node_writes_it_again_or_the_leader_gets_it(
     node: list[int], leader: list[int]
 ) -> None:
     assert look(Evidence(OTHER, LEADER, True, list), node, leader) is Verdict.SAME
+
+
+def test_a_page_that_the_node_loses_is_not_cleared_when_the_node_grows_beyond_it() -> None:
+    evidence = Evidence(OTHER, LEADER, True, list)
+    assert look(evidence, [1, 2], LEADER) is Verdict.LOOK_AGAIN
+    assert look(evidence, [1, 2, HOLE, 4], [*LEADER, 4]) is Verdict.LOOK_AGAIN
+    assert evidence.lasting == [3]
+
+
+def test_a_hole_is_cleared_when_the_node_writes_the_page() -> None:
+    assert look(Evidence([1, HOLE, 3], LEADER, True, list), [1, 7, 3], [1, 8, 3]) is Verdict.SAME
 
 
 def test_free_pages_do_not_count() -> None:
