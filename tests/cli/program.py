@@ -34,7 +34,7 @@ SETTLED = {"DQSHELL_CREATE": "true", "DQSHELL_ROOT": "/nowhere"}
 
 
 # What a run has of the environment of whoever runs the tests: nothing that has programs do things in another way.
-KEPT = ("DQSHELL_TEST_LAUNCHER", "HOME", "LD_LIBRARY_PATH", "LOGNAME", "PATH", "TMPDIR", "USER")
+KEPT = "COVERAGE_PROCESS_CONFIG DQSHELL_TEST_LAUNCHER HOME LD_LIBRARY_PATH LOGNAME PATH TMPDIR USER".split()
 
 
 def surroundings(**variables: str) -> dict[str, str]:
