@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import json
-import os
-import subprocess
 from typing import TYPE_CHECKING
 
 import pytest
 
 from tests.cli.program import dqshell
 from tests.driver.nodes import leader_of
+from tests.small_disk import small_disk
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -22,14 +21,9 @@ if TYPE_CHECKING:
 @pytest.fixture
 def full_disk(tmp_path: Path) -> Iterator[Path]:
     """A file system with room for directories, and for nothing in a file."""
-    disk = tmp_path / "disk"
-    disk.mkdir()
-    words = ["mount", "-t", "tmpfs", "-o", "size=4k", "tmpfs", str(disk)]
-    if os.geteuid() != 0 or subprocess.run(words, check=False, capture_output=True).returncode != 0:
-        pytest.skip("needs the right to mount a file system")
-    (disk / "filling").write_bytes(bytes(4096))
-    yield disk
-    subprocess.run(["umount", str(disk)], check=True)
+    with small_disk(tmp_path / "disk", 4096) as disk:
+        (disk / "filling").write_bytes(bytes(4096))
+        yield disk
 
 
 @pytest.fixture

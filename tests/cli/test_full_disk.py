@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import subprocess
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -14,6 +12,7 @@ from dqshell.sandbox.local import Sandbox
 from tests.cli.program import within
 from tests.conftest import UNHURRIED_MS
 from tests.sandbox.conftest import eventually
+from tests.small_disk import small_disk
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -25,25 +24,18 @@ SIZE = 200 << 20  # each node allocates 24 MB in advance
 
 
 @pytest.fixture
-def small_disk(tmp_path: Path) -> Iterator[Path]:
-    if os.geteuid() != 0 or subprocess.run(["unshare", "-m", "true"], check=False, capture_output=True).returncode:
-        pytest.skip("nothing can be mounted here")
-    disk = tmp_path / "disk"
-    disk.mkdir()
-    subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={SIZE}", "tmpfs", disk], check=True)
-    try:
-        yield disk
-    finally:
-        subprocess.run(["umount", disk], check=True)
+def disk(tmp_path: Path) -> Iterator[Path]:
+    with small_disk(tmp_path / "disk", SIZE) as path:
+        yield path
 
 
 def test_writes_fail_until_there_is_space_and_the_nodes_are_restarted(
-    small_disk: Path, free_port: int, launcher: list[str]
+    disk: Path, free_port: int, launcher: list[str]
 ) -> None:
-    with Sandbox.create(small_disk / "sandbox", port=free_port, latency_ms=UNHURRIED_MS, launcher=launcher) as cluster:
+    with Sandbox.create(disk / "sandbox", port=free_port, latency_ms=UNHURRIED_MS, launcher=launcher) as cluster:
         way = ["-s", ",".join(cluster.addresses), "--wait", "5"]
         assert within(*way, "library", "CREATE TABLE t (a)").code == 0
-        ballast = small_disk / "ballast"
+        ballast = disk / "ballast"
         with ballast.open("wb", buffering=0) as file, suppress(OSError):
             while True:
                 file.write(bytes(4096))

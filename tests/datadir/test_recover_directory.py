@@ -5,7 +5,6 @@ from __future__ import annotations
 import errno
 import os
 import signal
-import subprocess
 import sys
 from itertools import count
 from pathlib import Path
@@ -20,6 +19,7 @@ from dqshell.errors import Cancelled, Error, Interrupted, Outcome, Refused
 from dqshell.storage.configuration import StoredMember
 from dqshell.storage.directory import read_directory
 from dqshell.storage.recovery import recover_log
+from tests.small_disk import small_disk
 from tests.storage.build import Home
 
 if TYPE_CHECKING:
@@ -267,12 +267,7 @@ def test_two_do_not_recover_one_directory_at_a_time(home: Path, monkeypatch: pyt
 
 
 def test_a_full_disk_changes_nothing(tmp_path: Path) -> None:
-    if os.geteuid() != 0 or subprocess.run(["unshare", "-m", "true"], check=False, capture_output=True).returncode:
-        pytest.skip("nothing can be mounted here")
-    mounted = tmp_path / "disk"
-    mounted.mkdir()
-    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=80k", "tmpfs", mounted], check=True)
-    try:
+    with small_disk(tmp_path / "disk", 80 << 10) as mounted:
         home = mounted / "data"
         home.mkdir()
         Home(home).closed(1, 5)
@@ -284,8 +279,6 @@ def test_a_full_disk_changes_nothing(tmp_path: Path) -> None:
         assert os.listdir(mounted) == ["data"]
         with pytest.raises(Refused, match="where a disk is mounted"):
             recover(mounted)
-    finally:
-        subprocess.run(["umount", mounted], check=True)
 
 
 def test_an_interrupt_says_what_became_of_it(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:

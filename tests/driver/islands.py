@@ -59,7 +59,12 @@ def can_be_had() -> bool:
     if os.geteuid() != 0 or shutil.which("ip") is None:
         return False
     name = f"dqshell{os.getpid()}-try"
-    return _ip("netns", "add", name, check=False) and _ip("netns", "del", name, check=False)
+    if not _ip("netns", "add", name, check=False):
+        return False
+    try:
+        return _ip("netns", "exec", name, "true", check=False)  # it mounts /sys anew, which fails in a chroot
+    finally:
+        _ip("netns", "del", name)
 
 
 @contextmanager
