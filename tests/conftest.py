@@ -26,6 +26,7 @@ from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
 from dqshell.errors import Error
+from tests import summary
 from tests.addresses import NOBODY, NOBODY_ELSE
 from tests.interrupt import listening
 
@@ -36,6 +37,7 @@ if TYPE_CHECKING:
     from tests.memory import Shell
 
 ROOT = Path(__file__).parent.parent
+
 
 # In the background, shells have us ignore Ctrl-C, and nohup the end of the terminal. Programs under test would inherit
 # that, and are to be interrupted.
@@ -53,7 +55,8 @@ gc.disable()
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Keep hypothesis from drawing constants of our modules: which are imported depends on the order of the tests."""
+    config.pluginmanager.register(summary)
+    # Keep hypothesis from drawing constants of our modules: which are imported depends on the order of the tests.
     if not config.getoption("hypothesis_profile"):
         providers.is_local_module_file = lambda path: False
 
@@ -176,7 +179,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
         if (before and server_version() < _version(before)) or (since and server_version() >= _version(since)):
             continue
         said = " and ".join(f"{word} {version}" for word, version in mark.kwargs.items())
-        pytest.skip(f"holds for servers {said}")
+        pytest.skip(f"{summary.FOR_OTHER_SERVERS} {said}")
 
 
 @contextmanager

@@ -15,7 +15,9 @@ import tempfile
 from itertools import takewhile
 from pathlib import Path
 
-from .differences import DIFFERENCES, RELEASES
+from tests.summary import note
+
+from .differences import DIFFERENCES, RELEASES, UNRELIABLE
 from .rewriting import rewrite
 from .selection import select
 from .wording import Wording
@@ -76,6 +78,9 @@ def find_differences(release: str, directory: Path, options: list[str]) -> set[s
     subprocess.run([*pip, "--no-index", "--no-deps", "--no-build-isolation", "--target", installed, tree], check=True)
     rewrite(tree, Wording.of_package(tree / "dqshell"))
     tests = select(tree)
+    for test in sorted(UNRELIABLE.keys() & tests):
+        tests.remove(test)
+        report(f"skipped (1): {test} of {release}: {UNRELIABLE[test]}")
     (tree / "tests" / HERE.name).symlink_to(HERE)
 
     variables = {name: value for name, value in os.environ.items() if not name.startswith("XDG_")}
@@ -95,7 +100,16 @@ def run_twice(release: str, root: Path, tests: list[str], options: list[str], va
     if failed == known:
         return known
     print("Once more, what has failed and is not on the list:", flush=True)
-    return known | run(root, sorted(failed - known), ["--tb=short", *options], variables)
+    again = run(root, sorted(failed - known), ["--tb=short", *options], variables)
+    for test in sorted(failed - known - again):
+        report(f"FLAKY: {test} of {release}")
+    return known | again
+
+
+def report(line: str) -> None:
+    """Say it now, and at the end of CI."""
+    print(line, flush=True)
+    note(line)
 
 
 def run(root: Path, tests: list[str], options: list[str], variables: dict[str, str]) -> set[str]:

@@ -6,6 +6,11 @@ from dataclasses import dataclass
 
 RELEASES = ["45629e6", "e150fa5", "d110a99", "0ea4518"]  # the newest first
 
+# Tests that fail by chance, also with their own release. Each is mended in today's suite.
+UNRELIABLE = {
+    "tests/cli/test_compare.py::test_an_altered_snapshot_is_found": "an old server may drop the altered WAL meanwhile",
+}
+
 
 @dataclass(frozen=True)
 class Difference:
