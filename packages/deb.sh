@@ -7,6 +7,9 @@ target=$(CDPATH='' cd "$1" && pwd)
 CDPATH='' cd "$(dirname "$0")/.."
 version=$(sed -n 's/^__version__ = "\(.*\)"$/\1/p' dqshell/__init__.py)
 time=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}
+commit=$(python3 -B -c 'from dqshell.version import commit; print(commit())')
+# With the time before the commit, apt takes a later build for an upgrade.
+[ -z "$commit" ] || version="$version+git$(date -u -d "@$time" +%Y%m%d%H%M%S).$commit"
 
 # Debian's tools want debian/ at the top, and write into the sources and beside them. So they get a copy.
 umask 022
@@ -19,6 +22,7 @@ tar -c --exclude=__pycache__ --exclude='*.so' \
     tar -x --no-same-owner -C "$work/dqshell"
 cd "$work/dqshell"
 mv packages/debian .
+echo "$commit" >dqshell/COMMIT
 cat >debian/changelog <<EOF
 dqshell ($version) unstable; urgency=medium
 

@@ -57,11 +57,12 @@ MAY_IMPORT = {
     "sqltext": set[str](),
     "errors": set[str](),
     "wording": set[str](),
+    "version": set[str](),
     "__init__": set[str](),
 }
 
 # The rooms at the bottom. Each may import those after it.
-OPEN_TO_ALL = ("sqltext", "errors", "wording", "__init__")
+OPEN_TO_ALL = ("sqltext", "errors", "wording", "version", "__init__")
 
 # The folders of the driver, from the top down. Each may import those after it.
 DRIVER = ("pep249", "bulk", "sessions", "routing", "quirks", "node", "transport")

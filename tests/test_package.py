@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from dqshell import __version__
-from tests.cli.program import surroundings
+from tests.cli.program import command, surroundings
 
 pytestmark = pytest.mark.slow
 
@@ -29,13 +29,17 @@ SHARED = {
 
 
 # As in .gitignore: it need not be a checkout.
-NOT_SOURCE = (".git", ".venv*", ".*_cache", ".hypothesis", "__pycache__", "build", "dist", "*.egg-info", "*.so")
+NOT_SOURCE = (".git", ".venv*", ".servers", ".*_cache", ".hypothesis", ".coverage*", "__pycache__")
+NOT_SOURCE += ("build", "dist", "htmlcov", "COMMIT", "*.egg-info", "*.so")
+
+
+def copy_source(source: Path) -> Path:
+    leave_out = shutil.ignore_patterns(*NOT_SOURCE)
+    return shutil.copytree(ROOT, source, ignore=leave_out, copy_function=shutil.copyfile)  # files have the time of now
 
 
 def build(source: Path, target: Path, **variables: str) -> Path:
-    """Both archives of a copy of the source."""
-    leave_out = shutil.ignore_patterns(*NOT_SOURCE)
-    shutil.copytree(ROOT, source, ignore=leave_out, copy_function=shutil.copyfile)  # files have the time of now
+    """Both archives of a copy of the source. The wheel is made from the other one."""
     subprocess.run(
         [sys.executable, "-m", "build", "--no-isolation", "--outdir", target, source],
         check=True,
@@ -47,7 +51,7 @@ def build(source: Path, target: Path, **variables: str) -> Path:
 
 @pytest.fixture(scope="module")
 def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return build(tmp_path_factory.mktemp("built") / "source", tmp_path_factory.mktemp("dist"))
+    return build(copy_source(tmp_path_factory.mktemp("built") / "source"), tmp_path_factory.mktemp("dist"))
 
 
 def test_the_wheel_holds_completions_and_manual_pages_and_no_tests(built: Path) -> None:
@@ -61,14 +65,34 @@ def test_the_wheel_holds_completions_and_manual_pages_and_no_tests(built: Path) 
 
 
 def test_without_a_compiler_the_wheel_is_pure(tmp_path: Path) -> None:
-    build(tmp_path / "source", tmp_path / "dist", CC="no-such-compiler")
+    build(copy_source(tmp_path / "source"), tmp_path / "dist", CC="no-such-compiler")
     [wheel] = (tmp_path / "dist").glob("*.whl")
     assert wheel.name == f"dqshell-{__version__}-py3-none-any.whl"
     assert not [name for name in zipfile.ZipFile(wheel).namelist() if name.endswith(".so")]
 
 
+@pytest.mark.skipif(not shutil.which("git"), reason="git is missing")
+def test_a_clone_and_what_is_built_from_it_name_the_commit(tmp_path: Path) -> None:
+    def version(path: Path) -> str:
+        return subprocess.check_output(command("--version"), cwd=path, env=surroundings(PYTHONPATH=""), text=True)
+
+    clone = copy_source(tmp_path / "source")
+    assert "commit" not in version(clone)
+    git = ["git", "-C", clone, "-c", "user.name=test", "-c", "user.email=test@example.invalid"]
+    for words in ("init -q", "add pyproject.toml", "commit -q -m first", "rev-parse --short=10 HEAD"):
+        commit = subprocess.check_output(
+            [*git, *words.split()], env=surroundings(HOME=str(tmp_path)), text=True
+        ).strip()
+    [wheel] = build(clone, tmp_path / "dist", DQSHELL_COMPILE="no").glob("*.whl")
+    shutil.unpack_archive(wheel, tmp_path / "installed", "zip")
+    assert f"(commit {commit}, " in version(tmp_path / "installed")
+    assert f"(commit {commit}, " in version(clone)
+    (clone / "pyproject.toml").write_text("")
+    assert f"(commit {commit}.modified, " in version(clone)
+
+
 def test_the_source_archive_is_the_same_each_time(built: Path, tmp_path: Path) -> None:
-    again = build(tmp_path / "elsewhere", tmp_path / "dist")
+    again = build(copy_source(tmp_path / "elsewhere"), tmp_path / "dist")
     assert (again / ARCHIVE).read_bytes() == (built / ARCHIVE).read_bytes()
     assert (again / WHEEL).read_bytes() == (built / WHEEL).read_bytes()
 

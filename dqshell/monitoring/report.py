@@ -27,6 +27,7 @@ from ..past.log import open_log
 from ..render.values import markdown_cell, sanitize
 from ..sandbox.installed import installed_version
 from ..system.shell_command import shell_command
+from ..version import commit
 from ..wording import readable_size
 from .anonymous import anonymized
 from .context import Context
@@ -116,7 +117,10 @@ class Report:
         return examine(self._context, self._view, self._context.target.network, timeout=STEP)
 
     def _versions(self) -> Lines:
-        yield f"- dqshell {__version__}, Python {platform.python_version()}, {platform.system()} {platform.release()}"
+        build = __version__
+        if made_from := commit():
+            build += f" (commit {made_from})"
+        yield f"- dqshell {build}, Python {platform.python_version()}, {platform.system()} {platform.release()}"
         version = installed_version()
         if version:
             yield f"- libdqlite on this machine calls itself {version}"

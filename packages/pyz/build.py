@@ -20,6 +20,8 @@ from pathlib import Path
 from packaging.requirements import Requirement
 from packaging.specifiers import SpecifierSet
 
+from dqshell.version import COMMIT_FILE, commit
+
 ROOT = Path(__file__).parents[2]
 OLDEST = "3.10"
 NOT_USED = re.compile(r"pygments/lexers/(?!_|sql\.py)")  # a third of all modules
@@ -48,6 +50,7 @@ def copy_sources(target: Path) -> None:
     ignored = shutil.ignore_patterns("__pycache__", "*.typed", "*.pyi", "*.c", "*.so")
     shutil.copytree(ROOT / "dqshell", target / "dqshell", ignore=ignored)
     shutil.copytree(ROOT / "completions", target / "dqshell" / "completions")
+    (target / "dqshell" / COMMIT_FILE).write_text(commit(), "ascii")
     for one in dependencies().values():
         for file in one.files or []:
             path = file.as_posix()

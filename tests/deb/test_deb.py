@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 
 from dqshell import __version__
+from dqshell.version import commit
 from tests.conftest import reserved_ports
 from tests.deb.fresh_root import VARIABLES, Root, mirror
 from tests.screen import Screen
@@ -92,6 +93,12 @@ def test_lintian_finds_no_error(package: str) -> None:
 def test_the_program_runs_with_the_compiled_module(root: Root) -> None:
     assert __version__ in root.run("dqshell", "--version")
     root.run("python3", "-c", "import dqshell.wire._rows")
+
+
+@pytest.mark.skipif(not commit(), reason="this is not a clone")
+def test_the_package_and_its_program_name_the_commit(root: Root) -> None:
+    assert f"commit {commit()}," in root.run("dqshell", "--version")
+    assert root.run("dpkg-query", "--show", "dqshell").endswith(f".{commit()}\n")
 
 
 def test_man_finds_every_page(root: Root) -> None:

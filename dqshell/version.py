@@ -1,0 +1,34 @@
+"""Tell which build of dqshell this is. The build of packages runs this file, so it uses only the standard library."""
+
+from __future__ import annotations
+
+import pkgutil
+import subprocess
+from pathlib import Path
+
+COMMIT_FILE = "COMMIT"  # in the package of a build that was made from a clone
+
+
+def commit() -> str:
+    """The commit that the running program was made from; "" if that is not known."""
+    try:
+        return (pkgutil.get_data("dqshell", COMMIT_FILE) or b"").decode().strip()
+    except OSError:
+        return commit_of(Path(__file__).parent.parent)
+
+
+def commit_of(root: Path) -> str:
+    """The commit of a clone, with ".modified" if files were changed since; "" if it is no clone, or git fails."""
+    if not (root / ".git").exists():  # otherwise, git would answer for a repository around it
+        return ""
+    # Without the lock, git leaves its index alone, which sudo would give to root.
+    git = ["git", "--no-optional-locks", "-C", str(root)]
+    try:
+        head = subprocess.run([*git, "rev-parse", "--short=10", "HEAD"], capture_output=True, check=True)
+        changes = subprocess.run([*git, "status", "--porcelain", "-uno"], capture_output=True, check=True)
+    except (OSError, subprocess.CalledProcessError):
+        return ""
+    name = head.stdout.decode().strip()
+    if changes.stdout:
+        return f"{name}.modified"
+    return name
