@@ -48,6 +48,7 @@ signal.signal(signal.SIGHUP, signal.SIG_DFL)
 # who changes something sees what he has done; --hypothesis-profile=new tries others, and more.
 settings.register_profile("new", deadline=None, derandomize=False, suppress_health_check=[HealthCheck.too_slow])
 settings.register_profile("dqshell", settings.get_profile("new"), max_examples=50, derandomize=True, database=None)
+settings.register_profile("quick", settings.get_profile("dqshell"), max_examples=10)
 settings.load_profile("dqshell")
 
 # All that is imported and collected is there to stay, and need not be looked through again and again.
@@ -57,7 +58,7 @@ gc.disable()
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(summary)
     # Keep hypothesis from drawing constants of our modules: which are imported depends on the order of the tests.
-    if not config.getoption("hypothesis_profile"):
+    if config.getoption("hypothesis_profile") != "new":
         providers.is_local_module_file = lambda path: False
 
 

@@ -146,6 +146,7 @@ def test_strangers_among_the_addresses_cost_nothing(three_nodes: Sandbox, closed
         assert time.monotonic() - begun < AT_ONCE
 
 
+@pytest.mark.thorough
 def test_when_nobody_answers_each_address_has_its_own_cause(closed_port: str) -> None:
     with listener(b"HTTP/1.1 400 Bad Request\r\n\r\n") as web, listener(None) as silent, listener(b"") as mute:
         addresses = [silent, web, mute, closed_port, "no-such-host.invalid:9001"]

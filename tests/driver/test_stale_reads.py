@@ -223,6 +223,7 @@ def next_leader(cluster: Islands | Sandbox, leader: str) -> str:
                     return address
 
 
+@pytest.mark.thorough
 @pytest.mark.skipif(not can_be_had(), reason="needs network namespaces")
 def test_no_old_value_of_a_leader_that_was_cut_off_is_confirmed(tmp_path: Path) -> None:
     with running(tmp_path, LATENCY_MS) as cluster:

@@ -257,6 +257,7 @@ def campaign(path: Path, seed: int) -> list[str]:
     return ends
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seeds", [range(6), range(42, 48)])
 def test_an_undo_is_exact_or_changes_nothing(tmp_path_factory: pytest.TempPathFactory, seeds: range) -> None:
     ends = Counter(end for seed in seeds for end in campaign(tmp_path_factory.mktemp("undo"), seed))
