@@ -55,7 +55,8 @@ def parameters(sql: str) -> Iterator[tuple[re.Match[str], int]]:
         elif name[0] != "?":
             number = known.setdefault(name, highest + 1)
         else:
-            number = int(name[1:])
+            digits = name[1:].lstrip("0")
+            number = int(digits[:6] or 0)  # six digits are too many already, and `int` refuses thousands
             if not 0 < number <= _MOST:
                 continue  # an error that the server reports
         highest = max(highest, number)

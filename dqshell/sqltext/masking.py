@@ -1,0 +1,157 @@
+"""Remove the values from SQL, and from a server's text about it, so that both can go into a public ticket.
+
+Keywords, the names of the schema and the names of parameters stay. Where a token may be either a name or a value, it is
+masked.
+"""
+
+from __future__ import annotations
+
+from fnmatch import fnmatchcase
+
+from .tokens import spans
+
+TEXT = "<text>"
+_NUMBER, _BLOB, _BOOLEAN, _COMMENT = "<number>", "<blob>", "<boolean>", "<comment>"
+_QUOTED = "<quoted>"  # a name or a text
+_REST = "<rest>"
+
+# SQLite takes "word" for a text if there is no such column. After these words, it can only be a name.
+_BEFORE_A_NAME = frozenset(". AS COLUMN EXISTS FROM INDEX INTO JOIN REFERENCES TABLE TRIGGER UPDATE VIEW".split())
+_AFTER_ROWS = frozenset("; ON RETURNING SELECT".split())  # these end the rows of VALUES
+_NO_VALUES = frozenset("NULL VALUES CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP".split())
+
+
+def masked_sql(sql: str) -> str:
+    """One or more statements on one line, with placeholders for their literals and comments."""
+    found = list(spans(sql))
+    words = ["", "", "", *(text.upper() for _, text, is_comment in found if not is_comment), ""]
+    pieces: list[str] = []
+    has_open_quote = bool(found) and _is_open(found[-1][1])
+    place = 2  # of the current token in `words`
+    end = 0
+    is_in_rows = is_after_text = False
+    for begin, text, is_comment in found:
+        is_apart, end = begin > end, begin + len(text)
+        if is_apart and pieces:
+            pieces.append(" ")
+        # After a mistake such as 'it's, or $$ of other dialects, quotes no longer tell what was meant to be a text.
+        is_misquoted = is_after_text and (has_open_quote or (not is_apart and _is_word(text)))
+        if is_misquoted or text.startswith("$$"):
+            return "".join(pieces) + _REST
+        is_after_text = text[0] in "'\""
+        if is_comment:
+            pieces.append(_COMMENT)
+            continue
+        place += 1
+        word = words[place]
+        is_in_rows = word == "VALUES" or (is_in_rows and word not in _AFTER_ROWS)
+        if text[0] == "'" and words[place - 1] == "X" and pieces[-1] in ("x", "X"):
+            pieces[-1] = _BLOB
+        else:
+            pieces.append(_placeholder(word, words[place - 3 : place], words[place + 1], is_in_rows) or text)
+    return "".join(pieces)
+
+
+def _is_open(token: str) -> bool:
+    return token[0] in "'\"" and token.count(token[0]) % 2 == 1
+
+
+def _is_word(token: str) -> bool:
+    return token[0].isalpha() or token[0] == "_" or not token[0].isascii()
+
+
+def _placeholder(token: str, before: list[str], after: str, is_in_rows: bool) -> str:
+    """What replaces a token, given three tokens before it and one after it, all in capitals; "" if it stays."""
+    if token[0] == "'":
+        return TEXT
+    if token.removeprefix(".")[:1].isdigit():
+        return _NUMBER
+    if token in ("TRUE", "FALSE"):
+        return _BOOLEAN
+    if token[0] == '"':
+        return "" if _is_name(before, after) else _QUOTED
+    if (_is_word(token) or token[0] in "[`") and token not in _NO_VALUES:
+        # No column can stand alone in a row of VALUES, so that is a text whose quotes were forgotten.
+        stands_alone = is_in_rows and before[-1] in ("(", ",") and after in (")", ",")
+        if stands_alone or _takes_name_as_text(before, after):
+            return TEXT
+    return ""
+
+
+def _is_name(before: list[str], after: str) -> bool:
+    """Whether a token in double quotes is certainly a name."""
+    if before[-2:] == ["DISTINCT", "FROM"] or (before[-1] == "INTO" and "VACUUM" in before):
+        return False  # an expression follows these
+    if before[-1] == "AS" and after in ("", ";"):  # the same at the end of ATTACH
+        return False
+    return before[-1] in _BEFORE_A_NAME or after == "."
+
+
+def _takes_name_as_text(before: list[str], after: str) -> bool:
+    """Whether it is DEFAULT word, or RAISE(ABORT, word)."""
+    if before[-1] == "DEFAULT":
+        return before[-2] != "SET"  # that is an action of a foreign key
+    return before[0] == "(" and before[1] in ("ABORT", "FAIL", "ROLLBACK") and before[2] == "," and after == ")"
+
+
+# Servers quote values in many texts: `near "secret": syntax error`, errors of JSON and full-text search, whatever a
+# trigger raises. So only known texts are shown, and each * in them is masked.
+_KNOWN_FAILURES = """\
+not leader
+leadership lost
+not an error
+no more rows available
+another row available
+database is locked
+database table is locked
+database or disk is full
+database disk image is malformed
+database does not exists
+disk I/O error
+out of memory
+interrupted
+not authorized
+attempt to write a readonly database
+string or blob too big
+datatype mismatch
+integer overflow
+incomplete input
+malformed JSON
+nonempty statement tail
+unrecognized schema version
+bind parameters
+a configuration change is already in progress
+cannot start a transaction within a transaction
+cannot commit - no transaction is active
+cannot rollback - no transaction is active
+FOREIGN KEY constraint failed
+CHECK constraint failed: *
+near *: syntax error
+unrecognized token: *
+no such table: *
+no such column: *
+no such function: *
+no such savepoint: *
+ambiguous column name: *
+table * already exists
+index * already exists
+table * has no column named *
+table * has * columns but * values were supplied
+variable number must be between *
+rows yielded*
+JSON path error near *
+bad JSON path: *
+fts5: *""".splitlines()
+_NAMES_ONLY = (1299, 1555, 2067)  # the texts for NOT NULL, PRIMARY KEY and UNIQUE name the columns
+_RAISED = 1811  # by a trigger, whose text may look like any other
+
+
+def masked_failure(code: int, text: str) -> str:
+    """The text of a server's failure, without the parts that may be values."""
+    if code in _NAMES_ONLY and text.startswith(("NOT NULL constraint failed: ", "UNIQUE constraint failed: ")):
+        return text
+    if code != _RAISED:
+        for known in _KNOWN_FAILURES:
+            if fnmatchcase(text, known):
+                return known.replace("*", TEXT)
+    return TEXT
