@@ -31,7 +31,7 @@ from ..errors import (
     OperationalError,
     ProgrammingError,
 )
-from ..wire.messages import ROLE_NAMES, SPARE, STANDBY, VOTER, Metadata, Server, ServerInfo
+from ..wire.messages import ROLE_NAMES, SPARE, STANDBY, VOTER, Metadata, Server, ServerInfo, role_name
 from ..wire.rows import Rows
 from ..wire.values import Value
 from .node.connection import Connection
@@ -81,7 +81,7 @@ else:
 apilevel, threadsafety, paramstyle = "2.0", 1, "qmark"
 
 __all__ = ["Connection", "Limits", "Listener", "Network", "Result", "Rows", "Search", "Session", "Value", "Verdict"]
-__all__ += ["ROLE_NAMES", "SPARE", "STANDBY", "VOTER", "Metadata", "Server", "ServerInfo"]
+__all__ += ["ROLE_NAMES", "SPARE", "STANDBY", "VOTER", "Metadata", "Server", "ServerInfo", "role_name"]
 # PEP 249
 __all__ += ["apilevel", "connect", "paramstyle", "run_transaction", "threadsafety"]
 __all__ += ["Cursor", "DatabaseConnection", "Row"]

@@ -3,6 +3,10 @@
 from __future__ import annotations
 
 import sys
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    import logging
 
 _DEBUG, _INFO = 10, 20  # as in logging
 
@@ -19,6 +23,7 @@ class Logger:
 
     def __init__(self, name: str) -> None:
         self._name = name
+        self._logger: logging.Logger | None = None
 
     def debug(self, message: str, *arguments: object) -> None:
         """Log a step of the ordinary work, such as a connection or a rewrite."""
@@ -29,7 +34,10 @@ class Logger:
         self._log(_INFO, message, arguments)
 
     def _log(self, level: int, message: str, arguments: tuple[object, ...]) -> None:
-        if "logging" in sys.modules:
-            import logging  # waits, if another thread is still importing it
+        if self._logger is None:
+            if "logging" not in sys.modules:
+                return
+            from logging import getLogger  # waits, if another thread is still importing it
 
-            logging.getLogger(self._name).log(level, message, *arguments, stacklevel=3)
+            self._logger = getLogger(self._name)
+        self._logger.log(level, message, *arguments, stacklevel=3)

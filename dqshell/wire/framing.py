@@ -25,8 +25,8 @@ in memory; MAX_SMALL (1 MiB) for all others."""
 _LIMITS = dict.fromkeys(range(METADATA + 1), MAX_SMALL) | {FAILURE: MAX_LARGE, ROWS: MAX_LARGE, FILES: 8 * 0xFFFFFFFF}
 _LARGE = (FAILURE, ROWS, FILES)
 
-_HEADER = Struct("<IBBxx")
-_decode_header = _HEADER.unpack_from
+HEADER = Struct("<IBBxx")
+_decode_header = HEADER.unpack_from
 
 
 class Frame:
@@ -64,7 +64,7 @@ def encode_frame(type: int, schema: int, body: bytes) -> bytes:
     length = len(body)
     if length % 8 or not 0 < length < 1 << 32:
         raise LocalProtocolError(f"a message cannot have {length} bytes")
-    return _HEADER.pack(length // 8, type, schema) + body
+    return HEADER.pack(length // 8, type, schema) + body
 
 
 class FrameReader:
@@ -118,7 +118,7 @@ class FrameReader:
         words, kind, schema = _decode_header(buffer, at)
         length = words * 8
         if not 0 < length <= _LIMITS.get(kind, 0):
-            raise RemoteProtocolError(_complaint(kind, length, bytes(buffer[at : at + 8])))
+            raise RemoteProtocolError(_complaint(kind, length, bytes(buffer[at : at + 8]), self._fresh))
         start = at + 8
         if kind == FILES:
             self._fresh = False
@@ -163,9 +163,11 @@ def _check_stranger(head: bytes) -> None:
         raise RemoteProtocolError("the peer speaks TLS")
 
 
-def _complaint(kind: int, length: int, head: bytes) -> str:
-    if kind not in _LIMITS:
+def _complaint(kind: int, length: int, head: bytes, is_first: bool) -> str:
+    if kind not in _LIMITS and is_first:
         return f"not a dqlite response: {head.decode('latin-1')!a}"
+    if kind not in _LIMITS:  # the peer has spoken dqlite before, so it may be a newer release
+        return f"a response of the unknown type {kind}: {head.decode('latin-1')!a}"
     if not length:
         return f"a response of type {kind} without a body"
     return f"a response of type {kind} that claims to have {length} bytes"

@@ -18,7 +18,7 @@ from . import framing
 from .framing import Frame
 from .records import I64, U32, U64, Blob, Record, Rest, Text
 from .rows import decode_columns, decode_row
-from .values import ManyParams, Params, decode_text, encode_params, encode_text
+from .values import ManyParams, Params, decode_params, decode_text, encode_params, encode_text
 
 AnyMessage = TypeVar("AnyMessage", bound="Message")
 AnyResponse = TypeVar("AnyResponse", bound="Response")
@@ -26,6 +26,11 @@ AnyResponse = TypeVar("AnyResponse", bound="Response")
 VOTER, STANDBY, SPARE = range(3)
 ROLE_NAMES = ("voter", "stand-by", "spare")
 """The names of the roles: `ROLE_NAMES[VOTER]` is "voter"."""
+
+
+def role_name(role: int) -> str:
+    """The name of a role that a node has sent. A newer release of dqlite may have more roles."""
+    return ROLE_NAMES[role] if role < len(ROLE_NAMES) else f"unknown ({role})"
 
 
 class Message(Record):  # a request or a response. `type` is the type of its frame
@@ -161,7 +166,7 @@ class Server(Response):
 
 
 class ServerInfo(Record):
-    """A member of the cluster; `role` is VOTER, STANDBY or SPARE."""
+    """A member of the cluster; `role` is VOTER, STANDBY, SPARE, or one of a newer release."""
 
     id: U64
     address: Text
@@ -226,8 +231,8 @@ class Metadata(Response):
 _FIRST_DB = bytes(8)
 _PREPARED = Struct("<II")
 _RESULT = Struct("<qQ")
-_REQUESTS: dict[int, type[Request]] = {cls.type: cls for cls in Request.__subclasses__()}
-_RESPONSES: dict[int, type[Response]] = {cls.type: cls for cls in Response.__subclasses__()}
+REQUESTS: dict[int, type[Request]] = {cls.type: cls for cls in Request.__subclasses__()}
+RESPONSES: dict[int, type[Response]] = {cls.type: cls for cls in Response.__subclasses__()}
 
 
 def encode(message: Message, schema: int = 0) -> bytes:
@@ -254,12 +259,18 @@ def decode_response(frame: Frame) -> Response:
         return Result(*_RESULT.unpack(frame.body))
     if frame.type == framing.FAILURE:
         return decode_failure(frame.body)
-    return _decode(_RESPONSES.get(frame.type), frame)
+    return _decode(RESPONSES.get(frame.type), frame)
 
 
 def decode_request(frame: Frame) -> Request:
     """Decode the request in a frame, as a server does. Raises RemoteProtocolError."""
-    return _decode(_REQUESTS.get(frame.type), frame)
+    form = REQUESTS.get(frame.type)
+    if frame.schema == 1 and form is not None and "params" in form.names:  # see ManyParams
+        end = 8 if form in (Exec, Query) else decode_text(frame.body, 8, len(frame.body))[1]
+        request = _decode(form, Frame(frame.type, 0, frame.body[:end]))
+        vars(request)["params"], _ = decode_params(frame.body, end, len(frame.body), count_size=4)
+        return request
+    return _decode(form, frame)
 
 
 def _decode(form: type[AnyMessage] | None, frame: Frame) -> AnyMessage:

@@ -233,14 +233,16 @@ def _with_reals(texts: bytes, reals: Sequence[float]) -> bytes | None:
     return b"".join(parts)
 
 
-def decode_params(body: bytes, offset: int, end: int) -> tuple[tuple[Value, ...], int]:
+def decode_params(body: bytes, offset: int, end: int, count_size: int = 1) -> tuple[tuple[Value, ...], int]:
     """The inverse of `encode_params`. Also returns the offset after the parameters. Raises RemoteProtocolError."""
     if offset == end:
         return (), offset
-    codes = body[offset + 1 : offset + 1 + body[offset]]
-    if len(codes) < body[offset]:
+    start = offset + count_size
+    count = int.from_bytes(body[offset:start], "little")
+    codes = body[start : start + count]
+    if len(codes) < count:
         raise RemoteProtocolError("parameters are cut off")
-    values, offset = decode_values(body, (offset + len(codes) + 8) & -8, end, codes)
+    values, offset = decode_values(body, (start + count + 7) & -8, end, codes)
     return tuple(values), offset
 
 
@@ -271,6 +273,6 @@ def decode_values(body: bytes, offset: int, end: int, codes: Iterable[int]) -> t
             value, behind = decode_blob(body, offset, end)
             values.append(value)
         else:
-            raise RemoteProtocolError(f"there is no type {code}")
+            raise RemoteProtocolError(f"a value of the unknown type {code}")
         offset = behind
     return values, offset

@@ -8,38 +8,10 @@ from inspect import getdoc
 import click
 
 from ...errors import EXIT_CODE_MEANINGS, ExitCode, InterfaceError, known_codes, meanings_of
+from ...errors.server_codes import name_of
 from ..framework import parsing
 from ..framework.call import Call
 from ..framework.parsing import Kind
-
-# SQLite's names of its primary codes, by number, and of the extended codes that dqlite's servers send.
-_PRIMARY = (
-    "OK ERROR INTERNAL PERM ABORT BUSY LOCKED NOMEM READONLY INTERRUPT IOERR CORRUPT NOTFOUND FULL CANTOPEN PROTOCOL "
-    "EMPTY SCHEMA TOOBIG CONSTRAINT MISMATCH MISUSE NOLFS AUTH FORMAT RANGE NOTADB NOTICE WARNING"
-).split()
-_OTHER_CODES = {
-    0: "an empty statement",
-    100: "SQLITE_ROW",
-    101: "SQLITE_DONE",
-    266: "SQLITE_IOERR_READ",
-    275: "SQLITE_CONSTRAINT_CHECK",
-    517: "SQLITE_BUSY_SNAPSHOT",
-    522: "SQLITE_IOERR_SHORT_READ",
-    778: "SQLITE_IOERR_WRITE",
-    787: "SQLITE_CONSTRAINT_FOREIGNKEY",
-    1001: "DQLITE_PROTO",
-    1002: "DQLITE_NOTFOUND",
-    1005: "DQLITE_PARSE",
-    1299: "SQLITE_CONSTRAINT_NOTNULL",
-    1555: "SQLITE_CONSTRAINT_PRIMARYKEY",
-    1811: "SQLITE_CONSTRAINT_TRIGGER",
-    2067: "SQLITE_CONSTRAINT_UNIQUE",
-    2579: "SQLITE_CONSTRAINT_ROWID",
-    8202: "not leader, from servers before 1.0",
-    8458: "leadership lost, from servers before 1.0",
-    10250: "SQLITE_IOERR_NOT_LEADER",
-    10506: "SQLITE_IOERR_LEADERSHIP_LOST",
-}
 
 
 @click.command(cls=parsing.Command)
@@ -87,16 +59,3 @@ def _explanations(code: int) -> Iterator[str]:
         if kind.advice:
             lines.append(f"  what to do: {kind.advice}")
         yield "\n".join(lines)
-
-
-def name_of(code: int) -> str:
-    """SQLite's or dqlite's name of a code. For an unknown extended code, that of its primary code."""
-    if code in _OTHER_CODES:
-        return _OTHER_CODES[code]
-    primary = code & 0xFF  # the low byte of an extended code
-    if code >= 1 << 16 or primary >= len(_PRIMARY):
-        return ""
-    name = f"SQLITE_{_PRIMARY[primary]}"
-    if code != primary:
-        name += ", extended"
-    return name

@@ -25,10 +25,13 @@ from ...errors import (
 )
 from ...sqltext.statement import COMMIT
 from ...system.interrupts import sleep
+from ...system.log import Logger
 from ..node.signals import without_statement
 from ..sessions.session import Session
 from .batch import BadRow, Batch, InsertStatement, Rejected, Row
 from .pack import Pack, size_of
+
+_log = Logger(__name__)
 
 
 class Marker(Protocol):
@@ -164,6 +167,7 @@ class Bulk:
         self.pending = self._size = 0
         if not packs:
             return
+        _log.debug("inserting a batch of %d rows", sum(pack.count for pack in packs))
         is_part_of_more = self._session.transaction.is_open
         if is_part_of_more:
             batch = self._batch(packs)
@@ -178,6 +182,7 @@ class Bulk:
         try:
             self._commit(packs)
         except BadRow:
+            _log.info("a batch has a bad row, and was rolled back; looking for that row")
             # Finding the bad rows takes long, so do it in small transactions that let other writers in.
             few = max(CAREFUL_ROWS // self._insert.most, 1)
             for begin in range(0, len(packs), few):
@@ -257,6 +262,7 @@ class Bulk:
                     deaths += 1
                 if attempts == _ATTEMPTS or deaths == _DEATHS:
                     raise
+                _log.info("a batch was lost with its transaction (code %s), and is sent again", error.code)
                 sleep(0.02 * attempts)
 
     def _attempt(self, batch: Batch, careful: bool) -> None:
@@ -278,7 +284,9 @@ class Bulk:
         except OutcomeUnknown as error:
             if self._marker is None or isinstance(error, Abandoned):  # after an interrupt, do not wait again
                 raise
-            if not self._marker.was_applied():
+            was_applied = self._marker.was_applied()
+            _log.info("the COMMIT of a batch had no answer; was it applied, by its marker: %s", was_applied)
+            if not was_applied:
                 raise TransactionLost(error.message, code=error.code, node=error.node) from None
             self._account_for(batch)
         finally:

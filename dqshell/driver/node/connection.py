@@ -24,19 +24,21 @@ from ...errors import (
     TimedOut,
     from_failure,
 )
+from ...system.log import Logger
 from ...wire import messages
 from ...wire.framing import FilesStart, Frame, PeerSpeaksHttp
 from ...wire.rows import Page, RowDecoder, Rows
 from ...wire.values import Params, Value
 from ..transport.dial import Dial, dial
 from ..transport.stream import Stream
-from .exchange import Exchange, Patience
+from .exchange import Exchange, Patience, current_trace
 from .silence import Awaited, Inquiry
 
 if TYPE_CHECKING:
     from ...wire.files import FileEnd, FileStart
     from ..transport.certificate import Certificate
 
+_log = Logger(__name__)
 
 Meanwhile = Callable[[], bool]
 
@@ -69,7 +71,14 @@ class Connection(Exchange, ABC):
 
         Raises NodeUnreachable, ConfigurationError. The handshake is sent with the first request.
         """
-        connection = cls(dial(address, monotonic() + timeout), address, timeout)
+        try:
+            stream = dial(address, monotonic() + timeout)
+        except NodeUnreachable as error:
+            _log.info("%s is unreachable: %s", address, error.reason)  # no database is involved yet
+            if file := current_trace():
+                file.write(f"{address} - ! unreachable: {error.reason}")
+            raise
+        connection = cls(stream, address, timeout)
         connection.dial = dial
         return connection
 
@@ -438,6 +447,7 @@ class Connection(Exchange, ABC):
             answer = f"a failure that cannot be read: {text}"
         else:
             error = from_failure(response.code, response.message, request=kind, node=self.address, statement=statement)
+            _log.debug("%s answered with code %d: %s", self.address, response.code, type(error).__name__)
             if not error.survives:
                 self.close()
             raise error

@@ -16,11 +16,14 @@ from time import monotonic
 from ...errors import Cancelled, ConnectionLost, Error, Interrupted, NoAnswer
 from ...sqltext.result_size import has_small_result, is_constant, may_be_recursive
 from ...system.interrupts import note
+from ...system.log import Logger
 from ...system.shell_command import shell_command
 from .connection import Connection
 from .limits import SILENCE, Limits
 from .listener import Listener
 from .restart_marker import RestartMark, set_mark
+
+_log = Logger(__name__)
 
 _QUIET = 0.5  # seconds for which discarding needs no message
 _STEP = 1.0  # seconds for each step of marking the node
@@ -111,6 +114,7 @@ class Cleanup:
 
     def _discard(self, connection: Connection, begun: float) -> None:
         limit = self._limit(connection)
+        _log.debug("reading a result of %s to its end, because this server must not be cut off", connection.address)
         try:
             while monotonic() - begun < limit:
                 if self._discard_some(connection, monotonic() - begun, limit):

@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from time import monotonic
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, ClassVar, Protocol, cast
 from weakref import WeakSet
 
 from ...errors import (
@@ -20,6 +20,7 @@ from ...errors import (
     RemoteProtocolError,
     reason_of,
 )
+from ...system.log import Logger
 from ...wire.framing import HANDSHAKE, METADATA, FilesStart, Frame, FrameReader, encode_frame
 from ...wire.messages import Describe, encode
 from ..transport.stream import Stream
@@ -27,6 +28,13 @@ from ..transport.tcp import GIVEN_UP
 from .signals import is_from_handler
 from .silence import LOOK_AGAIN, Inquiry, Silence
 from .spool import Spool, is_last
+
+if TYPE_CHECKING:
+    from .trace_file import TraceFile
+
+_log = Logger(__name__)
+
+TRACE_VARIABLE = "DQSHELL_TRACE"
 
 # Called with the seconds of silence so far. Returns how many more to wait, or raises an error.
 Patience = Callable[[float], float]
@@ -50,6 +58,24 @@ def _leave_all_to_parent() -> None:
 
 
 os.register_at_fork(after_in_child=_leave_all_to_parent)
+
+
+def current_trace() -> TraceFile | None:
+    """The file in which new connections are traced, if there is one."""
+    if Exchange.trace_file is not None or not (path := os.environ.get(TRACE_VARIABLE)):
+        return Exchange.trace_file
+    from .trace_file import for_library  # seldom needed
+
+    return for_library(path)
+
+
+def _traced(stream: Stream, address: str) -> Stream:
+    file = current_trace()
+    if file is None:
+        return stream
+    from .traced_stream import TracedStream
+
+    return cast(Stream, TracedStream(stream, address, file))
 
 
 class Cleaner(Protocol):
@@ -76,6 +102,8 @@ class Exchange:
     `is_streaming`: the first rows of a result have arrived, and more are to come.
     """
 
+    trace_file: ClassVar[TraceFile | None] = None  # the program's; without it, TRACE_VARIABLE may name one
+
     def __init__(self, stream: Stream, address: str, timeout: float) -> None:
         self.address = address
         self.timeout = timeout
@@ -83,7 +111,7 @@ class Exchange:
         self.requests = self.bytes_sent = 0
         self.cleanup: Cleaner | None = None
         self.is_streaming = False
-        self._stream = stream
+        self._stream = _traced(stream, address)
         self._step = timeout  # `timeout` is changed for single requests
         self._silence: Silence | None = None
         self._request_size = 0
@@ -168,6 +196,7 @@ class Exchange:
 
     def _broken(self, error: Error) -> Error:
         """Close a connection on which nothing more can be read. Returns the error, with the node."""
+        _log.info("gave up the connection to %s: %s", self.address, type(error).__name__)
         self.cleanup = None
         self.close()
         return error.amended(node=self.address)
@@ -238,6 +267,7 @@ class Exchange:
         except RemoteProtocolError as error:
             raise self._broken(error) from None
         except BaseException as error:
+            _log.info("no answer from %s: %s", self.address, type(error).__name__)
             reads = sum(isinstance(one, str) for one in self._ahead)
             self._close(error if isinstance(error, (ConnectionLost, NoAnswer)) else None)
             if isinstance(error, ConnectionLost) and reads:  # any of them may have crashed the node

@@ -22,6 +22,7 @@ from ... import errors
 from ...config.schema import FLAG
 from ...errors import BusySnapshot, ConfigurationError, Error, InterfaceError, ProgrammingError
 from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement, statements
+from ...system.log import Logger
 from ...wording import counted
 from ..node.connection import Connection as NodeConnection
 from ..quirks.releases import DIES_OF_READERS, LOSES_RETURNING
@@ -33,6 +34,8 @@ from .adapting import sql_parameters
 from .executemany import ManyRows, after_changes
 from .fetching import Unfetched, row_maker
 from .postponed_pragma import PostponedPragma
+
+_log = Logger(__name__)
 
 Parameters = Sequence[object] | Mapping[str, object]
 RowFactory = Callable[[Any, Any], Any]
@@ -261,6 +264,7 @@ class Connection:
         name, argument = statement.pragma or ("", None)
         session = self.session
         if name == "busy_timeout" and (argument is None or argument.isdecimal()):  # it is the client that waits
+            _log.debug("PRAGMA busy_timeout is answered here, and not sent")
             if argument is not None:
                 session.limits.busy = int(argument) / 1000
             return Result.of_value(session.node, "timeout", round(session.limits.busy * 1000))

@@ -12,6 +12,7 @@ from ...sqltext.counters import counters_called
 from ...sqltext.inserts import ParameterRow, parameter_row
 from ...sqltext.statement import Statement
 from ...sqltext.tokens import tokens
+from ...system.log import Logger
 from ...wire.values import MAX_PARAMS, Value
 from ...wording import counted
 from ..bulk.batch import most_rows
@@ -22,6 +23,9 @@ from ..sessions.session import Session
 from .adapting import is_sequence, plain_types, sql_parameters, sql_values
 
 _SUBQUERY = frozenset(("SELECT", "IN"))  # a statement evaluates it only once, for all its rows
+
+_log = Logger(__name__)
+
 _FEW = 4  # rows that take less time one by one than the question whether they can be joined
 
 
@@ -80,6 +84,7 @@ class ManyRows:
         self._receive()
         self._width = insert.width
         self._most = most_rows(self._width) if self._may_join(insert) else 1
+        _log.debug("executemany inserts up to %d rows with one statement", self._most)
         self._bulk = Bulk(self._session, around=(insert.before, insert.behind), width=self._width, careless=True)
         if is_list:
             self._take_list(left)

@@ -9,8 +9,11 @@ from __future__ import annotations
 
 from ...errors import BusySnapshot
 from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement
+from ...system.log import Logger
 from ..sessions.foreign_keys import turns_on
 from ..sessions.session import Session
+
+_log = Logger(__name__)
 
 
 class PostponedPragma:
@@ -21,6 +24,7 @@ class PostponedPragma:
         self.value: int | None = None  # what it is going to be set to; None if nothing waits
 
     def set(self, argument: str) -> None:
+        _log.debug("PRAGMA foreign_keys is postponed until the transaction writes or ends")
         self.value = int(turns_on(argument))
 
     def before(self, statement: Statement) -> None:
@@ -46,6 +50,7 @@ class PostponedPragma:
         if session.run("PRAGMA foreign_keys").fetchall() == [(self.value,)]:
             self.value = None
             return
+        _log.debug("replacing the transaction, which has only read, to set PRAGMA foreign_keys")
         seen = self._snapshot()
         session.run(COMMIT)
         is_same = False

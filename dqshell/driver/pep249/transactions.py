@@ -7,7 +7,10 @@ from typing import TypeVar
 
 from ...errors import NotApplied, Outcome, ProgrammingError
 from ...system.interrupts import sleep
+from ...system.log import Logger
 from .connection import Connection
+
+_log = Logger(__name__)
 
 T = TypeVar("T")
 
@@ -41,6 +44,7 @@ def run_transaction(connection: Connection, function: Callable[[Connection], T])
             deaths += error.code is None
             if error.outcome is not Outcome.NOT_APPLIED or attempts == _ATTEMPTS or deaths == _DEATHS:
                 raise
+            _log.info("the transaction was not applied (%s), and is run again", type(error).__name__)
             sleep(0.02 * attempts)
         except BaseException:
             connection.rollback()

@@ -30,6 +30,7 @@ from ...errors import DatabaseError, ProgrammingError
 from ...sqltext.patterns import STRING_RUN
 from ...sqltext.quoting import fold
 from ...sqltext.statement import BEGIN, ROLLBACK_TO, SAVEPOINT, Statement
+from ...system.log import Logger
 from ...wire.rows import Page, Rows
 from ...wire.values import Params
 from ..node.connection import Connection
@@ -39,6 +40,8 @@ from .typed_columns import QUERIES_FOR_MAIN, TypedColumns
 
 if TYPE_CHECKING:
     from .value_triggers import ValueTriggers
+
+_log = Logger(__name__)
 
 _VERSION = "PRAGMA schema_version"
 
@@ -168,6 +171,7 @@ class DeclaredTypes:
         if not (rows.is_converted and statement.reads):
             return rows
         # Another client has added a typed column. The rows are discarded, but the server must be rid of them.
+        _log.debug("running the query again, because the server has converted a column that is new to us")
         for _ in rows:
             pass
         self._forget()
@@ -179,6 +183,7 @@ class DeclaredTypes:
     ) -> Rows:
         from .expressions import as_expressions
 
+        _log.debug("rewriting the query to return expressions: it may have DATETIME or BOOLEAN columns, or long names")
         try:
             rows = connection.query(as_expressions(sql, len(names)), params, behind, limit)
         except ProgrammingError:
@@ -265,6 +270,7 @@ class DeclaredTypes:
             return
         if len(self._returning) == _REMEMBERED:
             self._returning.clear()
+        _log.debug("rewriting RETURNING to return expressions: it may have DATETIME or BOOLEAN columns")
         self._returning[sql] = returning_expressions(sql, columns)
 
     # Changes of the schema.
@@ -321,6 +327,7 @@ class DeclaredTypes:
         return self._read_whole(connection, self._schemas(connection))
 
     def _read_whole(self, connection: Connection, schemas: Sequence[str]) -> TypedColumns:
+        _log.debug("reading the schema, to find the columns whose values the server converts")
         typed = TypedColumns(schemas)
         typed.read_all(partial(self._ask, connection))
         self._whole = typed

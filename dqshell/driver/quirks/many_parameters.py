@@ -19,9 +19,12 @@ from ...errors import LocalProtocolError
 from ...sqltext.parameters import parameters
 from ...sqltext.quoting import quoted, text_literal
 from ...sqltext.tokens import Token, read_tokens
+from ...system.log import Logger
 from ...wire.rows import Page
 from ...wire.values import Value
 from .result_columns import result_columns
+
+_log = Logger(__name__)
 
 Edit = tuple[int, int, str]  # replaces the SQL from one offset to another with a text
 
@@ -33,6 +36,7 @@ def with_values(sql: str, values: Sequence[Value], ask: Callable[[str], Page] | 
 
     Raises LocalProtocolError.
     """
+    _log.debug("writing %d parameters into the statement, because this server counts only 255", len(values))
     exact = _exact_floats(values, ask)
     words = read_tokens(sql)
     # After ORDER BY or GROUP BY, an integer may be taken for the number of a column.

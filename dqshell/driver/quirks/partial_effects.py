@@ -12,9 +12,12 @@ from ...errors import DatabaseError, Effect, ProgrammingError
 from ...sqltext.quoting import fold
 from ...sqltext.statement import BEGIN, ROLLBACK, Statement
 from ...sqltext.tokens import tokens
+from ...system.log import Logger
 from ...wording import counted, plural
 from ..node.connection import Connection
 from .releases import OURS
+
+_log = Logger(__name__)
 
 _ALL_OBJECTS = f"(SELECT * FROM sqlite_schema UNION ALL SELECT * FROM sqlite_temp_schema WHERE name NOT GLOB '{OURS}*')"
 # One query settles nearly all cases: the schema is read only if it has a trigger, and FAIL is mentioned somewhere.
@@ -33,6 +36,7 @@ def with_remains(
     """
     if error.code == _FOREIGN_KEY:
         return error
+    _log.debug("asking what remains of the statement that failed with code %s", error.code)
     objects = _ALL_OBJECTS if has_temporary else "sqlite_schema"
     try:
         changed, has_triggers, mentions_fail = connection.query(_LOOK.format(objects=objects)).fetchall()[0]
@@ -65,6 +69,7 @@ def is_open(connection: Connection) -> bool:
     A second BEGIN fails inside a transaction, without affecting it. If it succeeds, there was none, and ROLLBACK undoes
     it.
     """
+    _log.debug("sending BEGIN to find out whether the error has ended the transaction")
     try:
         connection.exec(BEGIN)
     except ProgrammingError:

@@ -9,7 +9,10 @@ from ...sqltext.quoting import fold, unquoted
 from ...sqltext.statement import Statement
 from ...sqltext.target import tables_read
 from ...sqltext.tokens import tokens
+from ...system.log import Logger
 from .releases import CANNOT_SHRINK, CRASHES_ON_FILES, CRASHES_ON_SETTINGS, LOSES_RETURNING, LOSES_SYNCHRONOUS, Releases
+
+_log = Logger(__name__)
 
 # Opening a second name is enough (see MIXES_DATABASES).
 SEVERAL_DATABASES = (
@@ -78,6 +81,7 @@ def check_database(name: str) -> None:
     elif len(name.encode("utf-8", "surrogateescape")) > MAX_DATABASE_NAME:
         reason = f"names of more than {MAX_DATABASE_NAME} bytes crash the server; choose a shorter one"
     if reason:
+        _log.info("the name of a database is refused: %s", reason)
         raise EndangersServer(f"database name {name[:40]!r} refused: {reason}")
 
 
@@ -129,6 +133,7 @@ def _check_pragma(name: str, argument: str | None, kind: Releases) -> None:
 
 
 def _refusal(reason: str, advice: str) -> EndangersServer:
+    _log.info("%s", reason)  # it quotes nothing from the statement
     return EndangersServer(reason, advice=f"{advice} {EndangersServer.advice}")
 
 

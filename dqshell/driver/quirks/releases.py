@@ -15,10 +15,13 @@ the release down to one of KINDS:
 from __future__ import annotations
 
 from ...errors import DatabaseError, NodeUnreachable
+from ...system.log import Logger
 from ...wire.framing import FILES
 from ...wire.messages import Dump, Failure, Leader, QuerySql
 from ..node.connection import Connection
 from ..node.cut_results import Cleanup
+
+_log = Logger(__name__)
 
 OURS = "dqshell_declared_"
 """The prefix of the temporary triggers that the driver creates itself (see value_triggers.py)."""
@@ -150,20 +153,24 @@ def identify(connection: Connection) -> Releases:
 
     If the server needs it, the connection will from now on read its results to their end before it closes.
     """
-    kind = _kind_of(connection)
+    kind, evidence = _kind_of(connection)
+    _log.debug("%s runs dqlite %s: it %s", connection.address, kind, evidence)
     if kind.may(HANGS_ON_CUT_RESULTS) and connection.cleanup is None:
         connection.cleanup = Cleanup()
     return kind
 
 
-def _kind_of(connection: Connection) -> Releases:
+def _kind_of(connection: Connection) -> tuple[Releases, str]:
+    """The kind of the server, and the answer that has decided it."""
     try:
         connection.foresee(*QUESTIONS)
         schema, code, missing = [connection.ask(*question) for question in QUESTIONS]
     except DatabaseError as error:
         raise NodeUnreachable(error.message, node=error.node) from error
     if not isinstance(schema, Failure):
-        return KINDS[0]
+        return KINDS[0], "ignores the schema of a request"
     if not isinstance(code, Failure) or code.code != 1:
-        return KINDS[1]
-    return KINDS[2] if missing.type == FILES else KINDS[3]
+        return KINDS[1], "refuses an unknown schema, but not with code 1"
+    if missing.type == FILES:
+        return KINDS[2], "refuses an unknown schema with code 1, and dumps a database that does not exist"
+    return KINDS[3], "refuses to dump a database that does not exist"

@@ -19,8 +19,11 @@ from typing import NamedTuple, TypeVar
 
 from ...errors import Busy
 from ...system.interrupts import sleep
+from ...system.log import Logger
 from ...system.shell_command import shell_command
 from ..node.connection import Connection
+
+_log = Logger(__name__)
 
 _T = TypeVar("_T")
 
@@ -80,7 +83,9 @@ class Shape(NamedTuple):
         """Read the answer to SHAPE."""
         pages, page_size, auto_vacuum, version, is_marked, objects = (int(str(value)) for value in row)
         is_blank = not (version or is_marked)
-        return cls(pages, page_size, bool(auto_vacuum), is_blank, version % _LEAP == objects, version)
+        shape = cls(pages, page_size, bool(auto_vacuum), is_blank, version % _LEAP == objects, version)
+        _log.debug("DUMP of this database is %s", f"dangerous: {shape.danger}" if shape.danger else "safe")
+        return shape
 
     @property
     def is_large(self) -> bool:

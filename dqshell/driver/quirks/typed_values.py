@@ -11,7 +11,10 @@ import re
 from ...errors import DataError, EndangersServer
 from ...sqltext.quoting import unquoted
 from ...sqltext.tokens import tokens
+from ...system.log import Logger
 from ...wire.values import Value
+
+_log = Logger(__name__)
 
 _BOOLEANS: dict[str, Value] = {
     **dict.fromkeys(("true", "t", "yes", "y", "on"), 1),
@@ -85,6 +88,7 @@ def check_default(sql: str) -> None:
     kind = words[name_at + 1]
     default = next(word for word in words[words.index("DEFAULT") + 1 :] if word not in ("(", "+", "-"))
     if needs_fitting(kind) and not _is_safe(_value_of(default), kind):
+        _log.info("ALTER TABLE is refused: the default does not fit a %s column", kind)
         raise EndangersServer(
             f"a {kind} column cannot have this default: servers crash when they send it",
             advice=f"BOOLEAN takes 1, 0 or NULL, the others text, integers or NULL. {EndangersServer.advice}",

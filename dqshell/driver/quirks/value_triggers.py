@@ -15,10 +15,13 @@ from contextlib import suppress
 from ...errors import Busy, DatabaseError, ProgrammingError
 from ...sqltext.quoting import fold, quoted, text_literal
 from ...sqltext.statement import Statement
+from ...system.log import Logger
 from ..node.connection import Connection
 from ..node.exchange import Patience
 from .releases import CRASHES_ON_FILES, OURS, identify
 from .typed_columns import GuardedTable, TypedColumns
+
+_log = Logger(__name__)
 
 _MOST = 32  # tables that keep their triggers while more tables are created
 
@@ -104,10 +107,12 @@ class ValueTriggers:
             if not self._has_temporary:
                 _keep_temporary_objects_in_memory(connection, reply_timeout)
                 self._has_temporary = True
+            _log.debug("creating temporary triggers that refuse values which would crash the server")
             connection.exec(";".join(self._statements(tables)), reply_timeout=reply_timeout)
         except DatabaseError as error:
             if isinstance(error, Busy) or not error.survives:
                 raise
+            _log.info("the temporary triggers could not be created (code %s)", error.code)
             return  # other errors come from a connection that must not write, or from a table that has just changed
         for table in tables:
             self._checked[table.folded_name] = table
@@ -128,6 +133,7 @@ def _keep_temporary_objects_in_memory(connection: Connection, reply_timeout: Pat
     there is a trigger. If it is too late already, the triggers must be created all the same."""
     if identify(connection).may(CRASHES_ON_FILES):
         with suppress(ProgrammingError):
+            _log.debug("setting temp_store=MEMORY for the temporary triggers")
             connection.exec("PRAGMA temp_store=MEMORY", reply_timeout=reply_timeout)
 
 

@@ -17,8 +17,11 @@ from typing import Any
 
 from ...errors import ConfigurationError, NodeUnreachable, reason_of
 from ...system.interrupts import sleep, wait
+from ...system.log import Logger
 from ...system.threads import Inbox
 from .stream import Stream
+
+_log = Logger(__name__)
 
 # Takes an address and a deadline (time.monotonic), returns a connected stream.
 Dial = Callable[[str, float], Stream]
@@ -104,11 +107,14 @@ def connect(address: str, deadline: float) -> socket.socket:
     reason = "no address"
     for left, (family, sockaddr) in zip(range(len(candidates), 0, -1), candidates, strict=True):
         try:
-            return _connect_socket(family, sockaddr, max((deadline - monotonic()) / left, 0.001))
+            sock = _connect_socket(family, sockaddr, max((deadline - monotonic()) / left, 0.001))
         except TimeoutError:
             reason = "timed out"
         except OSError as error:
             reason = reason_of(error)
+        else:
+            _log.debug("connected to %s", address)
+            return sock
     raise NodeUnreachable(f"cannot connect: {reason}", node=address)
 
 

@@ -17,11 +17,14 @@ from select import POLLIN, POLLOUT
 from time import monotonic
 
 from ...errors import ConfigurationError, NodeUnreachable, reason_of
+from ...system.log import Logger
 from . import certificate
 from .certificate import Certificate, is_pem, sha256, text_of, where_from
 from .dial import Tls, connect, split_address
 from .stream import Stream
 from .via import Via
+
+_log = Logger(__name__)
 
 _NO_TLS = "It does not seem to speak TLS. If the node does not use TLS, use --transport tcp."
 _NO_CERT = "It may require a certificate: name yours with --cert and --key."
@@ -63,6 +66,7 @@ class TlsStream(Stream):
         self._peer = sock.getpeercert(binary_form=True) or b""
         self.fingerprint = sha256(self._peer)  # of the peer's certificate
         self._has_received = False  # until then, the peer may still reject our certificate
+        _log.debug("%s with %s, whose certificate has the SHA-256 %s", sock.version(), address, self.fingerprint)
 
     def send(self, data: memoryview, timeout: float) -> int:
         try:

@@ -12,8 +12,11 @@ from collections.abc import Callable, Mapping, Sequence
 from time import monotonic
 
 from ...errors import NodeUnreachable, reason_of
+from ...system.log import Logger
 from .certificate import visible
 from .stream import Stream
+
+_log = Logger(__name__)
 
 # microcluster compares Host literally with the member's own address (internal/rest/access/handlers.go).
 _REQUEST = (
@@ -70,6 +73,7 @@ class Upgrade:
             except BaseException:
                 stream.close()
                 raise
+            _log.debug("%s answered the HTTP upgrade at %s with %d", address, path, refusal[0] if refusal else 101)
             if refusal is None:
                 self._paths = sorted(self._paths, key=lambda known: known != path)  # try this path first next time
                 stream.if_ended = stream.if_silent = ""

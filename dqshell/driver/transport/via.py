@@ -12,9 +12,12 @@ from contextlib import suppress
 from itertools import count
 
 from ...errors import ConfigurationError, NodeUnreachable
+from ...system.log import Logger
 from ...system.shell_command import shell_command
 from .dial import Dial, check_address, connect, split_address
 from .stream import Stream
+
+_log = Logger(__name__)
 
 _FIRST_PORT = 19001  # of the tunnels that are suggested
 _FORM = "Write the member's address in the cluster, then where to dial it: 10.0.0.1:9001=127.0.0.1:19001."
@@ -58,6 +61,7 @@ class Via:
         address = self.routes.get(member)
         if address is None:
             return connect(member, deadline)
+        _log.debug("reaching %s via %s", member, address)
         try:
             return connect(address, deadline)
         except NodeUnreachable as error:
