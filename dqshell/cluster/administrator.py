@@ -40,10 +40,16 @@ class Administrator:
     def survey(self, patient: bool = False) -> View:
         """The cluster, with a leader that a majority names. `patient`: wait for a majority.
 
-        Raises NoLeader, Refused (there are several clusters).
+        Raises NoLeader, Refused (there are several clusters, or a member has an unknown role).
         """
         is_first = not self.view.nodes
         self.view = survey(self.target, self.listener, patient, self.policy.awaited)
+        for node in self.view.nodes:
+            if node.has_unknown_role:
+                raise Refused(
+                    f"not done: the role of {node.address} is {node.role_name}, so dqshell cannot tell what is safe",
+                    advice="Use a newer dqshell, or the application's own tools.",
+                )
         if is_first:
             self.policy.report_unknown_names(self.view, self.listener)
         return self.view

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ..driver import ROLE_NAMES, SPARE, VOTER, ServerInfo
+from ..driver import SPARE, VOTER, ServerInfo, role_name
 from ..driver.routing.cluster_identity import shared
 from ..system.shell_command import shell_command
 from .node import Node, View, leads_its_own
@@ -131,8 +131,8 @@ def _is_not_listed(node: Node, view: View) -> str:
 
 
 def _has_other_members(node: Node, authority: Node) -> str:
-    own = {member.address: f"a {ROLE_NAMES[member.role]}" for member in node.members}
-    listed = {member.address: f"a {ROLE_NAMES[member.role]}" for member in authority.members}
+    own = {member.address: f"a {role_name(member.role)}" for member in node.members}
+    listed = {member.address: f"a {role_name(member.role)}" for member in authority.members}
     differing = [
         f"{address} as {own.get(address, 'no member')} instead of {listed.get(address, 'no member')}"
         for address in {**listed, **own}

@@ -262,6 +262,8 @@ def _warnings(view: View, listed: Mapping[int, str]) -> Iterator[Remark]:
     if view.authority is not None:
         yield from map(Remark, outdated(view.authority.members, listed))
     for node in view.nodes:
+        if node.has_unknown_role:
+            yield about(node, f"has a role that is {node.role_name}, and is not counted as a voter")
         if node.certificate_days is not None and 0 <= node.certificate_days < SOON:
             yield Remark(f"the certificate of {node.address} {about_expiry(node.certificate_days)}")
 

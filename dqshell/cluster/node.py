@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from ..driver import ROLE_NAMES, SPARE, VOTER, ServerInfo
+from ..driver import ROLE_NAMES, SPARE, VOTER, ServerInfo, role_name
 from ..driver.node.restart_marker import RestartMark
 from ..driver.routing.no_leader import how_to_reach, only_unlisted, out_of_reach
 from ..driver.transport.via import Via
@@ -111,7 +111,12 @@ class Node:
 
     @property
     def role_name(self) -> str | None:
-        return None if self.role is None else ROLE_NAMES[self.role]
+        return None if self.role is None else role_name(self.role)
+
+    @property
+    def has_unknown_role(self) -> bool:
+        """Whether it has a role of a newer dqlite. Such a node never counts as a voter."""
+        return self.role is not None and self.role >= len(ROLE_NAMES)
 
 
 class View:

@@ -16,7 +16,7 @@ from typing import Any
 from ..cluster.target import Target
 from ..copies.dump import Lags, NotSafe, fetch
 from ..copies.followers import Followers
-from ..driver import SPARE, Connection, Listener
+from ..driver import STANDBY, VOTER, Connection, Listener
 from ..driver.node.crashes import may_ask_another
 from ..errors import Abandoned, DatabaseError, Error, Interrupted, NoLeader, ProgrammingError, TimedOut
 from ..past.btree import free_pages
@@ -127,7 +127,7 @@ class Comparison:
     def others(self) -> list[str]:
         """The addresses of all other nodes that have data."""
         members = self._leader.cluster()
-        with_data = [member.address for member in members if member.role != SPARE]
+        with_data = [member.address for member in members if member.role in (VOTER, STANDBY)]
         return [address for address in with_data if address != self._first_leader]
 
     def compare(self, address: str) -> Compared:

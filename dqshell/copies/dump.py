@@ -19,7 +19,7 @@ from time import monotonic
 from typing import BinaryIO
 
 from ..cluster.target import Target
-from ..driver import SPARE, Connection, Network
+from ..driver import STANDBY, VOTER, Connection, Network
 from ..driver.node.crashes import may_ask_another, suspected
 from ..driver.node.restart_marker import RestartMark, split_weight
 from ..driver.quirks.refusals import check_database
@@ -284,7 +284,7 @@ class _Copy:
         try:
             if address := follower.leader().address:
                 with self._network.connect(address) as leader:
-                    spares = [member.address for member in leader.cluster() if member.role == SPARE]
+                    spares = [member.address for member in leader.cluster() if member.role not in (VOTER, STANDBY)]
                     if follower.address not in spares:  # a spare gets no entries, so it may be at any moment
                         leader.open(self._database)
                         self._check_with(leader)

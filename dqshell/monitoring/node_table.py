@@ -11,7 +11,7 @@ from ..cluster.lookup import look_at_all, look_briefly
 from ..cluster.node import Node, View
 from ..cluster.quorum import DRAINED_WEIGHT
 from ..cluster.target import Target
-from ..driver import ROLE_NAMES
+from ..driver import role_name
 from ..errors import NoLeader, Unavailable
 from ..output.console import Cell, Console
 from ..system.shell_command import shell_command
@@ -53,7 +53,7 @@ def _row(node: Node) -> Row:
     latency = None if node.latency is None else round(node.latency, 2)
     members = error = None
     if node.is_online:
-        members = ",".join(f"{member.address}={ROLE_NAMES[member.role]}" for member in node.members)
+        members = ",".join(f"{member.address}={role_name(member.role)}" for member in node.members)
     else:
         error = str(node.error)
     return {
@@ -148,4 +148,4 @@ def show_like_go_dqlite(console: Console, target: Target) -> None:
         console.line(json.dumps(objects, indent="\t"))
     else:
         for member in members:
-            console.line(f"{member.id:x}|{member.address}|{ROLE_NAMES[member.role]}")
+            console.line(f"{member.id:x}|{member.address}|{role_name(member.role)}")

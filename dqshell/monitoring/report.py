@@ -17,7 +17,7 @@ from ..config.schema import CLUSTER as KEYS
 from ..config.schema import TEXT
 from ..datadir.data_places import DataPlace, find_data
 from ..datadir.inspect import inspect
-from ..driver import ROLE_NAMES
+from ..driver import role_name
 from ..driver.quirks.releases import identify
 from ..errors import ConfigurationError, Error, Interrupted, reason_of
 from ..output.report import without_keys
@@ -169,7 +169,7 @@ class Report:
         for node in self._view.nodes:
             if node.is_online:
                 members = sorted((member.id, member.address, member.role) for member in node.members)
-                text = ", ".join(f"{address} {ROLE_NAMES[role]} ({id:x})" for id, address, role in members)
+                text = ", ".join(f"{address} {role_name(role)} ({id:x})" for id, address, role in members)
                 lists.setdefault(text or "none", []).append(node.address)
         for text, nodes in lists.items():
             yield f"- {_escaped(', '.join(nodes))}: {_escaped(text)}"

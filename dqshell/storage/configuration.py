@@ -58,7 +58,9 @@ def decode_configuration(data: bytes, index: int = 0) -> Configuration:
             raise CutOff("the list of members is cut off", offset)
         id = int.from_bytes(data[offset : offset + 8], "little")
         role = data[nul + 1]
-        if role >= len(_ROLES) or id in members or not id:
+        if role >= len(_ROLES):  # a newer release may have written it
+            raise Damaged(f"a member with the unknown role {role}", offset, "format")
+        if id in members or not id:
             raise Damaged("the list of members makes no sense", offset)
         members[id] = StoredMember(id, data[offset + 8 : nul].decode("utf-8", "surrogateescape"), _ROLES[role])
         offset = nul + 2

@@ -67,6 +67,14 @@ def test_roles_have_other_numbers_on_the_disk() -> None:
     assert [data[9 + 10 * at + 9] for at in range(3)] == [1, 0, 2]
 
 
+def test_a_role_of_a_newer_release_is_an_unknown_format() -> None:
+    data = bytearray(encode_configuration(Configuration((StoredMember(1, "", 0),))))
+    data[18] = 3
+    with pytest.raises(Damaged, match="the unknown role 3") as caught:
+        decode_configuration(bytes(data))
+    assert caught.value.kind == "format"
+
+
 @given(entries=ENTRIES)
 def test_entries_are_read_as_they_were_written(entries: list[tuple[int, int, bytes]]) -> None:
     source = source_of(encode_segment(entries))

@@ -6,7 +6,7 @@ import click
 
 from ...config.sandbox import default_directory
 from ...config.schema import number
-from ...driver import ROLE_NAMES, Session
+from ...driver import Session, role_name
 from ...errors import InterfaceError
 from ...sandbox.local import Sandbox
 from ...system.shell_command import GIVEN, exact_command, shell_command
@@ -123,7 +123,7 @@ def status(call: Call, *, dir: str | None) -> None:
     rows = []
     for node in _open_sandbox(dir).status():
         node_id = f"{node.id:x}" if console.is_for_a_person else str(node.id)  # the same as in `nodes`
-        role = None if node.role is None else ROLE_NAMES[node.role]
+        role = None if node.role is None else role_name(node.role)
         rows.append((node.number, node_id, node.address, node.pid, node.state, role, node.is_leader))
     console.show(("node", "id", "address", "pid", "state", "role", "leader"), rows)
 
