@@ -1,12 +1,30 @@
-"""Turn an exception that nobody expected into an error."""
+"""Turn an exception that nobody expected into an error.
+
+It is never the server's fault: an answer that is not in the protocol raises RemoteProtocolError.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from .base import Error
+from .facts import Partial
+
+CUT_SHORT = Partial("", unknown="how much of its work the command has done")
+"""For a command that a bug has ended."""
+
+# Stores the traceback of a bug, and returns the error to report. Only the program sets it (see cli/reporter.py): the
+# library writes no files that nobody has asked for.
+report_bug: Callable[[Exception], Error] | None = None
 
 
 def unforeseen(error: Exception) -> Error:
-    """The error for an unexpected exception: a bug in dqshell, or an answer that no server should send."""
+    """The error for an unexpected exception. The caller adds what became of the statement."""
     if isinstance(error, MemoryError):
         return Error("out of memory")
-    return Error(f"unexpected {type(error).__name__}: {error}", advice="The server's answer may be damaged.")
+    what = f"unexpected {type(error).__name__}: {error}"
+    if isinstance(error, OSError):  # for example, a message could not be written
+        return Error(what)
+    if report_bug is not None:
+        return report_bug(error)
+    return Error(f"a bug in dqshell, or in code that it has called: {what}")

@@ -152,6 +152,7 @@ def _run(cluster: Sandbox, home: Path, report: Report) -> None:
         assert not advised, "it demands a restart that it could have avoided"
         assert not is_marked, "it leaves a sound node marked for a restart"
     assert use.face == "library" or "Traceback" not in report.said, "it ended with a traceback"
+    assert "a bug in dqshell" not in report.said, "it met a bug"
     assert plan.ending != "normal" or report.code in (*use.codes, *_ELECTION), "it failed although nothing disturbed it"
 
 

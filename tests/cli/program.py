@@ -63,6 +63,7 @@ class Finished:
         self.stderr = stderr.decode("utf-8", "surrogateescape")
         self.code = code
         assert "Traceback" not in self.stderr, self.stderr
+        assert "a bug in dqshell" not in self.stderr, self.stderr
 
     @property
     def first(self) -> str:

@@ -69,6 +69,8 @@ class Run:
         """What no run may do."""
         if "Traceback" in self.stderr and "KeyboardInterrupt" not in self.stderr:  # which ends Python as it starts
             return f"it broke: {self}"
+        if "a bug in dqshell" in self.stderr:
+            return f"it broke: {self}"
         return ""
 
     @property

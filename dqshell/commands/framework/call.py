@@ -99,9 +99,14 @@ class Call:
         """For results, messages and questions."""
         return open_console(self.environment, self.values)
 
+    @property
+    def has_console(self) -> bool:
+        """Whether the command has opened its console."""
+        return "console" in vars(self)
+
     def end_progress(self) -> None:
-        """Clear the line of progress, if the command has opened its console."""
-        if "console" in vars(self):
+        """Clear the line of progress, if there may be one."""
+        if self.has_console:
             self.console.progress("")
 
     @cached_property

@@ -108,7 +108,7 @@ def _check_parameter_name(name: str) -> None:
     if name.startswith("?") or name.isdecimal():
         number = name.removeprefix("?")
         is_plain_number = number.isdecimal() and number.isascii() and not number.startswith("0")
-        if not is_plain_number or int(number) > MOST_PARAMETERS:
+        if not is_plain_number or len(number) > 5 or int(number) > MOST_PARAMETERS:
             raise ValueError(f"a name, or a number from 1 to {MOST_PARAMETERS}")
         return
     bare = name[1:] if name[0] in ":@$" else name
@@ -204,7 +204,12 @@ message_options = together(
         "--errors", type=one_of("text|json"), help="how errors look on stderr: text, or json, one object a line"
     ),
     click.option("-q", "--quiet", is_flag=True, help="print only errors"),
-    click.option("-v", "--verbose", is_flag=True, help="print which nodes were asked, and what was retried"),
+    click.option(
+        "-v",
+        "--verbose",
+        is_flag=True,
+        help="print which nodes were asked, and what was retried; -vv adds the debug log",
+    ),
     click.option("--log", type=Kind("FILE"), help="append all messages to this file, with the time"),
 )
 readonly_options = together(
@@ -230,6 +235,12 @@ connection_options = together(
     _setting_option("--wait SECONDS"),
     readonly_options,
     message_options,
+    click.option(
+        "--trace",
+        type=Kind("FILE"),
+        help="append each request and answer to this file, with all values masked (DQSHELL_TRACE)",
+    ),
+    click.option("--trace-values", is_flag=True, help="do not mask the values in the trace"),
 )
 data_options = together(cluster_option, message_options)  # for commands that read data directories
 change_options = together(yes_option, force_option, dry_run_option, connection_options)

@@ -1,0 +1,71 @@
+"""Switch on what -vv and --trace ask for. Other runs never import this."""
+
+from __future__ import annotations
+
+import errno
+import logging
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+from .. import __version__
+from ..driver.node.exchange import Exchange
+from ..driver.node.trace_file import TraceFile
+from ..errors import ConfigurationError, reason_of
+
+_REMEMBERED = 1000  # messages
+
+
+class _Handler(logging.Handler):
+    """Passes each record to `show`: its level, its line, and whether the same message has come before."""
+
+    def __init__(self, show: Callable[[str, str, bool], None]) -> None:
+        super().__init__()
+        self.setFormatter(logging.Formatter("%(asctime)s.%(msecs)03d %(name)s: %(message)s", "%H:%M:%S"))
+        self._show = show
+        self._seen: set[str] = set()
+
+    def handle(self, record: logging.LogRecord) -> bool:
+        # This replaces `emit`, which runs under a lock. The main thread may wait for the reader of its results here,
+        # and must not hold up a thread that keeps a node safe meanwhile.
+        line = self.format(record)
+        is_repeated = record.message in self._seen
+        if len(self._seen) >= _REMEMBERED:
+            self._seen.clear()
+        self._seen.add(record.message)
+        self._show(record.levelname.lower(), line, is_repeated)
+        return True
+
+
+@contextmanager
+def showing_log(command: str, show: Callable[[str, str, bool], None]) -> Iterator[None]:
+    """Pass on the records of all our loggers; see `_Handler`."""
+    logger, handler = logging.getLogger("dqshell"), _Handler(show)
+    level = logger.level
+    logger.setLevel(logging.DEBUG)
+    logger.addHandler(handler)
+    try:
+        logger.debug("version %s, command: %s", __version__, command)
+        yield
+    finally:
+        logger.removeHandler(handler)
+        logger.setLevel(level)
+
+
+@contextmanager
+def tracing(path: str, with_values: bool, is_option: bool, warn: Callable[[str], None]) -> Iterator[None]:
+    """Trace all new connections. Raises ConfigurationError if an option names a file that cannot be opened.
+
+    A variable may have been set for other runs, and a disk may be full. Neither is a reason to refuse the command.
+    """
+    file = TraceFile(path, with_values, warn)
+    try:
+        file.open()
+    except OSError as error:
+        if is_option and error.errno not in (errno.ENOSPC, errno.EDQUOT):
+            raise ConfigurationError(f"cannot write {path}: {reason_of(error)}") from None
+        file.give_up(error)
+    Exchange.trace_file = file
+    try:
+        yield
+    finally:
+        Exchange.trace_file = None
