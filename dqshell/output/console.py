@@ -238,6 +238,18 @@ class Console(Listener):
             self._last_detail = message
             self.tell("detail", message, shown=self._verbosity.verbose)
 
+    def debug(self, level: str, line: str, is_repeated: bool) -> None:
+        """Show a line of the debug log. `is_repeated`: its message has come before.
+
+        Unlike `say`, it never waits for the reader of the results, which could endanger a node.
+        """
+        self.tell(level, line, shown=False)
+        if self._status:
+            self._show_status("", self._status)
+        text = json_line({"level": level, "message": line}) if self._verbosity.as_json else f"{level}: {safe(line)}"
+        self.environment.stderr.write(without_keys(text) + "\n")
+        self.environment.stderr.flush()
+
     def tell(self, level: str, message: str, shown: bool) -> None:
         """Write a line to stderr if it must be `shown`, and to the log in any case."""
         self._log_line(f"{level}: {message}")
@@ -294,13 +306,12 @@ class Console(Listener):
         self._log = path
 
     def _log_line(self, text: str) -> None:
-        path, self._log = self._log, ""  # nothing more is added after a failure
-        if path:
+        if path := self._log:
             text = safe(without_keys(text)).replace("\n", "\n    ")
             try:
                 _add_to_log(path, f"{strftime('%Y-%m-%dT%H:%M:%S%z')} {text}\n")
-                self._log = path
             except OSError as error:  # a failing log does not change the outcome of a statement
+                self._log = ""  # nothing more is added after a failure
                 self.environment.has_failed = True
                 self.error(Error(f"cannot write {path}: {reason_of(error)}"))
 

@@ -111,6 +111,13 @@ class PromptConsole(Console):
     def idle(self, message: str) -> None:
         self.warning(message)
 
+    def debug(self, level: str, line: str, is_repeated: bool) -> None:
+        self.tell(level, line, shown=False)
+        if not (is_repeated and _in_background()):  # the background looks at the cluster every few seconds
+            self.announce(f"{level}: {line}")
+        if self._pager is None and not _in_background():
+            self.show_news()
+
     def tell(self, level: str, message: str, shown: bool) -> None:
         if shown and _in_background():
             super().tell(level, message, shown=False)  # only for the log, because the editor has the terminal

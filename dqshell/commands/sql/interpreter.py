@@ -16,7 +16,6 @@ from ...errors import (
     Outcome,
     ProgrammingError,
     interrupted_behind,
-    unforeseen,
 )
 from ...output.console import Console, SeenEnough
 from ...output.report import Place
@@ -253,7 +252,10 @@ class Interpreter:
         except (OSError, Quit):
             raise  # these end the program, and are no failure of the item
         except Exception as error:
-            goes_on = self._fail_or_hold(unforeseen(error), place, behind)
+            from .after_bug import after_bug
+
+            sql = None if batch or isinstance(item, DotCommand) else item.text
+            goes_on = self._fail_or_hold(after_bug(error, sql, self._executor), place, behind)
         finally:
             goes_on = self._end_item(place) and goes_on
         # An interrupt that came too late for this item stops the next one.
