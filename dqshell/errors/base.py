@@ -154,6 +154,12 @@ class Error(Exception):
         """Whether the message says that nothing of the transaction was applied."""
         return any(effect in NOTHING_OF_TRANSACTION_APPLIED for effect in self.effects)
 
+    @property
+    def for_log(self) -> str:
+        """The class and the code. The message must not be logged: it may quote the SQL, or values of the database."""
+        name = type(self).__name__
+        return name if self.code is None else f"{name} (code {self.code})"
+
     def _draw_conclusions(self) -> None:
         if Effect.PART_IN_DOUBT in self.effects:
             self.outcome, self.exit_code = Outcome.UNKNOWN, ExitCode.UNKNOWN

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Sequence
 from time import monotonic
 
 from ...errors import DatabaseError, Error, NoLeader
+from ...system.log import Logger
 from ...system.threads import Inbox, start_thread
 from ...wire.messages import VOTER, Cluster, Leader, Request, ServerInfo
 from ...wording import plural
@@ -17,6 +18,8 @@ from ..node.connection import Connection
 from .cluster_identity import is_same
 from .network import Network
 from .no_leader import FailedSearch, Verdict
+
+_log = Logger(__name__)
 
 ReportSearch = Callable[[float, Sequence[Verdict]], object]
 
@@ -91,6 +94,7 @@ class Search:
         asked and none was reachable, unless it is `patient`. Raises NoLeader.
         """
         begun = monotonic() - spent
+        _log.debug("looking for the leader among %s, for at most %.1f s", ", ".join(self._candidates), wait - spent)
         for candidate in list(self._candidates.values())[1:]:
             candidate.due = monotonic() + _HEAD_START
         try:
@@ -104,12 +108,17 @@ class Search:
                     verdict, connection, members = answer
                     self._record_answer(verdict, members)
                     if connection is not None:
+                        _log.debug("found the leader %s after %.3f s", connection.address, monotonic() - begun)
                         return connection  # type: ignore[no-any-return]
                     answer = self._answers.take()
                 if not patient and self._nobody_there():
                     raise self._failed_search().error("no node answers")
                 if self._progress is not None:
                     self._progress(monotonic() - begun, self.verdicts)
+        except NoLeader:
+            silent = [address for address, candidate in self._candidates.items() if candidate.verdict is None]
+            _log.info("found no leader in %.1f s; still silent: %s", monotonic() - begun, ", ".join(silent) or "none")
+            raise
         finally:
             self._is_over = True
             self._close_unwanted()
@@ -117,6 +126,8 @@ class Search:
     def _ask_all_due(self, now: float) -> None:
         for candidate in list(self._candidates.values()):
             if not candidate.asking and candidate.due <= now:
+                if candidate.verdict is None:
+                    _log.debug("asking %s who leads", candidate.address)
                 candidate.asking = True
                 start_thread(self._ask, (candidate.address,))
 
@@ -128,6 +139,9 @@ class Search:
         """Store a node's answer, add the nodes that it names, and decide whom to ask next."""
         candidate = self._candidates[verdict.address]
         candidate.asking = False
+        # During an election, each node is asked 20 times a second.
+        if candidate.verdict is None or candidate.verdict.for_log != verdict.for_log:
+            _log.debug("%s %s (%.0f ms)", verdict.address, verdict.for_log, verdict.milliseconds)
         candidate.verdict = verdict
         if verdict.leader is None or verdict.leader.address != verdict.address:
             candidate.postpone()
@@ -214,6 +228,7 @@ def search_with_others(
         if any(verdict.answered for verdict in named.verdicts):
             return None  # they are there, and the cluster only lacks a leader
         failure = error
+    _log.info("none of the given servers answers, so the members that were seen last time are asked")
     try:
         connection = wider.run(max(wait - monotonic() + begun, _SILENCE))
         # The remembered addresses may belong to another cluster by now.

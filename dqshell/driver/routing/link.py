@@ -23,6 +23,7 @@ from ...errors import (
 )
 from ...sqltext.statement import Statement
 from ...system.interrupts import sleep
+from ...system.log import Logger
 from ...system.shell_command import shell_command
 from ...system.threads import ask_all
 from ...wire.messages import ExecSql, Open, QuerySql, ServerInfo
@@ -35,6 +36,8 @@ from .cluster_identity import another_cluster, shared
 from .leader import Search, search_with_others
 from .network import Limits, Listener, Network
 from .stale_reads import Vote, Voters
+
+_log = Logger(__name__)
 
 MayOpen = Callable[[str, Sequence[ServerInfo]], bool]
 
@@ -122,6 +125,8 @@ class Link:
             return
         self.connection.close()
         self.before = self.connection.address
+        if quietly:  # other reasons may quote the server, so whoever noticed the loss has logged it
+            _log.debug("closed the connection to %s: %s", self.before, reason)
         self.connection = self.address = None
         self.lost = reason
         self.is_told = self.was_dropped = False
@@ -142,6 +147,7 @@ class Link:
             begun = monotonic()
             self.connection = self._find(begun, is_for_reading)
             self.address = address = self.connection.address
+            _log.info("connected to the leader %s after %.3f s", address, monotonic() - begun)
             if self.lost and not (self._quiet and address == self.before):
                 self._announce(address, monotonic() - begun, then)
         return self.connection
@@ -230,6 +236,7 @@ class Link:
                 if not isinstance(error, OperationalError):
                     raise
                 # The node has just failed, or lost the leadership.
+                _log.info("%s leads, but preparing the connection failed: %s", connection.address, error.for_log)
                 self._check_may_search_again(error, connection.address, is_identified, begun)
             else:
                 self._joined(connection.address, members, notice)
@@ -249,6 +256,8 @@ class Link:
 
     def _open_if_allowed(self, connection: Connection, members: list[ServerInfo]) -> None:
         self.is_bare = not self.may_open(connection.address, members)
+        if self.is_bare and self._database is not None:
+            _log.debug("the database does not exist; it is not opened, because that would create it")
         if self._database is not None and not self.is_bare:
             begun = monotonic()
             _open(connection, self._database, self.questions(members))
@@ -287,6 +296,7 @@ class Link:
         """
         if len(shared(self.members, members)) * 2 >= len(self.members):
             return ""
+        _log.info("the leader belongs to another cluster: fewer than half of the members are the same")
         message = another_cluster(self.members, members)
         if self.same_cluster_only:
             raise Refused(message, advice="Start dqshell again if this is the cluster that you want.")
@@ -348,6 +358,7 @@ class Link:
     def _restore_settings(self, connection: Connection) -> None:
         """Repeat the kept PRAGMAs on a new connection, and forget those that this server does not take."""
         for key, setting in list(self.settings.items()):
+            _log.debug("setting PRAGMA %s again on the new connection", key[1])
             try:
                 check_statement(setting, self.kind)  # the new server may have another version
                 try:

@@ -36,6 +36,10 @@ class Verdict:
     def answered(self) -> bool:
         return self.error is None
 
+    @property
+    def for_log(self) -> str:
+        return self.said if self.error is None else f"cannot be asked: {self.error.for_log}"
+
     def __str__(self) -> str:
         return f"{self.address}: {self.said} ({self.milliseconds:.0f} ms)"
 

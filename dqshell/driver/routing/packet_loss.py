@@ -17,11 +17,14 @@ from time import monotonic
 from ...errors import Error, NoAnswer, NodeUnreachable
 from ...sqltext.statement import Statement
 from ...system.interrupts import sleep
+from ...system.log import Logger
 from ...wire.messages import Open, QuerySql
 from ..node.connection import Connection
 from ..node.silence import Awaited
 from ..quirks.releases import FORGETS_RESULTS, RUNS_ALONE, Releases, identify
 from ..transport.dial import Dial
+
+_log = Logger(__name__)
 
 _SMALL = QuerySql(0, "SELECT 1")
 _LARGE = QuerySql(0, "SELECT zeroblob(3000)")  # two full packets, but one frame, which no node minds losing
@@ -35,7 +38,9 @@ _LOST = "the node is idle, so the network has lost the answer"
 def find_loss(dial: Dial, step: float, address: str, awaited: Awaited) -> str:
     """What the network has lost; "" if the node may still be working. Takes `step` seconds, or a few times that."""
     seconds = max(step, _SHORTEST)
-    return _SecondLook(partial(Connection.connect, address, seconds, dial), awaited, seconds).find_loss()
+    loss = _SecondLook(partial(Connection.connect, address, seconds, dial), awaited, seconds).find_loss()
+    _log.info("tested the network to %s on new connections: %s", address, loss or "no loss was found")
+    return loss
 
 
 @dataclass(frozen=True)

@@ -7,11 +7,14 @@ from time import monotonic
 from typing import Any
 
 from ...errors import GOES_ON, NoAnswer, OutcomeUnknown, TimedOut
+from ...system.log import Logger
 from ...wire.rows import Form, Page, Rows, compiled
 from ...wire.values import Value
 from ..quirks.releases import CRASHES_ON_LATE_READERS
 from .link import Link
 from .network import Listener
+
+_log = Logger(__name__)
 
 _PAUSE = 0.05  # seconds of silence; the listener is told after each of the first three
 _LONG = 10.0  # seconds of silence after which the listener is told that the node is stuck
@@ -76,6 +79,7 @@ class ReplyTimeout:
         reads_on_after_gap = gap > _GAP and self.has_rows and not silent
         if reads_on_after_gap and link.kind.may(CRASHES_ON_LATE_READERS):
             if link.has_moved():
+                _log.info("%s has lost the leadership; reading the rest of the result would crash it", link.address)
                 raise NoAnswer(
                     "the node has lost the leadership since, and would crash if we read on", node=link.address
                 )
@@ -99,8 +103,10 @@ class ReplyTimeout:
         node = link.address
         begun = monotonic()
         if other := link.other_leader():
+            _log.info("%s has been silent for %.1f s, and %s leads now: giving up the wait", node, silent, other)
             message = f"no answer for {silent:.1f} s, and {other} took over in the meantime"
             raise NoAnswer(message, node=node, advice=OutcomeUnknown.advice)
+        _log.debug("%s has been silent for %.1f s, and no other node leads: waiting on", node, silent)
         self._listener.waiting(f"waiting for the answer of {node} ({silent:.0f} s)")
         # By then, the connection has noticed if the network is the cause.
         if silent >= max(_LONG, 3 * link.limits.step) and not self._has_told_stuck:

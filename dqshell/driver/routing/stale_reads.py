@@ -13,6 +13,7 @@ from time import monotonic
 
 from ...errors import DatabaseError, Error
 from ...system.interrupts import sleep
+from ...system.log import Logger
 from ...system.threads import Inbox
 from ...wire.messages import VOTER, ExecSql, Failure, QuerySql, Server, ServerInfo
 from ...wording import plural
@@ -20,6 +21,8 @@ from ..node.connection import Connection
 from ..quirks.releases import KEEPS_TRANSACTIONS, Releases
 from .leader import Search
 from .network import Network
+
+_log = Logger(__name__)
 
 VOTER_TIMEOUT = 2.0  # seconds to wait for the voters
 BEFORE_READING = 0.5  # seconds to wait for them while a query waits, too, and the time that connecting takes
@@ -125,10 +128,14 @@ class Vote:
                 self._ask(len(self._unasked))
             else:
                 break
+        leader = self._voters.leader.address
+        _log.debug(
+            "stale read check: %d of %d voters name %s as the leader", self._count, len(self._all_voters), leader
+        )
         if self._missing <= 0:
             return ""
         verb = plural(self._count, "says", "say")
-        return f"{self._count} of {len(self._all_voters)} voters {verb} that {self._voters.leader.address} leads"
+        return f"{self._count} of {len(self._all_voters)} voters {verb} that {leader} leads"
 
     def _count_answer(self, address: str, named: Server | None) -> None:
         if address not in self._others:

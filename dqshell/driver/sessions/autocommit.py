@@ -16,8 +16,11 @@ from collections.abc import Callable
 
 from ...errors import DatabaseError, IntegrityError, NotSupportedError, ProgrammingError
 from ...sqltext.statement import ROLLBACK, Statement
+from ...system.log import Logger
 from ..node.connection import Connection, Unsent
 from ..routing.reply import Result
+
+_log = Logger(__name__)
 
 # Sends the statement, with more SQL before and after it; see Sender._send.
 Send = Callable[..., Result]
@@ -28,6 +31,7 @@ _END = "\n; COMMIT"
 
 def in_own_transaction(connection: Connection, statement: Statement, send: Send, commit: Callable[[], None]) -> Result:
     """Run a change of rows or of the schema in its own transaction, with the same result as without one."""
+    _log.debug("wrapping the %s in BEGIN IMMEDIATE and COMMIT, which this server needs", statement.verb)
     try:
         if statement.changes_rows and not statement.yields_rows:
             return send(f"{_BEGIN}; ", then_commit=True)
@@ -51,6 +55,7 @@ def _end(connection: Connection, error: DatabaseError, commit: Callable[[], None
     """
     try:
         if isinstance(error, IntegrityError):
+            _log.debug("committing after a failed constraint, to keep the rows that stay under FAIL")
             try:
                 commit()
                 return error

@@ -22,12 +22,15 @@ from typing import TYPE_CHECKING
 from weakref import WeakSet
 
 from ...errors import Error, reason_of
+from ...system.log import Logger
 from ...system.threads import start_thread
 from ...wire.rows import Page
 
 if TYPE_CHECKING:  # every run of the program ends with `finish_all`, but many need no session
     from .idle_timeout import IdleTransaction
     from .state import State
+
+_log = Logger(__name__)
 
 _TICK = 0.05  # seconds between two looks at the sessions
 _HEAD_START = 0.1  # seconds for which a program may be slower than the node
@@ -98,6 +101,8 @@ class Keeper:
             self._lock.release()
 
     def _work(self) -> None:
+        if self._has_unread_results:
+            _log.debug("the result is fetched slowly; storing the rest, so that the query ends on the node")
         try:
             while self._read_on():
                 sleep(_PAUSE)

@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING
 from ...errors import Error, IntegrityError, Outcome, ProgrammingError, Refused
 from ...sqltext.counters import CHANGES, COUNTERS, LAST_INSERT_ROWID, TOTAL_CHANGES, counters_called
 from ...sqltext.statement import BEGIN, SAVEPOINT, Statement
+from ...system.log import Logger
 from ...wire.rows import Page
 from ..node.connection import Connection
 from ..node.exchange import Patience
@@ -31,6 +32,8 @@ from .temporary import TemporaryObjects
 
 if TYPE_CHECKING:
     from .counter_uses import CounterUses
+
+_log = Logger(__name__)
 
 _INSERTS = ("INSERT", "REPLACE")
 
@@ -182,6 +185,8 @@ class Counters:
 
     def _lose(self, counters: Iterable[str], reason: str) -> None:
         for counter in counters:
+            if counter not in self._lost:
+                _log.debug("%s() is refused from now on: %s", counter, reason)
             self._lost[counter] = reason
 
     # Refusals.
@@ -245,5 +250,6 @@ def _refusal(counter: str, reason: str, caller: str) -> Refused:
 
     It is no NotApplied, which says that running it again is safe: a new process would read 0 without an error.
     """
+    _log.info("%s() would be wrong, so the statement is not sent: %s", counter, reason)
     function = f"{counter}(), which {caller} calls," if caller else f"{counter}()"
     return Refused(f"{function} would be wrong here: {reason}", advice=_ADVICE[counter])

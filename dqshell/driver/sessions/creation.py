@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Protocol
 from ...errors import ProgrammingError, Refused
 from ...sqltext.parameters import parameter_names
 from ...sqltext.statement import BEGIN, SAVEPOINT, Statement
+from ...system.log import Logger
 from ...wire.messages import ServerInfo
 from ...wording import listed
 from ..node.connection import Connection, Unsent
@@ -33,6 +34,8 @@ from .state import State
 
 if TYPE_CHECKING:
     import sqlite3
+
+_log = Logger(__name__)
 
 
 class Input(Protocol):
@@ -161,6 +164,7 @@ class Creation:
             )
 
     def _make(self, connection: Connection) -> None:
+        _log.info("creating the database on %s", connection.address)
         self._open(connection)
         self.is_settled = True
         if self._known is not None:

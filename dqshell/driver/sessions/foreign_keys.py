@@ -27,6 +27,7 @@ from ...sqltext.quoting import fold, folded_name
 from ...sqltext.statement import BEGIN, ROLLBACK_TO, SAVEPOINT, Statement
 from ...sqltext.target import StatementTarget, tables_read, target_of
 from ...sqltext.tokens import tokens
+from ...system.log import Logger
 from ...wire.values import Params
 from ..node.connection import Connection
 from ..routing.link import Link
@@ -34,6 +35,8 @@ from ..routing.reply import ReplyTimeout
 
 if TYPE_CHECKING:
     from .cascades import Cascades
+
+_log = Logger(__name__)
 
 _OUTSIDE = "Run PRAGMA foreign_keys=OFF before the transaction begins"
 _BEGINNING = 20_000  # tokens of a write in which FROM is looked for; a longer one is a list of values
@@ -87,6 +90,7 @@ class ForeignKeys:
             is_ignored = on != self.are_enforced(connection)
             self._should_be_off = is_ignored and not on
             if is_ignored:
+                _log.info("SQLite ignores PRAGMA foreign_keys here, because a transaction is open")
                 self._link.listener.notice(ignored_pragma(on))
 
     def prepare(
@@ -120,6 +124,7 @@ class ForeignKeys:
         only_begins = not is_open and statement.control in (BEGIN, SAVEPOINT)
         if not (statement.pragma or only_begins):
             self.is_deferring = False
+            _log.debug("setting defer_foreign_keys again, because our own queries have ended it")
             connection.exec("PRAGMA defer_foreign_keys=ON")
 
     def _note_creation(self, statement: Statement) -> None:
@@ -178,6 +183,7 @@ class ForeignKeys:
         if not reached:
             return ""
         losing = self._without_copy(cascades, reached)
+        _log.info("DROP TABLE reaches %d tables by foreign keys; %d of them have no copy", len(reached), len(losing))
         if losing:
             self._check_loss(table, losing, self._copies(cascades, table), following)
         return f"foreign keys are enforced, so DROP TABLE {table} also deleted or changed rows of {', '.join(reached)}"

@@ -16,9 +16,12 @@ from time import monotonic
 
 from ...errors import BusySnapshot, DatabaseError
 from ...sqltext.statement import COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, Statement
+from ...system.log import Logger
 from ..node.connection import Connection
 from ..quirks.releases import DIES_OF_READERS
 from .state import State
+
+_log = Logger(__name__)
 
 USUAL_LIMIT = 30.0  # seconds
 
@@ -73,6 +76,7 @@ class IdleTransaction:
             self._warn(limit)
             return
         self._reason = f"it was idle for {limit:g} s"
+        _log.info("rolling the transaction back, because %s", self._reason)
         with suppress(DatabaseError), link.connection.aside():  # the next statement finds the connection closed
             self._end(link.connection)
         self._since = monotonic()
@@ -111,6 +115,7 @@ class IdleTransaction:
         if self._version is None or not transaction.is_open or statement.control in _NEEDS_NO_SNAPSHOT:
             return
         is_same = connection.query(_VERSION).fetchall() == self._version
+        _log.info("the idle transaction %s", "goes on with an equal snapshot" if is_same else "has lost its snapshot")
         if not is_same:
             connection.exec(ROLLBACK)
             transaction.was_undone(f"{self._reason}, and another connection has written since; see idle_timeout")

@@ -36,6 +36,7 @@ from ...errors import (
 from ...sqltext.quoting import unquoted
 from ...sqltext.statement import COMMIT
 from ...system.interrupts import MOMENT
+from ...system.log import Logger
 from ...system.shell_command import shell_command
 from ...wire.messages import VOTER, Result, ServerInfo
 from ...wire.values import Params
@@ -44,6 +45,8 @@ from ..node.restart_marker import RestartMark, how_to_mend, set_mark, split_weig
 from ..quirks.releases import KEEPS_LOST_COMMITS
 from ..routing.link import Link
 from ..routing.reply import ReplyTimeout
+
+_log = Logger(__name__)
 
 _T = TypeVar("_T")
 Execute = Callable[..., Result]  # takes the arguments of Connection.exec
@@ -206,6 +209,7 @@ class LargeCommits:
         except DatabaseError:  # the commit must not fail for lack of a second connection
             self.close()
             is_large = True
+        _log.debug("measured the commit: large: %s; protected by a second connection: %s", is_large, self._is_reading)
         if is_large:
             self._mark(connection)
 
@@ -235,6 +239,7 @@ class LargeCommits:
         return self._second
 
     def _mark(self, connection: Connection) -> None:
+        _log.info("marking %s as being in a large commit", connection.address)
         self._is_marked = True
         set_mark(connection, RestartMark.COMMITTING)
 
@@ -287,6 +292,7 @@ class LargeCommits:
             return False
 
     def _set_mark(self, node: str, mark: RestartMark | None) -> None:
+        _log.info("the large commit on %s failed; its restart mark is now: %s", node, mark.name if mark else "none")
         self._is_marked = False
         with suppress(Error), self._link.network.connect(node, _STEP) as another:
             set_mark(another, mark)
@@ -301,6 +307,7 @@ class LargeCommits:
         self._changed, self._was_measured, self._sent_before = 0, False, connection.bytes_sent
         if not self._is_marked:
             return
+        _log.debug("the large commit has ended; removing the mark of %s", connection.address)
         self._is_marked = False
         try:
             if self._is_reading and self._second is not None:

@@ -37,9 +37,12 @@ from ...errors import (
 )
 from ...sqltext.statement import Statement
 from ...system.interrupts import sleep
+from ...system.log import Logger
 from ..node.crashes import may_ask_another
 from ..node.limits import Limits
 from .transaction import RUN_AGAIN, Transaction
+
+_log = Logger(__name__)
 
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.005, 0.1  # seconds between two attempts
 
@@ -82,13 +85,25 @@ def _read_without_answer(error: OutcomeUnknown) -> DatabaseError:
 
 def may_run_again(error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> bool:
     """Whether the statement can be run on the next leader without repeating an effect or crashing another node."""
+    return not _danger_of_retry(error, statement, transaction, commits)
+
+
+def _danger_of_retry(error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> str:
+    """Why the statement must not be run on the next leader; "" if it may."""
+    if commits and isinstance(error, (OutcomeUnknown, TimedOut)):
+        return "it may have been applied"
+    if not isinstance(error, (NotApplied, ConnectionLost, LeadershipLost, NoAnswer)):
+        return "another leader would not help"
     if transaction.is_open:
-        return False  # its earlier statements are lost
+        return "the earlier statements of its transaction are lost"
     if not (statement.control or may_ask_another(error)):
-        return False
-    if isinstance(error, NotApplied):
-        return True
-    return not commits and isinstance(error, (ConnectionLost, LeadershipLost, NoAnswer))
+        return "it may have crashed the node"
+    return ""
+
+
+def kind_of(statement: Statement) -> str:
+    """A word for the log. Even the first word of the SQL is not logged, because a mistyped one may be anything."""
+    return statement.control or ("read" if statement.reads else "write")
 
 
 class Retries:
@@ -103,20 +118,31 @@ class Retries:
 
     def allow(self, error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> bool:
         """Whether another attempt is safe after this error, and there is time for it."""
+        kind, cause = kind_of(statement), error.for_log
+        if obstacle := self._obstacle(error, statement, transaction, commits):
+            _log.info("not retrying the %s after %s: %s", kind, cause, obstacle)
+            return False
+        why = "it was refused or never sent" if isinstance(error, (Busy, NotApplied)) else "it cannot have committed"
+        _log.info("retrying the %s after %s from %s, which is safe: %s", kind, cause, error.node, why)
+        return True
+
+    def _obstacle(self, error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> str:
+        """Why there is no further attempt; "" if there is one."""
         spent = monotonic() - self._begun
         if isinstance(error, BusySnapshot):
-            return False  # no wait can help this transaction
+            return "another connection has written since its transaction read, so waiting cannot help"
         if isinstance(error, Busy):
-            return spent + self._pause < self._limits.busy
-        if not may_run_again(error, statement, transaction, commits):
-            return False
+            return "" if spent + self._pause < self._limits.busy else "the busy timeout is over"
+        if danger := _danger_of_retry(error, statement, transaction, commits):
+            return danger
         if isinstance(error, NoAnswer):
-            # If a second leader falls silent, too, the statement is the likely cause, and would block them all.
             if self._has_met_silence:
-                return False
+                return "a second leader fell silent, so the statement is the likely cause, and would block them all"
             self._has_met_silence = True
         # It takes long to notice that the network has lost a connection, and the leader may be there all the time.
-        return isinstance(error, ConnectionDropped) or spent < self._limits.wait
+        if spent >= self._limits.wait and not isinstance(error, ConnectionDropped):
+            return "the time to wait for a leader is over"
+        return ""
 
     def pause(self) -> None:
         """Wait before the next attempt. Raises Cancelled."""

@@ -28,6 +28,7 @@ from ...errors import (
 )
 from ...sqltext.statement import BEGIN, ROLLBACK, SAVEPOINT, Statement
 from ...system.interrupts import look
+from ...system.log import Logger
 from ...wire.rows import Page, Rows
 from ...wire.values import Params, Value
 from ..node.connection import Connection
@@ -36,13 +37,15 @@ from ..routing.reply import Result
 from .background import Keeper
 from .binding import bound
 from .creation import Creation
-from .outcome import Retries
+from .outcome import Retries, kind_of
 from .sending import BulkWork, Phase, Sender
 from .settling import Settlement
 from .state import GIVEN_UP, State
 
 if TYPE_CHECKING:
     from .exactly_once.writes import ExactlyOnce
+
+_log = Logger(__name__)
 
 
 _OPENERS = (BEGIN, SAVEPOINT)
@@ -86,6 +89,7 @@ class Run:
                 if not self._endangers_outcome(error):
                     raise
                 verdict = self.settlement.after_unexpected(error)
+                self._log_outcome(verdict)
                 self._note_failed_begin(verdict)
                 raise verdict from error
             finally:
@@ -178,11 +182,18 @@ class Run:
 
     def _after_failure(self, error: Error) -> None:
         """Protect the statements that follow, if they rely on this one."""
+        self._log_outcome(error)
         self._state.counters.failed(error)
         if self._statement.makes_temporary and (not error.survives or isinstance(error, TimedOut)):
             self._state.temporary.failed(self._statement)
         if not isinstance(error, ProgrammingError):
             self._note_failed_begin(error)
+
+    def _log_outcome(self, error: Error) -> None:
+        kind, state = kind_of(self._statement), self._state.transaction.state
+        _log.info(
+            "the %s failed with %s; outcome: %s; state: %s", kind, error.for_log, error.outcome.value, state.value
+        )
 
     def _note_failed_begin(self, error: Error) -> None:
         """If a BEGIN failed, stop the statements after it, which were meant for its transaction."""
@@ -203,6 +214,7 @@ class Run:
         if has_succeeded and self._statement.lasts and not self._state.transaction.is_open:
             return interrupted_behind(self._statement.sql)
         verdict = self.settlement.after_interrupt(self._sender.phase)
+        self._log_outcome(verdict)
         self._note_failed_begin(verdict)
         return verdict
 
@@ -229,6 +241,7 @@ class Run:
             if rows is not state.rows:  # another statement was run in the meantime, and discarded these rows
                 raise ReadCutOff(GIVEN_UP, node=error.node, statement=sql) from None
             state.rows = None  # the result has ended, so nothing is left to discard
+            _log.info("the result is incomplete after %s; not retrying, because rows were returned", error.for_log)
             raise self.settlement.after_error(error).amended(Effect.INCOMPLETE_RESULT, statement=sql) from None
         except BaseException as error:
             if isinstance(error, GeneratorExit) or not is_from_handler(error):

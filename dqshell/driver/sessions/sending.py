@@ -21,6 +21,7 @@ from ...errors import Busy, ConnectionLost, NotSupportedError, ProgrammingError,
 from ...sqltext.statement import COMMIT, Statement
 from ...sqltext.tokens import terminated
 from ...system.interrupts import MOMENT
+from ...system.log import Logger
 from ...wire import messages
 from ...wire.rows import Rows
 from ...wire.values import MAX_PARAMS, Encoded, ManyParams, Params, Value
@@ -39,6 +40,8 @@ from .state import State
 
 if TYPE_CHECKING:
     from .exactly_once.writes import ExactlyOnce
+
+_log = Logger(__name__)
 
 
 _CHANGES_SCHEMA = ("ALTER", "CREATE", "DROP", "REINDEX")
@@ -150,6 +153,7 @@ class Sender:
             else:
                 connection.finalize(connection.prepare(sql, limit))  # so that errors show the user's own text
                 sql = with_values(sql, params, lambda query: connection.query(query, reply_timeout=limit).fetchall())
+        _log.debug("this server takes at most %d parameters, so %d were written into the SQL", MAX_PARAMS, len(params))
         self.statement = Statement(sql)
         self._has_values_in_text = True
         self._is_repeated = False
@@ -188,6 +192,7 @@ class Sender:
             if result is not None:
                 return result
         if not state.unsafe and spills(statement, state.link.kind):
+            _log.debug("setting temp_store=MEMORY, because a temporary file would crash this server")
             connection.exec("PRAGMA temp_store=MEMORY")
         is_open = state.transaction.is_open
         self._behind = state.declared.prepare(connection, statement, self._behind, is_open)
@@ -232,6 +237,7 @@ class Sender:
         except NotSupportedError:
             if statement.pragma is None or not holds_anyway(statement):
                 raise
+            _log.debug("the server refuses a PRAGMA whose value holds anyway, so it counts as a success")
             name, value = statement.pragma
             if statement.yields_rows:
                 return Result.of_value(connection.address, name, value)
@@ -316,6 +322,7 @@ class Sender:
         try:
             rows = state.declared.query(connection, statement, params, self._behind, limit)
         except RowsExpected:  # a PRAGMA that the server does not know, or that returns nothing
+            _log.debug("the statement returns no rows, so the server did not run it as a query; sending it again")
             connection.exec(statement.sql, params, reply_timeout=limit)
             return Result(connection.address)
         except RowsYielded:  # 1.18 answers like this; WAL is the only mode, and setting it changes nothing
@@ -325,6 +332,7 @@ class Sender:
         except ProgrammingError as error:
             if error.reason != _NOT_BEGUN:
                 raise
+            _log.debug("the server could not begin the query, which means that the database is locked")
             raise Busy("database is locked", code=5, node=error.node) from None
         state.has_read(is_confirmed, connection.last_used - limit.begun)
         result = Result(connection.address)

@@ -13,6 +13,7 @@ from ...errors import DatabaseError, Error, Outdated, Refused, interrupted
 from ...sqltext.statement import BEGIN, Statement
 from ...sqltext.tokens import spans
 from ...system.interrupts import sleep
+from ...system.log import Logger
 from ...wire.messages import ServerInfo
 from ...wire.rows import Page
 from ...wire.values import Params, Value
@@ -35,6 +36,8 @@ if TYPE_CHECKING:
     from .exactly_once.journal import Journal
     from .exactly_once.writes import ExactlyOnce
     from .snapshot_reads import FrozenReader, SnapshotQuery
+
+_log = Logger(__name__)
 
 
 class Session:
@@ -288,6 +291,7 @@ class Session:
         """Close the connection, with an open transaction, and find the leader again. Raises as `connect` does."""
         self._check_process()
         with self.keeper:
+            _log.info("reconnecting on request")
             self._state.drop(reason)
             self._state.ready()
 
@@ -318,6 +322,7 @@ class Session:
                 statement=statement.sql,
             )
         if self.readonly and statement.control == BEGIN:
+            _log.debug("the session is read-only, so BEGIN is sent in the form that takes no write lock")
             statement = _without_lock(statement)
         if statement.deletes_database:
             self._check_deletion(is_meant=False)

@@ -19,6 +19,7 @@ from ...errors import (
     unforeseen,
 )
 from ...sqltext.statement import COMMIT, ROLLBACK
+from ...system.log import Logger
 from ..node.connection import Connection
 from ..quirks import partial_effects
 from ..routing.reply import Result
@@ -29,6 +30,8 @@ from .transaction import RUN_AGAIN
 
 if TYPE_CHECKING:
     from .exactly_once.writes import ExactlyOnce
+
+_log = Logger(__name__)
 
 
 _STOPPED_WAITING = "interrupted while waiting for the answer"
@@ -100,8 +103,9 @@ class Settlement:
             if partial_effects.is_open(connection):
                 return
         except DatabaseError as error:
-            state.drop(f"{connection.address}: {error.message}")
+            state.lose(error)
             return
+        _log.info("the error has ended the transaction on the server")
         if surprise:
             state.transaction.was_undone(surprise)
         else:
@@ -137,7 +141,8 @@ class Settlement:
         sender.phase = Phase.COMMITTING  # an interrupt now leaves the outcome unknown
         verdict = judge(error, sender.statement, state.transaction, commits=True)
         was_open = state.transaction.is_open
-        state.drop(f"{error.node}: {error.message}")
+        _log.info("a commit with a token is in doubt after %s; settling it through the next leader", error.for_log)
+        state.lose(error)
         if was_open:
             state.transaction.ended(connected=False)
         result = self._once.settle(verdict, lambda: state.ready("; what became of the statement is being settled"))
@@ -152,6 +157,7 @@ class Settlement:
         state.link.listener.notice(
             f"{sender.statement.verb} was in doubt, and was settled: it was not applied, and is run again"
         )
+        _log.info("retrying the statement: its commit token proves that it was not applied")
         self._was_run_again = True
         sender.phase = Phase.UNSENT
         return None

@@ -17,6 +17,7 @@ from typing import NamedTuple
 from ...errors import Busy, DatabaseError, Effect, LeadershipLost, NodeUnreachable, NotApplied
 from ...sqltext.statement import Statement
 from ...system.interrupts import sleep
+from ...system.log import Logger
 from ...wire.rows import Page, Rows
 from ..node.connection import Connection
 from ..node.cut_results import Cleanup
@@ -26,6 +27,8 @@ from ..routing.link import Link
 from ..routing.reply import ReplyTimeout, Result
 from .outcome import judge
 from .transaction import Transaction
+
+_log = Logger(__name__)
 
 _IDLE_WRITER = 3.0  # seconds without a commit after which we stop waiting for the write lock
 _BUSY_WRITERS = 30.0  # seconds to wait for it while others commit
@@ -75,14 +78,18 @@ def freeze(
             try:
                 when_unlocked(leader, partial(leader.exec, f"PRAGMA temp_store={store}"))
                 if not _run_in_turn(leader, script):
+                    _log.info("an idle transaction holds the write lock, so the results cannot be frozen")
                     return None
             except DatabaseError as error:
                 if error.code is None or isinstance(error, (Busy, NotApplied, LeadershipLost)):
                     raise
+                _log.info("freezing the results with temp_store=%s failed: %s", store, error.for_log)
                 continue
             [(version,)] = when_unlocked(leader, partial(leader.query, f"SELECT * FROM {tables[-1]}")).fetchall()
             if schema_version not in (None, version):
+                _log.info("the schema has changed, so the frozen results are not used")
                 return None
+            _log.debug("froze %d results in temporary tables on %s", len(tables) - 1, leader.address)
             stack.pop_all()
             return Frozen(leader, tables[:-1])
     return None

@@ -6,7 +6,8 @@ from collections.abc import Callable
 from functools import partial
 from time import monotonic
 
-from ...errors import ConnectionDropped, DatabaseError
+from ...errors import ConnectionDropped, DatabaseError, NotSent
+from ...system.log import Logger
 from ...wire.rows import Rows
 from ..node.connection import Connection
 from ..quirks.declared_types import FIRST_LOOK, DeclaredTypes
@@ -20,6 +21,8 @@ from .foreign_keys import ForeignKeys
 from .large_commits import LargeCommits
 from .temporary import TemporaryObjects
 from .transaction import Transaction
+
+_log = Logger(__name__)
 
 GIVEN_UP = "the rest of a result was given up"
 
@@ -87,21 +90,16 @@ class State:
         connection = self.link.connection
         if connection is None:
             return
-        reason = "the connection was closed"
-        if connection.is_valid():
-            if monotonic() - connection.last_used < _IDLE:
-                return
+        if not connection.is_valid():
+            self.lose(NotSent("the connection was closed", node=connection.address))
+        elif monotonic() - connection.last_used >= _IDLE:
             try:
                 if self.transaction.is_open or self.link.is_bare:  # reading could make it impossible to write later
                     connection.reset_session()
                 else:
                     self.declared.look(connection)
-                return
             except DatabaseError as error:
-                if not connection.closed:  # the node is there, and refuses only the question
-                    return
-                reason = error.message
-        self.drop(f"{connection.address}: {reason}")
+                self.drop_if_closed(error)  # otherwise the node is there, and refuses only the question
 
     def ready(self, then: str = "", is_for_reading: bool = False) -> Connection:
         """Return the connection, and make a new one if necessary. For the arguments, see Link.get. Raises NoLeader,
@@ -166,8 +164,14 @@ class State:
     def drop_if_closed(self, error: DatabaseError) -> None:
         """Drop the connection if the error closed it."""
         if self.link.connection is not None and not self.link.is_open:
-            self.drop(f"{error.node}: {error.message}")
-            self.link.was_dropped = isinstance(error, ConnectionDropped)
+            self.lose(error)
+
+    def lose(self, error: DatabaseError) -> None:
+        """Drop the connection, which has failed with this error."""
+        node = self.link.address
+        _log.info("lost the connection to %s: %s; state: %s", node, error.for_log, self.transaction.state.value)
+        self.drop(f"{node}: {error.message}")
+        self.link.was_dropped = isinstance(error, ConnectionDropped)
 
     def wrote(self, connection: Connection) -> None:
         """The first write on this connection has succeeded, so no earlier one holds the lock."""
@@ -181,6 +185,7 @@ class State:
         self.commits.close()
         self.link.drop(reason, quietly)
         if connection is not None and connection.is_orphaned and self.transaction.may_hold_lock:
+            _log.info("%s may keep the write lock of the lost connection", connection.address)
             self.link.network.lost_locks.note(connection.address, self.link.database)
             self.link.listener.notice(
                 f"{connection.address} may not learn that our connection is gone, and keep the database locked. "

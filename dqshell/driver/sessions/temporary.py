@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from ...errors import DatabaseError, NotApplied
 from ...sqltext.statement import Statement
+from ...system.log import Logger
 from ..node.connection import Connection
 from ..quirks.releases import OURS
+
+_log = Logger(__name__)
 
 _OBJECTS = f"""SELECT
     (SELECT count(*) FROM sqlite_temp_master WHERE name NOT GLOB 'sqlite_*' AND name NOT GLOB '{OURS}*')
@@ -57,6 +60,8 @@ class TemporaryObjects:
 
     def disconnected(self) -> None:
         """The connection ended."""
+        if self._made:
+            _log.info("%d temporary objects or attached databases ended with the connection", len(self._made))
         self._lost += [sql for sql in self._made if sql not in self._lost]
         self._made = []
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from ....errors import Busy, ConfigurationError, DatabaseError, OperationalError, ProgrammingError, Refused
 from ....system.interrupts import sleep
+from ....system.log import Logger
 from ....system.shell_command import shell_command
 from ....wire.messages import VOTER, ServerInfo
 from ...node.connection import Connection
@@ -19,6 +20,8 @@ from .token import CommitToken, Fate
 
 if TYPE_CHECKING:
     from .journal import Doubt, Journal
+
+_log = Logger(__name__)
 
 
 _MOMENT = 0.5  # seconds to wait for another writer before an earlier doubt is left for later
@@ -79,6 +82,7 @@ class Doubts:
             try:
                 fate = doubt.token.settle(connection, ReplyTimeout(self._link, left))
             except OperationalError as error:
+                _log.debug("claiming the commit token on %s failed: %s", connection.address, error.for_log)
                 if not isinstance(error, Busy):
                     connection.close()
                     self._link.drop(f"{error.node}: {error.message}")
@@ -89,7 +93,7 @@ class Doubts:
                 sleep(pause)
                 pause = min(pause * 2, 0.1)
             else:
-                self._remove(doubt)
+                self._remove(doubt, fate)
                 return fate
 
     def look_back(self, connection: Connection, present: Doubt | None) -> None:
@@ -106,11 +110,12 @@ class Doubts:
                 continue
             # If the doubt is gone from the journal, another process has settled it, and may have known more.
             is_news = fate is not Fate.UNTOLD or self._journal is None or self._journal.has(doubt)
-            self._remove(doubt)
+            self._remove(doubt, fate)
             if is_news:
                 self._listener.notice(f"{describe(doubt)} was in doubt, and was settled: {fate.value}")
 
-    def _remove(self, doubt: Doubt) -> None:
+    def _remove(self, doubt: Doubt, fate: Fate) -> None:
+        _log.info("settled the in-doubt transaction %r: %s", doubt.token, fate.value)
         self._kept.remove(doubt)
         if self._journal is not None:
             self._journal.remove(doubt)

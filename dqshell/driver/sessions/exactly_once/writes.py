@@ -12,6 +12,7 @@ from ....errors import Busy, DatabaseError, Error, NotApplied, OutcomeUnknown, P
 from ....sqltext.pragmas import WRITING_PRAGMAS
 from ....sqltext.statement import BEGIN, ROLLBACK, SAVEPOINT, Statement
 from ....sqltext.tokens import has_open_comment
+from ....system.log import Logger
 from ....wire.values import Params, Value
 from ...node.connection import Connection, Unsent
 from ...routing.link import Link
@@ -21,6 +22,8 @@ from ..transaction import Transaction
 from .in_doubt import Doubts
 from .journal import Doubt, Journal
 from .token import ADVANCE_FAILED, CREATE, TABLE, TABLE_EXISTS, CommitToken, Fate, begin_session, end_session
+
+_log = Logger(__name__)
 
 
 class Send(Protocol):
@@ -146,6 +149,7 @@ class ExactlyOnce:
         self.in_doubt = Doubt(token, statement.sql, self._database, self._link.addresses, members)
         self._result = result
         self._counts = result is None and statement.changes_rows
+        _log.debug("committing with the token %r", token)
         try:
             answer = send()
         except Error as error:
@@ -163,6 +167,7 @@ class ExactlyOnce:
         if not self._has_rows(connection, TABLE_EXISTS):
             if self._consent is not None:
                 self._consent(f"exactly_once creates a table of its own, {TABLE}, in the database {self._database!r}")
+            _log.info("creating the table %s for commit tokens", TABLE)
             self._exec(connection, CREATE)
         session = os.urandom(16).hex()
         self._exec(connection, *begin_session(session, _client()))
@@ -247,6 +252,7 @@ class ExactlyOnce:
         """Stop waiting for the transaction in doubt. Returns advice for the user, or None if there is no doubt."""
         if self.in_doubt is None:
             return None
+        _log.info("the transaction %r stays in doubt, and is kept for later", self.in_doubt.token)
         self._doubts.keep(self.in_doubt)
         self.in_doubt = None
         self._session = ""  # its row must not change before the doubt is settled
