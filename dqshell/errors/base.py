@@ -39,7 +39,7 @@ _DETAIL_NAMES = {
 
 
 def _plain_command(*words: str) -> str:
-    return " ".join(words)
+    return " ".join(word for word in words if word != "--")
 
 
 class LateAdvice(str):

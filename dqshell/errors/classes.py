@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from .base import Error, LateAdvice
 from .facts import NOTHING_CHANGED, Effect, ExitCode, Outcome, Partial
@@ -40,7 +40,7 @@ class Refused(InterfaceError):
 class EndangersServer(Refused):
     """This is known to crash or block the server that runs it."""
 
-    advice: str = LateAdvice(lambda command: f"`{command('dqshell', 'sql', '--unsafe')}` sends it all the same.")
+    advice: str = LateAdvice(lambda command: f"To send it anyway, use `{command('dqshell', 'sql', '--unsafe')}`.")
 
 
 class SandboxError(InterfaceError):
@@ -98,10 +98,10 @@ class Busy(OperationalError):
 
     advice: str = LateAdvice(
         lambda command: (
-            "Another connection has an open transaction; it must end first "
-            f"(see `{command('dqshell', 'sql', '--busy-timeout', 'SECONDS')}`). "
-            f"If the network has lost that connection, `{command('dqshell', 'transfer')}` ends it; "
-            "from dqlite 1.18.2 on, restart the former leader afterwards."
+            "Another connection has an open transaction. To wait longer for it, use "
+            f"`{command('dqshell', 'sql', '--busy-timeout', 'SECONDS')}`. "
+            f"If its client is gone, `{command('dqshell', 'transfer')}` ends it. "
+            "On dqlite 1.18.2 and later, restart the former leader afterwards."
         )
     )
 
@@ -109,7 +109,10 @@ class Busy(OperationalError):
 class BusySnapshot(Busy):
     """This transaction has read, then another connection wrote: it can never be upgraded to write."""
 
-    advice = "ROLLBACK and begin again, with BEGIN IMMEDIATE if the transaction is going to write."
+    advice = (
+        "Another connection has written since this transaction began to read. "
+        "Run ROLLBACK, and begin again with BEGIN IMMEDIATE."
+    )
 
 
 class MembershipChanging(Busy):
@@ -127,7 +130,7 @@ class Interrupted(OperationalError):
 
 # A server cannot be told to stop a statement before its first row. Up to 1.18.2, it does nothing else in the meantime.
 # If the user tries again, the next leader is blocked, too.
-GOES_ON = "the node may continue with it, and answer nothing until it has finished or is restarted"
+GOES_ON = "the node may go on running it, and answer nothing until it has finished or is restarted"
 
 
 def interrupted(
@@ -247,8 +250,8 @@ class ReadCutOff(NotApplied):
     """A read was under way when the connection was lost: nothing was changed, and the result is incomplete."""
 
     advice = (
-        "Nothing was changed. It was not retried, because some statements crash the server. If this is not one of "
-        "them, run it again."
+        "The statement was not retried, because it may be what stopped the node. If the cause was something else, "
+        "run it again."
     )
 
 
@@ -264,16 +267,29 @@ class TransactionLost(NotApplied):
     advice = "Run ROLLBACK, then begin the transaction again."
 
 
-# While the same node leads, a request may still be in the network, in a proxy, or unread in the node's socket. A node
-# that has given the leadership up refuses it.
-MAY_STILL_ARRIVE: str = LateAdvice(
-    lambda command: (
-        "It may or may not have been applied, and was not repeated. It may still arrive or be running, so looking is "
-        f"not enough yet. Run `{command('dqshell', 'transfer')}` (with a single voter, restart the node). "
-        "Then check its effect with a SELECT after another write has succeeded. "
-        f"`{command('dqshell', 'sql', '--exactly-once')}` settles such cases by itself."
-    )
-)
+def how_to_find_out(
+    command: Callable[..., str],
+    may_arrive: bool,
+    database: str = "DATABASE",
+    node: str | None = None,
+    is_only_voter: bool = False,
+) -> str:
+    """The advice after an unknown outcome; docs/scripts.md explains each step. `command` is `shell_command`.
+
+    `may_arrive`: the node may still lead, and the request may be in the network, in a proxy, or unread in its socket.
+    """
+    lead = "It was not repeated. To find out whether it was applied, run:"
+    steps = [command("dqshell", "health", "--write", "--", database)]
+    if may_arrive and is_only_voter:
+        lead = f"It was not repeated, but may still take effect. To find out, restart {node}, and run:"
+    elif may_arrive:
+        lead = "It was not repeated, but may still take effect. To find out, run:"
+        away = ["--away-from", node] if node else []
+        steps.insert(0, command("dqshell", "transfer", *away))
+    return "\n  ".join([lead, *steps, "Once that test write has succeeded, look for your change with a SELECT."])
+
+
+MAY_STILL_ARRIVE: str = LateAdvice(lambda command: how_to_find_out(command, may_arrive=True))
 
 
 class OutcomeUnknown(OperationalError):
@@ -282,10 +298,7 @@ class OutcomeUnknown(OperationalError):
     outcome = Outcome.UNKNOWN
     exit_code = ExitCode.UNKNOWN
     survives = False
-    advice = (
-        "It may or may not have been applied, and was not repeated. It cannot arrive any more, so looking is enough: "
-        "check its effect with a SELECT after another write has succeeded. Before that, a new leader may not show it."
-    )
+    advice: str = LateAdvice(lambda command: how_to_find_out(command, may_arrive=False))
 
 
 class LeadershipLost(OutcomeUnknown):

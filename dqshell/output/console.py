@@ -353,7 +353,7 @@ class Console(Listener):
             if "yes" in self.lacks:
                 advice = "Run it on a terminal."
             else:
-                advice = "Use --yes. For a dot-command, start dqshell with it."
+                advice = "Use --yes to agree in advance. For a dot-command, give --yes when you start dqshell."
             raise Refused(f"not done without confirmation: {question}", advice=advice)
         self.say(f"{question}. Go on? [y/N] ", end="")
         answer = b""

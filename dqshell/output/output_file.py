@@ -51,7 +51,10 @@ class OutputFile:
             self._process, self._writer = start_command(path[1:], is_pressed=self._is_pressed)
             file: IO[bytes] = BufferedWriter(self._writer, _BUFFER_SIZE)
         elif kind_of(path)[1] == "xlsx" and settings is None:
-            raise InterfaceError(f"{path} would be no spreadsheet", advice=f".excel {path} writes one.")
+            raise InterfaceError(
+                f"this would write text to {path}, not a spreadsheet",
+                advice=f".excel {path} writes one.",
+            )
         else:
             try:
                 mode = "a" if adds else "w"

@@ -6,7 +6,8 @@ import re
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from ..errors import Error, Outcome, TransactionLost, Unavailable
+from ..errors import Effect, Error, Outcome, ProgrammingError, TimedOut, TransactionLost, Unavailable
+from ..errors.facts import describe
 
 _BLOB = r"(?i)\bx'[0-9a-f]{17,}'"
 _KEY_MARKS = ("PRIVATE", "MI", "MHcC", "MC4C")  # the last ones begin a base64 key
@@ -49,7 +50,7 @@ def _headline(error: Error, place: Place | None) -> str:
     line = "error: "
     if place is not None and place.file is not None:
         line += f"{place}: "
-    line += error.message
+    line += _without_doubt(error)
 
     facts = []
     if error.code is not None:
@@ -63,7 +64,31 @@ def _headline(error: Error, place: Place | None) -> str:
         return line
     if error.outcome is Outcome.UNKNOWN:
         return f"{line}; outcome UNKNOWN"
-    return f"{line}; {error.outcome.value}"
+    if not _is_query(error.statement):
+        return f"{line}; {error.outcome.value}"
+    # A query applies nothing, so its reader cares only about the result. An error in the SQL speaks for itself.
+    is_cut_off = not error.survives or isinstance(error, TimedOut)
+    if is_cut_off and Effect.INCOMPLETE_RESULT not in error.effects:
+        return f"{line}; no result was received"
+    return line
+
+
+def _without_doubt(error: Error) -> str:
+    """The message, without the clause that "outcome UNKNOWN" at the end of the line would repeat."""
+    if error.statement is None or Effect.TRANSACTION_IN_DOUBT not in error.effects:
+        return error.message
+    effects = tuple(effect for effect in error.effects if effect is not Effect.TRANSACTION_IN_DOUBT)
+    return describe(error.context, error.reason, error.details, effects, error.partial)
+
+
+def _is_query(sql: str) -> bool:
+    from ..sqltext.statement import Statement  # commands that run no SQL start faster without it
+
+    try:
+        statement = Statement(sql)
+    except ProgrammingError:  # there are several
+        return False
+    return statement.reads and statement.yields_rows
 
 
 def _needs_statement(error: Error, place: Place | None) -> bool:
@@ -79,7 +104,7 @@ def _how_to_resume(error: Error, place: Place) -> str:
     if error.outcome is Outcome.UNKNOWN:
         return (
             f"To resume, run the same input with --resume-from {place.number + 1} if it was applied, "
-            f"else with --resume-from {place.resume}."
+            f"or with --resume-from {place.resume} if it was not."
         )
     return f"To resume there, run the same input with --resume-from {place.resume}."
 

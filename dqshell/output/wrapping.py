@@ -7,7 +7,16 @@ from collections.abc import Sequence
 
 Row = tuple[str | int | float, ...]
 
-_COMMANDS = ("  ssh ", "  --via ", "  dqshell sql ", "  sqlite3 ", "  kubectl ")  # begin the lines that users copy
+# These begin the lines that users copy.
+_COMMANDS = (
+    "  ssh ",
+    "  --via ",
+    "  dqshell sql ",
+    "  dqshell health ",
+    "  dqshell transfer ",
+    "  sqlite3 ",
+    "  kubectl ",
+)
 # A command within a sentence, up to its end. Quoted words may contain anything.
 _OUR_COMMAND = r"\bdqshell (?:'[^']*'|[^`'])*?(?=`|[.,;] |$)"
 _GLUE = "\0"  # stands for a blank at which no line may end; a text for a terminal has no NUL

@@ -15,7 +15,7 @@ from ..cluster.node import View
 from ..commands.sql.interpreter import Interpreter
 from ..driver import Network, Session
 from ..driver.routing.stale_reads import VOTER_TIMEOUT
-from ..errors import DatabaseError, Error, NoLeader
+from ..errors import DatabaseError, Error, NoLeader, TransactionLost
 from ..output.report import explain
 from ..sql.executor import outdated
 from ..system.interrupts import look
@@ -26,6 +26,7 @@ from .console import PromptConsole
 PERIOD = 3.0  # seconds between two looks
 _STEP = 1.0  # seconds for each step with a node; slower nodes are shown as silent
 _IDLE = 1.5  # seconds; a user who was active so recently will soon notice a problem anyway
+_KEEPS_TRYING = "dqshell keeps trying to connect. For a diagnosis, run .health"
 
 
 class Background:
@@ -118,6 +119,7 @@ class SessionKeeper:
         self._given_up_on: Session | None = None  # the session for which connecting failed permanently
         self._last_use = 0.0  # when the foreground was last done with the session
         self._leaderless = 0  # number of consecutive looks without a leader
+        self._is_outage_told = False  # whether the user knows that there is no leader to connect to
 
     @contextmanager
     def using(self, waiting: Callable[[str], object] = str) -> Iterator[None]:
@@ -171,17 +173,25 @@ class SessionKeeper:
             if self._last_use > begun:
                 return
             session = self._session()
-            if session.node is not None and monotonic() - self._last_use < _IDLE:
-                return
+            if session.node is not None:
+                self._is_outage_told = False
+                if monotonic() - self._last_use < _IDLE:
+                    return
+            elif session.found_no_leader:  # a statement has failed with that error
+                self._is_outage_told = True
             was_lost = session.transaction.is_lost
             session.check()
             if session.transaction.is_lost and not was_lost:
-                self._announce(f"notice: {session.transaction.loss}. Run ROLLBACK to continue.")
+                self._announce(
+                    f"notice: {session.take_cause()}; {session.transaction.loss}\nhint: {TransactionLost.advice}"
+                )
             if view.leader is None:
-                self._report_no_leader(view)
+                self._report_no_leader(session, view)
             else:
                 self._leaderless = 0
                 self._connect(session)
+        except NoLeader as error:
+            self._announce_outage("\n".join(explain(error)))
         except Error as error:
             self._announce_once("\n".join(explain(error)))
         finally:
@@ -199,8 +209,8 @@ class SessionKeeper:
             self._given_up_on = session
             raise
 
-    def _report_no_leader(self, view: View) -> None:
-        """Report a missing leader once, but not the moment between two leaders."""
+    def _report_no_leader(self, session: Session, view: View) -> None:
+        """Report a missing leader, but not the moment between two leaders."""
         self._leaderless += 1
         nobody_there = not any(node.is_online for node in view.nodes)
         if nobody_there or self._leaderless == 2:  # one look may fall into an election
@@ -208,7 +218,14 @@ class SessionKeeper:
             if unreached := view.out_of_reach():
                 problem = unreached.message
             lines = [f"  {node.address}: {node.error or node.said}" for node in view.nodes]
-            self._announce_once("\n".join([f"notice: {problem}", *lines]))
+            self._announce_outage("\n".join([f"notice: {problem}", *lines, f"hint: {_KEEPS_TRYING}"]))
+            session.take_cause()  # the lines have it
+
+    def _announce_outage(self, text: str) -> None:
+        """One message for an outage, however it develops. The toolbar shows the present state."""
+        if not self._is_outage_told:
+            self._is_outage_told = True
+            self._announce(text)
 
     def _announce_once(self, text: str) -> None:
         if text != self._last_problem:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import threading
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
@@ -21,6 +22,9 @@ if TYPE_CHECKING:
 
 # Modes for people. Output in other modes is often copied, or read by programs.
 _MODES_FOR_PEOPLE = frozenset(("auto", "table", "box", "column", "line", "vertical"))
+
+# A step of errors.how_to_find_out. As a dot-command, it needs no options to reach the session's cluster and database.
+_STEP = re.compile(r"^  dqshell (transfer --away-from \S+|health --write)(?: .*)?$", re.MULTILINE)
 
 
 class PromptConsole(Console):
@@ -43,6 +47,7 @@ class PromptConsole(Console):
         self.changed = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
         self._pager: Pager | None = None  # for the current result
         self._elsewhere = ""  # what a statement did, if its result is not on the screen
+        self._warnings: list[str] = []  # those that wait for the end of the current result
 
     def announce(self, text: str) -> None:
         """Show a text above the input line, or as soon as there is one."""
@@ -83,7 +88,11 @@ class PromptConsole(Console):
             super().pass_on()
 
     def done(self) -> None:
-        self._finish_page()
+        try:
+            self._finish_page()
+        finally:
+            while self._warnings:
+                super().warning(self._warnings.pop(0))
         elsewhere, self._elsewhere = self._elsewhere, ""
         super().done()
         if elsewhere:
@@ -93,8 +102,16 @@ class PromptConsole(Console):
         """Report an error. If a result is in the pager, mark it there as incomplete, too."""
         if self._pager is not None and self._pager.is_open:
             with suppress(SeenEnough):
-                self._pager.write(safe(f"error: {error.message}\n"))
+                self._pager.write("(incomplete: leave the pager to see why)\n")
+        if _STEP.search(error.advice):
+            error = error.amended(advice=_STEP.sub(r"  .\1", error.advice))
         super().error(error, place)
+
+    def warning(self, message: str) -> None:
+        if self._pager is None or _in_background():
+            super().warning(message)
+        else:  # now it would end the pager, before an error can mark the result as incomplete
+            self._warnings.append(message)
 
     def say(self, text: str, end: str = "\n") -> None:
         """Write a message, after the current result if there is one."""

@@ -127,4 +127,4 @@ class Pager:
         if code <= 0:  # a negative code stands for a signal, such as that of `terminate`
             return ""
         problem = "cannot be run" if self._is_missing else f"ended with {code}"
-        return f"the pager {self._command!r} {problem}; .set pager '' does without"
+        return f"the pager {self._command!r} {problem}. To do without a pager, run .set pager ''"

@@ -187,7 +187,7 @@ def test_invalid_utf_8_ends_a_script_and_is_shown_where(cluster: Sandbox, databa
         ('SELECT 1;\nSELECT "open', "line 2: the input ends inside a quoted name, which begins in line 2"),
         ("SELECT 1;\nSELECT 2 /* open", "line 2: the input ends inside a comment, which begins in line 2"),
         ("SELECT 1;\nCREATE TRIGGER x INSERT ON t BEGIN SELECT 1;", "line 2: the input ends inside the body of a trig"),
-        ("SELECT 1;\nSELECT (2", "line 2: incomplete input (code 1); not applied"),
+        ("SELECT 1;\nSELECT (2", "line 2: incomplete input (code 1)"),
     ],
 )
 def test_an_unterminated_statement_is_refused(script: str, message: str, cluster: Sandbox, database: str) -> None:

@@ -177,7 +177,7 @@ def test_the_sandbox_that_stays_is_a_profile_too(tls: bool, tmp_path: Path, free
         done = dqshell("-C", "sandbox", stdin="CREATE TABLE t (a); SELECT 'reached';", **where)
         assert (done.code, done.stdout, done.stderr) == (0, "reached\n", "")
         done = dqshell("-C", "sandbox", "nosuch", "SELECT 1", **where)
-        assert (done.code, done.first) == (1, "error: there is no database 'nosuch'; not applied")
+        assert (done.code, done.first) == (1, "error: there is no database 'nosuch'")
         assert "profiles|ok|sandbox" in dqshell("doctor", "-f", "list", **where).stdout
     finally:
         sandbox.down()

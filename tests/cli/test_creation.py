@@ -234,7 +234,7 @@ def test_a_table_that_is_missing_in_an_empty_database_is_explained(cluster: Sand
     done = within("-s", servers, new, "SELECT * FROM books")
     assert done.code == ExitCode.FAILED
     assert done.stderr.splitlines() == [
-        "error: no such table: books (code 1); not applied",
+        "error: no such table: books (code 1)",
         Facts("hint: Nothing", f"'{new}'"),
     ]
     done = within("-s", servers, new, ".tables")
@@ -247,7 +247,8 @@ def test_no_create_runs_nothing_in_a_database_that_does_not_exist(servers: str, 
     for sql in ("CREATE TABLE t (a)", "SELECT 1", "INSERT INTO t VALUES (1)", "BEGIN"):
         done = within("-s", servers, "--no-create", new, sql)
         assert done.code == ExitCode.REFUSED
-        assert done.first == f"error: there is no database '{new}'; not applied"
+        outcome = "" if sql == "SELECT 1" else "; not applied"
+        assert done.first == f"error: there is no database '{new}'{outcome}"
     within("-s", servers, new, "CREATE TABLE t (a)")
     done = within("-s", servers, "--no-create", new, "CREATE TABLE u (a)", "SELECT count(*) FROM u")
     assert (done.code, done.stdout, done.stderr) == (0, "0\n", "")

@@ -183,7 +183,7 @@ def test_130_interrupted_while_a_statement_reads(fresh_cluster: ClusterFactory) 
     assert (done.code, done.stdout) == (130, "")
     assert seconds < AT_ONCE
     assert done.first.startswith("error: line 3: interrupted")
-    assert done.first.endswith("; not applied")
+    assert done.first.endswith("; no result was received")
 
 
 def test_the_help_lists_them_all() -> None:

@@ -43,7 +43,7 @@ def test_a_script_runs_to_its_end(shell: Shell) -> None:
 
 def test_an_error_names_its_line_and_stops_the_script(shell: Shell) -> None:
     assert shell.run("SELECT 1;\n\nSELECT 2; SELECT x;\nSELECT 3;") == "1\n2\n"
-    assert shell.errors == "error: line 3: no such column: x (code 1); not applied\n  SELECT x\n"
+    assert shell.errors == "error: line 3: no such column: x (code 1)\n  SELECT x\n"
     assert not shell.went_on
     assert shell.interpreter.exit_code is ExitCode.FAILED
 
@@ -282,7 +282,7 @@ def test_nothing_is_sent_ahead(why: str, ahead: tuple[Shell, Recording]) -> None
 def test_after_a_query_that_fails_those_behind_it_are_not_run(ahead: tuple[Shell, Recording]) -> None:
     shell, session = ahead
     assert script(shell, "SELECT 1;\nSELECT x;\nSELECT 2;\nSELECT 3;\n") == "1\n"
-    assert shell.errors == "error: line 2: no such column: x (code 1); not applied\n  SELECT x\n"
+    assert shell.errors == "error: line 2: no such column: x (code 1)\n  SELECT x\n"
     assert len(session.sent) == 1
     assert [done.statement.sql for done in shell.interpreter.recent.last(9, session.transaction)] == [
         "SELECT 1",

@@ -32,14 +32,14 @@ _NAMES = "|".join(name for name in COMMANDS if not name.startswith(("config", "e
 _LITERAL = re.compile(rf"\bdqshell (?:(?:{_NAMES})\b|-(?!-help)|[A-Z]{{2}})")
 
 # How the texts begin that name a command, but are no advice.
-NOT_ADVICE = {
+NOT_ADVICE: dict[str, str | tuple[str, ...]] = {
     "commands/framework/help.py": "",
     "commands/kube/watch.py": "dqshell kube top, every",  # titles
     "monitoring/report.py": "# dqshell report,",
     "monitoring/watch.py": "dqshell nodes, every",
     "monitoring/metrics.py": "Whether dqshell health is green",
     "commands/sql/run.py": "To begin:",  # examples
-    "output/wrapping.py": "  dqshell sql ",
+    "output/wrapping.py": ("  dqshell sql ", "  dqshell health ", "  dqshell transfer "),
 }
 
 

@@ -232,8 +232,8 @@ def test_what_kills_the_server_is_refused_with_a_reason(victim: Victim, killer: 
             assert caught.value.outcome is Outcome.NOT_APPLIED
             assert caught.value.exit_code == ExitCode.REFUSED
             assert caught.value.statement == fatal
-            assert caught.value.advice.endswith("--unsafe` sends it all the same.")
-            assert len(caught.value.advice) > len("`dqshell sql --unsafe` sends it all the same.")
+            assert caught.value.advice.endswith("use `dqshell sql --unsafe`.")
+            assert len(caught.value.advice) > len("To send it anyway, use `dqshell sql --unsafe`.")
         else:
             victim.run(session, (fatal,))
         assert victim.run(session, (WRITE, WRITE)) == []

@@ -84,5 +84,5 @@ def test_a_lost_leadership_is_an_unknown_outcome(
         assert session.transaction.state is TransactionState.DISCONNECTED
 
         session.run("INSERT INTO t VALUES (3)")
-        assert "leads" in notices.heard[-1]
+        assert "reconnected to" in notices.heard[-1]
     assert rows_by_number(cluster, database) == {3: 1} | ({2: 1} if rows else {})

@@ -112,9 +112,9 @@ def test_what_was_set_on_the_connection_is_set_on_the_next_too(session: Session,
     assert session.run("PRAGMA foreign_keys").fetchall() == [(0,)]
     assert session.run("PRAGMA cache_size").fetchall() == [(7,)]
     assert session.run("PRAGMA defer_foreign_keys").fetchall() == [(0,)]
-    assert [notice.partition(" (found after")[0] for notice in notices.heard] == [
+    assert notices.heard == [
         "PRAGMA foreign_keys=ON has no effect inside a transaction: they stay off",
-        "somebody tripped over the cable; it leads again",
+        f"somebody tripped over the cable; reconnected to {session.node}",
     ]
 
 

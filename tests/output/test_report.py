@@ -32,7 +32,7 @@ def searched(message: str, statement: str, report: list[str]) -> NoLeader:
         (InterfaceError("bad"), ["error: bad"]),
         (
             ProgrammingError("no such table: t", code=1, node="n1.invalid:1", statement="SELECT * FROM t"),
-            ["error: no such table: t (code 1); not applied"],
+            ["error: no such table: t (code 1)"],
         ),
         (
             Busy("database is locked", code=5, statement="INSERT"),
@@ -56,7 +56,7 @@ def searched(message: str, statement: str, report: list[str]) -> NoLeader:
         ),
         (
             searched("nobody", "SELECT 1", ["n1.invalid:1: refused", "n2.invalid:1: silent"]),
-            ["error: nobody; not applied", "  n1.invalid:1: refused", "  n2.invalid:1: silent"],
+            ["error: nobody; no result was received", "  n1.invalid:1: refused", "  n2.invalid:1: silent"],
         ),
     ],
 )
@@ -74,7 +74,7 @@ def test_a_long_statement_is_shortened_to_one_line() -> None:
 def test_in_a_script_the_file_the_line_and_the_statement_are_told() -> None:
     error = ProgrammingError("no such table: t", code=1, statement="SELECT *\nFROM t")
     assert explain(error, Place("a.sql", 7, 3)) == [
-        "error: a.sql: line 7: no such table: t (code 1); not applied",
+        "error: a.sql: line 7: no such table: t (code 1)",
         "  SELECT * FROM t",
     ]
 

@@ -91,7 +91,7 @@ def test_a_write_of_unknown_outcome_is_not_delivered_afterwards(one: Site, end: 
     assert undelivered() == 0
     one.heal()
     if done.code == ExitCode.UNKNOWN:
-        assert done.stderr == Facts("not enough", "dqshell transfer", "--exactly-once")
+        assert done.stderr == Facts("may still take effect", "restart", "dqshell health --write")
     else:  # killed; or so late that the connection was checked first
         assert end == signal.SIGKILL or "not applied" in done.stderr, done
     judged(one, "INSERT INTO t VALUES (1)")
@@ -124,7 +124,7 @@ def test_dropped_connections_are_noticed(one: Site) -> None:
 
     def read_is_repeated() -> None:
         assert reader.run("SELECT n FROM t WHERE n = 0").fetchall() == [(0,)]
-        assert told.heard == [Facts("network", "connected again")]
+        assert told.heard == [Facts("network", "reconnected")]
 
     def write_is_not() -> None:
         with pytest.raises(ConnectionDropped, match="network") as caught:

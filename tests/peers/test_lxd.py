@@ -132,7 +132,7 @@ def test_a_leader_that_dies_is_replaced(lxd: list[Member]) -> None:
         rows = [row for page in session.run("SELECT count(*) FROM nodes").pages for row in page]
         assert rows == [(3,)]
         assert session.node != leader.address
-    assert any("leads now" in heard for heard in listener.heard)
+    assert any("the new leader" in heard for heard in listener.heard)
 
 
 def accepts(address: str) -> bool:

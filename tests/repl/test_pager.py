@@ -158,11 +158,18 @@ def test_the_leader_dies_while_somebody_reads(fresh_cluster: ClusterFactory, tmp
         begin_to_read(terminal, query=MANY.replace(" LIMIT 200000", ""))
         cluster.kill(old)
         go_to_the_end(terminal)
-        terminal.expect("the result is incomplete")
+        terminal.expect("(incomplete: ")
         terminal.type("q")
-        terminal.expect("hint: Nothing was changed.")
-        assert "nothing" in terminal.text or "cut off" in terminal.text or "connection" in terminal.text
+        terminal.expect("reconnected to")
         assert not terminal.prompt().startswith(f"db@{cluster.addresses[old - 1]}")
+        terminal.type(f"SELECT 'usable';{ENTER}")
+        terminal.expect("| usable ")  # by now, the background has said what it has to say
+        levels = [
+            line.partition(":")[0] for line in terminal.lines if line.startswith(("error:", "notice:", "warning:"))
+        ]
+        assert levels == ["error", "notice"]
+        assert " ".join(terminal.text.split()).count("the result is incomplete") == 1
+        assert "not applied" not in terminal.text
 
 
 def test_the_window_may_change_its_size_in_the_middle(cluster: Sandbox, database: str, tmp_path: Path) -> None:

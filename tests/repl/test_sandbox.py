@@ -50,7 +50,7 @@ def test_a_newcomer_kills_the_leader_and_watches(free_port: int, tmp_path: Path)
         assert len(node_processes(free_port)) == 2
         while any("no leader within" in line for line in terminal.run("INSERT INTO t VALUES ('after');")):
             pass  # libdqlite's own elections take some seconds, and some more where two want to be elected
-        assert "leads now" in terminal.text
+        assert "the new leader" in terminal.text
         assert "connection refused" in "".join(terminal.run(".nodes"))
         assert terminal.run(".start 1") == [f"notice: node 1 (127.0.0.1:{free_port}) was started"]
         leader = terminal.run(".leader")[0]

@@ -54,7 +54,7 @@ def test_a_session_from_the_first_statement_to_the_last(cluster: Sandbox, databa
             r"| 2 | a\x1b[31m |",
             "+---+-----------+",
         ]
-        assert terminal.run("SELECT;") == ["error: incomplete input (code 1); not applied"]
+        assert terminal.run("SELECT;") == ["error: incomplete input (code 1)"]
         assert terminal.run(".leader") == [leader]
         assert terminal.run(".mode csv") == []
         assert terminal.run("SELECT a FROM t;") == ["1", "2"]
@@ -207,7 +207,10 @@ def test_the_leader_dies_while_nobody_types(fresh_cluster: ClusterFactory, tmp_p
         cluster.kill(old)
         terminal.run("INSERT INTO t VALUES (1);")
         new = cluster.addresses[leader_of(cluster, [number for number in (1, 2, 3) if number != old]) - 1]
-        assert len([line for line in terminal.lines if line.startswith("notice: ") and f"{new} leads now" in line]) == 1
+        assert (
+            len([line for line in terminal.lines if line.startswith("notice: ") and f"reconnected to {new}" in line])
+            == 1
+        )
         assert "error" not in terminal.text
         assert terminal.prompt() == f"db@{new}>"
         assert terminal.run("SELECT count(*) FROM t;") == ["1"]
@@ -224,7 +227,7 @@ def test_leadership_moves_while_a_line_is_typed(fresh_cluster: ClusterFactory, t
         cluster.kill(old)
         terminal.expect("transaction is lost")
         terminal.expect("nothing of it was applied")
-        terminal.expect("leads now")
+        terminal.expect("the new leader")
         new = cluster.addresses[leader_of(cluster, [number for number in (1, 2, 3) if number != old]) - 1]
         terminal.expect(f"db@{new}!> SELECT 'kept")
         terminal.wait_for(lambda: terminal.toolbar.startswith(f"leader {new} "), "the new leader below")

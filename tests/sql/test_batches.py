@@ -110,7 +110,7 @@ def test_what_is_said_and_what_is_true_are_the_same_as_one_by_one(
         tables = [rows(cluster, "batches", f"SELECT * FROM {table} ORDER BY 1, 2") for table in ("t", '"a b"')]
         found.append((said_so, tables))
     errors = " ".join([heard for (_, heard, _), _ in found])
-    if "leads now" not in errors and "leads again" not in errors:  # a busy machine, where leaders change
+    if "reconnected" not in errors:  # a busy machine, where leaders change
         assert found[0] == found[1]
 
 

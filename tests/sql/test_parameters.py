@@ -153,7 +153,7 @@ def test_a_dot_command_keeps_digits_that_sqlite_would_lose(shell: Shell) -> None
 
 def test_a_script_ends_where_a_value_is_missing(shell: Shell) -> None:
     assert shell.run("SELECT '12:30 ?';\nSELECT :forgotten;\nSELECT 1;\n") == "12:30 ?\n"
-    assert shell.errors.startswith("error: line 2: :forgotten has no value; not applied\n")
+    assert shell.errors.startswith("error: line 2: :forgotten has no value\n")
     assert shell.interpreter.exit_code == 2
 
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, BinaryIO
 from ...driver import Session, Value
 from ...errors import (
     Cancelled,
+    Effect,
     Error,
     ExitCode,
     InterfaceError,
@@ -86,6 +87,7 @@ class Interpreter:
         self._input: BinaryIO | Iterable[bytes] = ()  # the script that is being read
         self._beginning = ""  # of the input, to recognize scripts for other databases
         self._held_interrupt: tuple[Error, Place | None] | None = None  # reported only if more input follows
+        self._had_unconfirmed_reads = False  # before the current item
 
     @property
     def session(self) -> Session:
@@ -268,6 +270,7 @@ class Interpreter:
         position, transaction = self.position, self.session.transaction
         position.number += 1
         position.if_interrupted = self._executor.ran = None
+        self._had_unconfirmed_reads = self.session.reads.is_open
         if not (transaction.is_open or transaction.is_lost):
             position.began = position.number
         is_one_of_many = self._in_script and (position.number > 1 or has_more)
@@ -304,7 +307,19 @@ class Interpreter:
             return self._run_instead(lines)
         if self._one_transaction is not None and self._one_transaction.failed_at is not None:
             place = self._one_transaction.failed_at  # an earlier statement, which was run again
-        return self._fail_or_hold(error, place, behind)
+        return self._fail_or_hold(self._with_lost_reads(error), place, behind)
+
+    def _with_lost_reads(self, error: Error) -> Error:
+        """Let the error about a lost connection also tell of unconfirmed reads, so that no notice follows it."""
+        reads = self.session.reads
+        if error.survives or not (reads.lost and self.session.was_cut_off):
+            return error
+        if not self._had_unconfirmed_reads:
+            reads.take_lost()  # it is about the result that the error has cut off
+        elif not self.console.must_be_fresh:  # otherwise they are a failure of their own
+            reads.take_lost()
+            return error.amended(Effect.UNCONFIRMED_RESULTS)
+        return error
 
     def _run_command(self, text: str) -> bool:
         if text[0] == "\\":

@@ -27,6 +27,7 @@ from ...system.log import Logger
 from ...system.shell_command import shell_command
 from ...system.threads import ask_all
 from ...wire.messages import ExecSql, Open, QuerySql, ServerInfo
+from ...wording import joined
 from ..node.connection import Connection
 from ..node.crashes import may_ask_another, suspected
 from ..node.cut_results import Cleanup
@@ -43,7 +44,7 @@ MayOpen = Callable[[str, Sequence[ServerInfo]], bool]
 
 _FARTHEST = 0.5  # seconds; what takes longer is not caused by the distance
 _LOOK = 1.0  # seconds to find out whom other nodes follow, before a statement or while it is running
-_STUCK = "If it is only slow, raise --timeout. If not, transfer the leadership, then restart that node."
+_STUCK = "If the node is only slow, raise --timeout. If it is stuck, transfer the leadership, and then restart it."
 _KEEP_IN_CACHE = "PRAGMA cache_spill=OFF"
 
 
@@ -98,8 +99,8 @@ class Link:
         self.questions: Callable[[Sequence[ServerInfo]], Sequence[str]] = lambda _: ()
         self.may_open: MayOpen = lambda *_: True
         self.has_lock: Callable[[], bool] = bool
-        self.is_told = False  # whether an error has named the cause
-        self.was_dropped = False  # whether the network was the cause
+        self.is_told = False  # whether a message has said why the last connection ended
+        self.found_no_leader = False  # whether the last search has failed
         self._quiet = False
         self._latest_search: Search | None = None
 
@@ -129,7 +130,7 @@ class Link:
             _log.debug("closed the connection to %s: %s", self.before, reason)
         self.connection = self.address = None
         self.lost = reason
-        self.is_told = self.was_dropped = False
+        self.is_told = False
         self._quiet = quietly
 
     def _forget_voters(self) -> None:
@@ -137,30 +138,36 @@ class Link:
             self.voters.close()
         self.voters = self.vote = None
 
-    def get(self, then: str = "", is_for_reading: bool = False) -> Connection:
+    def get(self, then: str = "", is_for_reading: bool = False, losses: str = "") -> Connection:
         """Return the connection. If there is none, find the leader. Raises NoLeader, Refused.
 
-        One notice tells why the last connection ended and who leads now. `then` is added to it. `is_for_reading`: begin
+        One notice tells who leads now, and why the last connection ended, unless that `is_told`. It goes on with what
+        happens `then`, and with the `losses`, which are told even if the rest is not worth it. `is_for_reading`: begin
         a vote at once.
         """
-        if self.connection is None:
-            begun = monotonic()
-            self.connection = self._find(begun, is_for_reading)
-            self.address = address = self.connection.address
-            _log.info("connected to the leader %s after %.3f s", address, monotonic() - begun)
-            if self.lost and not (self._quiet and address == self.before):
-                self._announce(address, monotonic() - begun, then)
-        return self.connection
+        if self.connection is not None:
+            return self.connection
+        begun = monotonic()
+        try:
+            self.connection = connection = self._find(begun, is_for_reading)
+        except NoLeader:
+            self.found_no_leader = self.is_told = True  # the error has the state of each node
+            raise
+        self.found_no_leader = False
+        self.address = connection.address
+        _log.info("connected to the leader %s after %.3f s", self.address, monotonic() - begun)
+        if notice := joined(self._reconnection(then), losses):
+            self.listener.notice(notice)
+        return connection
 
-    def _announce(self, address: str, seconds: float, then: str) -> None:
-        if address != self.before:
-            who = f"{address} leads now"
-        elif self.was_dropped:
-            who = "connected again"
-        else:
-            who = "it leads again"
-        why = "" if self.is_told else f"{self.lost}; "
-        self.listener.notice(f"{why}{who} (found after {seconds:.2f} s){then}")
+    def _reconnection(self, then: str) -> str:
+        """The words for a new connection; "" for the first one, and for one that changes nothing for the user."""
+        is_same = self.address == self.before
+        if not self.lost or (self._quiet and is_same):
+            return ""
+        cause = "" if self.is_told else self.lost
+        role = "" if is_same else ", the new leader"
+        return joined(cause, f"reconnected to {self.address}{role}", then)
 
     def check_strangers(self) -> None:
         """Raise Refused if one of the `strangers` belongs to another cluster than the connected node.
@@ -367,7 +374,7 @@ class Link:
                     connection.exec(setting.sql)
             except (ProgrammingError, NotSupportedError, EndangersServer) as error:
                 del self.settings[key]
-                self.listener.notice(f"not set any more: {setting.sql} ({error.message})")
+                self.listener.notice(f"{setting.sql} is not set any more: the new leader refuses it ({error.message})")
 
 
 def _open(connection: Connection, database: str, questions: Sequence[str]) -> None:

@@ -19,7 +19,10 @@ _of_this_process: dict[tuple[str, str], float] = {}  # the time of each loss, by
 
 
 def how_to_release() -> str:
-    return f"run `{shell_command('dqshell', 'transfer')}`; with a single voter, or on dqlite 1.18.2, restart the node"
+    return (
+        f"run `{shell_command('dqshell', 'transfer')}`. "
+        "If the cluster has a single voter, or runs dqlite 1.18.2, restart the node"
+    )
 
 
 class LostLocks:

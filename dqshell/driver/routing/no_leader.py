@@ -76,7 +76,7 @@ class FailedSearch:
         for verdict in self._verdicts.values():
             if verdict and isinstance(verdict.error, Unavailable) and verdict.error.advice:
                 return verdict.error.advice
-        return ""
+        return "Check that the nodes are running, and that this machine can reach them." if self._voters else ""
 
     def _out_of_reach(self, report: Sequence[str]) -> NoLeader | None:
         """The error for a leader that others name, but that does not answer us; None if there is none."""

@@ -81,7 +81,7 @@ class ReplyTimeout:
             if link.has_moved():
                 _log.info("%s has lost the leadership; reading the rest of the result would crash it", link.address)
                 raise NoAnswer(
-                    "the node has lost the leadership since, and would crash if we read on", node=link.address
+                    "the node has lost the leadership, and would crash if the rest were read", node=link.address
                 )
             self._last_call = monotonic()
 

@@ -55,7 +55,7 @@ def ignored_pragma(on: bool) -> str:
     """The warning for a PRAGMA foreign_keys that comes too late to change the setting."""
     if on:
         return "PRAGMA foreign_keys=ON has no effect inside a transaction: they stay off"
-    return "PRAGMA foreign_keys=OFF has no effect inside a transaction: they are still enforced, and ON DELETE acts"
+    return "PRAGMA foreign_keys=OFF has no effect inside a transaction: they are still enforced, and so is ON DELETE"
 
 
 class ForeignKeys:

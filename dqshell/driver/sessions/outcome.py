@@ -54,7 +54,7 @@ def judge(error: DatabaseError, statement: Statement, transaction: Transaction, 
     permanent.
     """
     if isinstance(error, RowsYielded) and statement.reads:
-        why = "this server only explains what reads" if statement.verb == "EXPLAIN" else ""
+        why = "this server can explain only statements that read" if statement.verb == "EXPLAIN" else ""
         return error.converted(ProgrammingError).amended(detail=why)
     if error.survives and not isinstance(error, TimedOut):
         return error
@@ -80,6 +80,8 @@ def _read_without_answer(error: OutcomeUnknown) -> DatabaseError:
     # The usual advice of ReadCutOff warns that the statement may have crashed the node. Here the cause is known.
     if isinstance(error, (LeadershipLost, ConnectionDropped)):
         return error.converted(ReadCutOff, NotApplied.advice)
+    if isinstance(error, NoAnswer):
+        return error.converted(ReadCutOff, "Run it again, unless it is so slow that it may have blocked the node.")
     return error.converted(ReadCutOff)
 
 

@@ -20,6 +20,7 @@ from ...errors import (
     DatabaseError,
     Effect,
     Error,
+    NotApplied,
     ProgrammingError,
     ReadCutOff,
     TimedOut,
@@ -147,7 +148,9 @@ class Run:
         """The connection to the leader, if the statement may run on it. Raises NoLeader, NotApplied, Refused."""
         state, statement = self._state, self._statement
         state.temporary.check(statement)
-        then = "; the statement was not applied, and is run there" if is_retry else ""
+        then = ""
+        if is_retry:
+            then = "the query is run again" if statement.reads else "the statement was not applied, and is run again"
         connection = state.ready(then, is_for_reading=statement.reads)
         if state.link.strangers and statement.writes:
             state.link.check_strangers()
@@ -239,7 +242,7 @@ class Run:
             yield from rows
         except DatabaseError as error:
             if rows is not state.rows:  # another statement was run in the meantime, and discarded these rows
-                raise ReadCutOff(GIVEN_UP, node=error.node, statement=sql) from None
+                raise ReadCutOff(GIVEN_UP, node=error.node, statement=sql, advice=NotApplied.advice) from None
             state.rows = None  # the result has ended, so nothing is left to discard
             _log.info("the result is incomplete after %s; not retrying, because rows were returned", error.for_log)
             raise self.settlement.after_error(error).amended(Effect.INCOMPLETE_RESULT, statement=sql) from None

@@ -133,6 +133,16 @@ class Session:
         return self.node is None and bool(self.members)
 
     @property
+    def found_no_leader(self) -> bool:
+        """Whether the last attempt to connect has raised NoLeader."""
+        return self._state.link.found_no_leader
+
+    def take_cause(self) -> str:
+        """Why the last connection ended. The caller tells the user, so the notice of the next connection will not."""
+        self._state.link.is_told = True
+        return self._state.link.lost
+
+    @property
     def members(self) -> list[ServerInfo]:
         """The cluster's members as the last leader knew them."""
         return self._state.link.members

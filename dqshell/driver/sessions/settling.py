@@ -11,15 +11,21 @@ from ...errors import (
     Effect,
     Error,
     IntegrityError,
+    NoAnswer,
     NotApplied,
     OperationalError,
     Outcome,
+    OutcomeUnknown,
+    TimedOut,
     TransactionLost,
+    how_to_find_out,
     interrupted,
     unforeseen,
 )
 from ...sqltext.statement import COMMIT, ROLLBACK
 from ...system.log import Logger
+from ...system.shell_command import shell_command
+from ...wire.messages import VOTER
 from ..node.connection import Connection
 from ..quirks import partial_effects
 from ..routing.reply import Result
@@ -56,7 +62,7 @@ class Settlement:
         """
         state, statement = self._state, self._sender.statement
         # These three describe the transaction as the statement found it.
-        verdict = judge(error, statement, state.transaction, self._sender.is_committing)
+        verdict = self._judge(error, self._sender.is_committing)
         would_commit = state.transaction.would_commit(statement)
         was_open = state.transaction.is_open
 
@@ -75,7 +81,21 @@ class Settlement:
             has_temporary = state.temporary.are_there
             verdict = partial_effects.with_remains(verdict, statement, state.ready(), was_open, has_temporary)
             state.drop_if_closed(error)
+        if not verdict.survives or isinstance(verdict, TimedOut):
+            state.link.is_told = True
         return verdict
+
+    def _judge(self, error: DatabaseError, commits: bool) -> DatabaseError:
+        verdict = judge(error, self._sender.statement, self._state.transaction, commits)
+        # The advice of the classes has the right steps, but knows neither the node nor the database.
+        if verdict.advice in (OutcomeUnknown.advice, NoAnswer.advice):
+            return verdict.amended(advice=self._how_to_find_out(verdict.node, verdict.advice == NoAnswer.advice))
+        return verdict
+
+    def _how_to_find_out(self, node: str | None, may_arrive: bool) -> str:
+        link = self._state.link
+        is_alone = sum(member.role == VOTER for member in link.members) == 1
+        return how_to_find_out(shell_command, may_arrive, link.database, node, is_alone)
 
     def _after_busy(self, verdict: Busy, is_taken_back: bool) -> Busy:
         link = self._state.link
@@ -118,7 +138,8 @@ class Settlement:
         state."""
         state, statement = self._state, self._sender.statement
         refusal = state.transaction.refusal(statement, state.link.lost)
-        state.link.is_told = statement.control != ROLLBACK
+        if statement.control != ROLLBACK:
+            state.link.is_told = True
         if statement.control in (ROLLBACK, COMMIT):
             state.transaction.ended(connected=state.link.is_open)
         if statement.control == ROLLBACK:
@@ -139,13 +160,15 @@ class Settlement:
         assert self._once is not None
         state, sender = self._state, self._sender
         sender.phase = Phase.COMMITTING  # an interrupt now leaves the outcome unknown
-        verdict = judge(error, sender.statement, state.transaction, commits=True)
+        verdict = self._judge(error, commits=True)
         was_open = state.transaction.is_open
         _log.info("a commit with a token is in doubt after %s; settling it through the next leader", error.for_log)
         state.lose(error)
+        cause = state.link.lost
+        state.link.is_told = True  # by the message below that has the outcome
         if was_open:
             state.transaction.ended(connected=False)
-        result = self._once.settle(verdict, lambda: state.ready("; what became of the statement is being settled"))
+        result = self._once.settle(verdict, cause, state.ready)
         if result is not None:
             return result
 
@@ -155,7 +178,7 @@ class Settlement:
         if self._was_run_again:
             raise error.converted(NotApplied).amended(Effect.SETTLED_AS_NOT_APPLIED_TWICE)
         state.link.listener.notice(
-            f"{sender.statement.verb} was in doubt, and was settled: it was not applied, and is run again"
+            f"{cause}; {sender.statement.verb} was in doubt, and was settled: it was not applied, and is run again"
         )
         _log.info("retrying the statement: its commit token proves that it was not applied")
         self._was_run_again = True
@@ -167,7 +190,8 @@ class Settlement:
     def if_abandoned(self) -> Error:
         """The outcome if nobody waits for the answer any longer. This changes nothing, so a signal handler may ask."""
         if self._sender.is_committing or self.is_in_doubt:
-            return Abandoned(_STOPPED_WAITING, node=self._state.link.address)
+            node = self._state.link.address
+            return Abandoned(_STOPPED_WAITING, node=node, advice=self._how_to_find_out(node, may_arrive=True))
         return interrupted("")
 
     def after_interrupt(self, phase: Phase) -> Error:
@@ -183,6 +207,7 @@ class Settlement:
         if phase is Phase.COMMITTING:
             if state.transaction.is_lost:  # it was not lost, but may have been committed
                 state.transaction.ended(connected=False)
+            advice = advice or self._how_to_find_out(node, may_arrive=True)
             return Abandoned(_STOPPED_WAITING, node=node, statement=sql, advice=advice)
         is_running = self._sender.phase is not Phase.UNSENT
         return interrupted(state.transaction.loss, node=node, statement=sql, runs=is_running)

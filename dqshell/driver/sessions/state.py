@@ -6,7 +6,7 @@ from collections.abc import Callable
 from functools import partial
 from time import monotonic
 
-from ...errors import ConnectionDropped, DatabaseError, NotSent
+from ...errors import DatabaseError, NotSent
 from ...system.log import Logger
 from ...wire.rows import Rows
 from ..node.connection import Connection
@@ -106,14 +106,13 @@ class State:
         Refused."""
         if self.link.connection is not None:
             return self.link.connection
-        connection = self.link.get(then, is_for_reading)
+        losses = f"lost with the last connection: {self.temporary.lost}" if self.temporary.lost else ""
+        connection = self.link.get(then, is_for_reading, losses)
         self.declared.connected(connection, is_open=not self.link.is_bare)
         self.commits.connected(connection)
         self.transaction.connected()
         if self.look_back is not None:
             self.look_back(connection)
-        if self.temporary.lost:
-            self.link.listener.notice(f"lost with the last connection: {self.temporary.lost}")
         return connection
 
     def confirm_leader(self, since: float) -> bool:
@@ -171,7 +170,6 @@ class State:
         node = self.link.address
         _log.info("lost the connection to %s: %s; state: %s", node, error.for_log, self.transaction.state.value)
         self.drop(f"{node}: {error.message}")
-        self.link.was_dropped = isinstance(error, ConnectionDropped)
 
     def wrote(self, connection: Connection) -> None:
         """The first write on this connection has succeeded, so no earlier one holds the lock."""
@@ -188,12 +186,11 @@ class State:
             _log.info("%s may keep the write lock of the lost connection", connection.address)
             self.link.network.lost_locks.note(connection.address, self.link.database)
             self.link.listener.notice(
-                f"{connection.address} may not learn that our connection is gone, and keep the database locked. "
-                f"If so, {how_to_release()}"
+                f"{connection.address} may keep the database locked, because it may not notice that this connection "
+                f"has ended. If writes fail for that reason, {how_to_release()}"
             )
         if self.reads.unconfirmed and not quietly:
-            node = self.link.before
-            self.reads.lost = f"the connection to {node} was lost before a majority had confirmed the results"
+            self.reads.lost = f"they came from {self.link.before}, and it is too late to check that it was the leader"
         self.reads.unconfirmed = False
         self.transaction.disconnected()
         self.temporary.disconnected()

@@ -84,7 +84,8 @@ class TemporaryObjects:
         if self._lost and not statement.control and _words(statement) != self._lost[0]:
             raise NotApplied(
                 f"lost with its connection: {self.lost}; this statement was not run",
-                advice="Create it again with the same text, in the same order. Or go on without it: .reconnect",
+                advice="Run these statements again, with the same text and in the same order. "
+                "To go on without what they created, run .reconnect",
             )
 
 

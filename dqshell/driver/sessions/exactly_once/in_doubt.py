@@ -6,7 +6,15 @@ from collections.abc import Callable, Sequence
 from time import localtime, monotonic, strftime
 from typing import TYPE_CHECKING
 
-from ....errors import Busy, ConfigurationError, DatabaseError, OperationalError, ProgrammingError, Refused
+from ....errors import (
+    Busy,
+    ConfigurationError,
+    DatabaseError,
+    OperationalError,
+    ProgrammingError,
+    Refused,
+    how_to_find_out,
+)
 from ....system.interrupts import sleep
 from ....system.log import Logger
 from ....system.shell_command import shell_command
@@ -46,14 +54,12 @@ class Doubts:
     def advice(self) -> str:
         """What the user should do about a transaction that stays in doubt."""
         if self._journal is None:
-            return (
-                "Do not run it again until you know: this session finds out as soon as it finds a leader. If it has "
-                f"ended, run `{shell_command('dqshell', 'transfer')}`, then check the effect with a SELECT "
-                "after another write has succeeded."
-            )
+            by_hand = how_to_find_out(shell_command, may_arrive=True, database=self._database)
+            return f"{by_hand} If this session goes on, it finds out by itself as soon as there is a leader."
         return (
-            f"Do not run it again until you know: `{shell_command('dqshell', 'settle')}` finds out as soon as "
-            "the cluster has a leader; so does the next session with exactly_once."
+            "Do not run it again yet. To find out whether it was applied, run "
+            f"`{shell_command('dqshell', 'settle')}` as soon as the cluster has a leader. "
+            "The next session with exactly_once finds out, too."
         )
 
     def keep(self, doubt: Doubt) -> None:

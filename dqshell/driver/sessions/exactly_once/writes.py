@@ -212,11 +212,11 @@ class ExactlyOnce:
 
     # After a lost connection.
 
-    def settle(self, verdict: DatabaseError, connect: Callable[[], Connection]) -> Result | None:
+    def settle(self, verdict: DatabaseError, cause: str, connect: Callable[[], Connection]) -> Result | None:
         """Settle the transaction in doubt. Returns its result, or None if it was not applied and never will be.
 
         `connect` makes connections to the leader. Raises `verdict`, the error that caused the doubt, if it stays
-        unknown.
+        unknown. Otherwise the notice begins with its `cause`.
         """
         doubt = self.in_doubt
         assert doubt is not None
@@ -228,13 +228,13 @@ class ExactlyOnce:
         if fate is Fate.UNTOLD:
             self._session = ""
             raise verdict.amended(
-                detail="nothing can tell any more, because the session's row was removed in the meantime"
+                detail="it cannot be settled any more, because the session's row was removed in the meantime"
             )
         if fate is Fate.NOT_APPLIED:
             return None
         count = ", but to how many rows is not known" if self._counts else ""
         verb = Statement(doubt.statement).verb
-        self._link.listener.notice(f"{verb} was in doubt, and was settled: it was applied{count}")
+        self._link.listener.notice(f"{cause}; {verb} was in doubt, and was settled: it was applied{count}")
         return self._result or Result(self._link.address)
 
     def _still_in_doubt(self, verdict: DatabaseError, obstacle: Error) -> DatabaseError:
