@@ -36,6 +36,10 @@ class Verdict:
     def answered(self) -> bool:
         return self.error is None
 
+    @property
+    def for_log(self) -> str:
+        return self.said if self.error is None else f"cannot be asked: {self.error.for_log}"
+
     def __str__(self) -> str:
         return f"{self.address}: {self.said} ({self.milliseconds:.0f} ms)"
 
@@ -72,7 +76,7 @@ class FailedSearch:
         for verdict in self._verdicts.values():
             if verdict and isinstance(verdict.error, Unavailable) and verdict.error.advice:
                 return verdict.error.advice
-        return ""
+        return "Check that the nodes are running, and that this machine can reach them." if self._voters else ""
 
     def _out_of_reach(self, report: Sequence[str]) -> NoLeader | None:
         """The error for a leader that others name, but that does not answer us; None if there is none."""

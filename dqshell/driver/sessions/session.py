@@ -13,6 +13,7 @@ from ...errors import DatabaseError, Error, Outdated, Refused, interrupted
 from ...sqltext.statement import BEGIN, Statement
 from ...sqltext.tokens import spans
 from ...system.interrupts import sleep
+from ...system.log import Logger
 from ...wire.messages import ServerInfo
 from ...wire.rows import Page
 from ...wire.values import Params, Value
@@ -35,6 +36,8 @@ if TYPE_CHECKING:
     from .exactly_once.journal import Journal
     from .exactly_once.writes import ExactlyOnce
     from .snapshot_reads import FrozenReader, SnapshotQuery
+
+_log = Logger(__name__)
 
 
 class Session:
@@ -128,6 +131,16 @@ class Session:
     def was_cut_off(self) -> bool:
         """Whether the session had a connection and lost it."""
         return self.node is None and bool(self.members)
+
+    @property
+    def found_no_leader(self) -> bool:
+        """Whether the last attempt to connect has raised NoLeader."""
+        return self._state.link.found_no_leader
+
+    def take_cause(self) -> str:
+        """Why the last connection ended. The caller tells the user, so the notice of the next connection will not."""
+        self._state.link.is_told = True
+        return self._state.link.lost
 
     @property
     def members(self) -> list[ServerInfo]:
@@ -288,6 +301,7 @@ class Session:
         """Close the connection, with an open transaction, and find the leader again. Raises as `connect` does."""
         self._check_process()
         with self.keeper:
+            _log.info("reconnecting on request")
             self._state.drop(reason)
             self._state.ready()
 
@@ -318,6 +332,7 @@ class Session:
                 statement=statement.sql,
             )
         if self.readonly and statement.control == BEGIN:
+            _log.debug("the session is read-only, so BEGIN is sent in the form that takes no write lock")
             statement = _without_lock(statement)
         if statement.deletes_database:
             self._check_deletion(is_meant=False)

@@ -6,7 +6,8 @@ from collections.abc import Callable
 from functools import partial
 from time import monotonic
 
-from ...errors import ConnectionDropped, DatabaseError
+from ...errors import DatabaseError, NotSent
+from ...system.log import Logger
 from ...wire.rows import Rows
 from ..node.connection import Connection
 from ..quirks.declared_types import FIRST_LOOK, DeclaredTypes
@@ -20,6 +21,8 @@ from .foreign_keys import ForeignKeys
 from .large_commits import LargeCommits
 from .temporary import TemporaryObjects
 from .transaction import Transaction
+
+_log = Logger(__name__)
 
 GIVEN_UP = "the rest of a result was given up"
 
@@ -87,35 +90,29 @@ class State:
         connection = self.link.connection
         if connection is None:
             return
-        reason = "the connection was closed"
-        if connection.is_valid():
-            if monotonic() - connection.last_used < _IDLE:
-                return
+        if not connection.is_valid():
+            self.lose(NotSent("the connection was closed", node=connection.address))
+        elif monotonic() - connection.last_used >= _IDLE:
             try:
                 if self.transaction.is_open or self.link.is_bare:  # reading could make it impossible to write later
                     connection.reset_session()
                 else:
                     self.declared.look(connection)
-                return
             except DatabaseError as error:
-                if not connection.closed:  # the node is there, and refuses only the question
-                    return
-                reason = error.message
-        self.drop(f"{connection.address}: {reason}")
+                self.drop_if_closed(error)  # otherwise the node is there, and refuses only the question
 
     def ready(self, then: str = "", is_for_reading: bool = False) -> Connection:
         """Return the connection, and make a new one if necessary. For the arguments, see Link.get. Raises NoLeader,
         Refused."""
         if self.link.connection is not None:
             return self.link.connection
-        connection = self.link.get(then, is_for_reading)
+        losses = f"lost with the last connection: {self.temporary.lost}" if self.temporary.lost else ""
+        connection = self.link.get(then, is_for_reading, losses)
         self.declared.connected(connection, is_open=not self.link.is_bare)
         self.commits.connected(connection)
         self.transaction.connected()
         if self.look_back is not None:
             self.look_back(connection)
-        if self.temporary.lost:
-            self.link.listener.notice(f"lost with the last connection: {self.temporary.lost}")
         return connection
 
     def confirm_leader(self, since: float) -> bool:
@@ -166,8 +163,13 @@ class State:
     def drop_if_closed(self, error: DatabaseError) -> None:
         """Drop the connection if the error closed it."""
         if self.link.connection is not None and not self.link.is_open:
-            self.drop(f"{error.node}: {error.message}")
-            self.link.was_dropped = isinstance(error, ConnectionDropped)
+            self.lose(error)
+
+    def lose(self, error: DatabaseError) -> None:
+        """Drop the connection, which has failed with this error."""
+        node = self.link.address
+        _log.info("lost the connection to %s: %s; state: %s", node, error.for_log, self.transaction.state.value)
+        self.drop(f"{node}: {error.message}")
 
     def wrote(self, connection: Connection) -> None:
         """The first write on this connection has succeeded, so no earlier one holds the lock."""
@@ -181,14 +183,14 @@ class State:
         self.commits.close()
         self.link.drop(reason, quietly)
         if connection is not None and connection.is_orphaned and self.transaction.may_hold_lock:
+            _log.info("%s may keep the write lock of the lost connection", connection.address)
             self.link.network.lost_locks.note(connection.address, self.link.database)
             self.link.listener.notice(
-                f"{connection.address} may not learn that our connection is gone, and keep the database locked. "
-                f"If so, {how_to_release()}"
+                f"{connection.address} may keep the database locked, because it may not notice that this connection "
+                f"has ended. If writes fail for that reason, {how_to_release()}"
             )
         if self.reads.unconfirmed and not quietly:
-            node = self.link.before
-            self.reads.lost = f"the connection to {node} was lost before a majority had confirmed the results"
+            self.reads.lost = f"they came from {self.link.before}, and it is too late to check that it was the leader"
         self.reads.unconfirmed = False
         self.transaction.disconnected()
         self.temporary.disconnected()

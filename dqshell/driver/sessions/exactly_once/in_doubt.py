@@ -6,8 +6,17 @@ from collections.abc import Callable, Sequence
 from time import localtime, monotonic, strftime
 from typing import TYPE_CHECKING
 
-from ....errors import Busy, ConfigurationError, DatabaseError, OperationalError, ProgrammingError, Refused
+from ....errors import (
+    Busy,
+    ConfigurationError,
+    DatabaseError,
+    OperationalError,
+    ProgrammingError,
+    Refused,
+    how_to_find_out,
+)
 from ....system.interrupts import sleep
+from ....system.log import Logger
 from ....system.shell_command import shell_command
 from ....wire.messages import VOTER, ServerInfo
 from ...node.connection import Connection
@@ -19,6 +28,8 @@ from .token import CommitToken, Fate
 
 if TYPE_CHECKING:
     from .journal import Doubt, Journal
+
+_log = Logger(__name__)
 
 
 _MOMENT = 0.5  # seconds to wait for another writer before an earlier doubt is left for later
@@ -43,14 +54,12 @@ class Doubts:
     def advice(self) -> str:
         """What the user should do about a transaction that stays in doubt."""
         if self._journal is None:
-            return (
-                "Do not run it again until you know: this session finds out as soon as it finds a leader. If it has "
-                f"ended, run `{shell_command('dqshell', 'transfer')}`, then check the effect with a SELECT "
-                "after another write has succeeded."
-            )
+            by_hand = how_to_find_out(shell_command, may_arrive=True, database=self._database)
+            return f"{by_hand} If this session goes on, it finds out by itself as soon as there is a leader."
         return (
-            f"Do not run it again until you know: `{shell_command('dqshell', 'settle')}` finds out as soon as "
-            "the cluster has a leader; so does the next session with exactly_once."
+            "Do not run it again yet. To find out whether it was applied, run "
+            f"`{shell_command('dqshell', 'settle')}` as soon as the cluster has a leader. "
+            "The next session with exactly_once finds out, too."
         )
 
     def keep(self, doubt: Doubt) -> None:
@@ -79,6 +88,7 @@ class Doubts:
             try:
                 fate = doubt.token.settle(connection, ReplyTimeout(self._link, left))
             except OperationalError as error:
+                _log.debug("claiming the commit token on %s failed: %s", connection.address, error.for_log)
                 if not isinstance(error, Busy):
                     connection.close()
                     self._link.drop(f"{error.node}: {error.message}")
@@ -89,7 +99,7 @@ class Doubts:
                 sleep(pause)
                 pause = min(pause * 2, 0.1)
             else:
-                self._remove(doubt)
+                self._remove(doubt, fate)
                 return fate
 
     def look_back(self, connection: Connection, present: Doubt | None) -> None:
@@ -106,11 +116,12 @@ class Doubts:
                 continue
             # If the doubt is gone from the journal, another process has settled it, and may have known more.
             is_news = fate is not Fate.UNTOLD or self._journal is None or self._journal.has(doubt)
-            self._remove(doubt)
+            self._remove(doubt, fate)
             if is_news:
                 self._listener.notice(f"{describe(doubt)} was in doubt, and was settled: {fate.value}")
 
-    def _remove(self, doubt: Doubt) -> None:
+    def _remove(self, doubt: Doubt, fate: Fate) -> None:
+        _log.info("settled the in-doubt transaction %r: %s", doubt.token, fate.value)
         self._kept.remove(doubt)
         if self._journal is not None:
             self._journal.remove(doubt)
