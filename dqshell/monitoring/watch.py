@@ -24,7 +24,7 @@ _Item = TypeVar("_Item")
 _HISTORY = 300  # number of stored views
 _EVENTS_KEPT = 200
 _NOBODY = "·"  # stands for a look that found no leader
-_PLAIN, _BOLD, _DIM, _RED, _GREEN = "", "1", "2", "31", "32"
+_PLAIN, _BOLD, _DIM, _RED, _GREEN = "", "1", "2", "38;5;167", "38;5;65"  # readable on dark and light
 
 # Widths on the screen, in characters.
 _ERROR_WIDTH = 40  # the reason why a node does not answer

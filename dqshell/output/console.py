@@ -31,7 +31,7 @@ Cell = str | int | float | bool | None | list[str] | list[Fields]
 
 
 _HELD_BACK = 0.05  # seconds for which rows may be buffered
-_RED, _PLAIN = "\x1b[31m", "\x1b[0m"
+_RED, _PLAIN = "\x1b[1;38;5;167m", "\x1b[0m"  # unlike the scheme's own red, it is readable on dark and light
 _CLEAR_LINE = "\r\x1b[K"
 
 
@@ -229,6 +229,11 @@ class Console(Listener):
 
     def notice(self, message: str) -> None:
         self.tell("notice", message, shown=not self._verbosity.quiet)
+
+    def greet(self, text: str) -> None:
+        """Write the first lines of the prompt, which are only for a person who has not asked for silence."""
+        if self.environment.stderr_is_terminal and not (self._verbosity.quiet or self._verbosity.as_json):
+            self.say(text)
 
     def warning(self, message: str) -> None:
         self.tell("warning", message, shown=True)

@@ -134,8 +134,6 @@ class PromptConsole(Console):
             latency = next((node.latency for node in self.view.nodes if node.address == done.node), None)
         done.ended()
         text = safe(footer(done, in_transaction, latency))
-        if not (self.environment.variables.get("NO_COLOR") or self.environment.is_dumb):
-            text = f"\x1b[90m{text}\x1b[0m"  # grey
         if self._pager is None:
             super().write(f"{text}\n")  # a footer alone needs no pager
         else:

@@ -49,8 +49,8 @@ def test_the_screen_shows_nodes_latencies_leaders_and_events() -> None:
 
 def test_colours_mark_the_leader_and_the_lost_and_nothing_else() -> None:
     lines = picture(colour=True).lines(100, 24, NOON)
-    assert lines[5].startswith("\x1b[32m")
-    assert lines[6].startswith("\x1b[31m")
+    assert lines[5].startswith("\x1b[38;5;65m")
+    assert lines[6].startswith("\x1b[38;5;167m")
     assert "\x1b" not in lines[4]
 
 
