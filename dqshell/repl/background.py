@@ -87,10 +87,12 @@ class Background:
             start_thread(self.keeper.look_back, ())
 
     def read_names(self, anew: bool = False) -> None:
-        """Read the schema for completion, if the connection is new, or `anew` after a committed change."""
+        """Read the schema for completion, if the connection is new, or `anew` after a change."""
         session = self.interpreter.session
         source = session, session.node
-        is_up_to_date = source == self._names_from and not anew
+        if anew:
+            self._names_from = None  # also remembers a change inside a transaction, until that has ended
+        is_up_to_date = source == self._names_from
         # The names are read on another connection, which would not see what an open transaction has changed.
         if session.node is None or session.transaction.is_open or is_up_to_date:
             return

@@ -11,6 +11,7 @@ from ..render.literals import identifier
 from ..sqltext.quoting import quoted
 from .catalog import Names, SchemaNames, matching
 from .context import Context, FromItem, expects_relation
+from .joins import conditions, joinable
 from .keywords import COLLATIONS, FUNCTIONS, KEYWORDS, PRAGMAS, TABLE_FUNCTIONS, VERBS, followers
 
 _MAX_CANDIDATES = 200
@@ -69,6 +70,13 @@ class _Offers:
     def names(self, names: Iterable[str], rank: int, kind: str) -> None:
         self._add_names(((name.lower(), name) for name in names), rank, kind)
 
+    def first_that_fits(self, spellings: Iterable[str], rank: int, kind: str) -> None:
+        """Add the first of these pieces of SQL that begins with the typed text."""
+        for text in spellings:
+            if text.lower().removeprefix('"').startswith(self.typed):
+                self._add(text, rank, 0, kind)
+                return
+
     def sorted_names(self, names: Names, rank: int, kind: str, *, inside: bool = True) -> None:
         """Add the names in a sorted list, which may be long, that begin with the typed text.
 
@@ -120,6 +128,8 @@ def _offer_by_position(offers: _Offers, context: Context, catalog: SchemaNames) 
     """Offer what can follow the words before the cursor."""
     before = context.before
     last = before[-1] if before else ""
+    if last in ("JOIN", "ON"):
+        _offer_joins(offers, context, catalog)
     if not before:
         offers.words(VERBS, 0)
     elif last == "PRAGMA":
@@ -137,6 +147,21 @@ def _offer_by_position(offers: _Offers, context: Context, catalog: SchemaNames) 
         _offer_expression(offers, context, catalog)
     elif last in ("SET", "BY") or before[-2:-1] == ["INTO"]:
         _offer_columns(offers, context.sources(catalog.columns_of))
+
+
+def _offer_joins(offers: _Offers, context: Context, catalog: SchemaNames) -> None:
+    """Offer what foreign keys suggest, before everything else: tables after JOIN, and conditions after its ON."""
+    sources = context.joined(catalog.columns_of)
+    if context.before[-1] == "JOIN":
+        offers.names(joinable(sources, catalog), -2, "related table")
+    elif _is_on_of_join(context.before):
+        for spellings in conditions(sources, catalog):
+            offers.first_that_fits(spellings, -2, "foreign key")
+
+
+def _is_on_of_join(before: list[str]) -> bool:
+    """ON also begins ON CONFLICT, and names the table of an index or a trigger."""
+    return next((word for word in reversed(before[:-1]) if word in ("JOIN", "ON", "WHERE")), "") == "JOIN"
 
 
 def _kind_of_object(before: list[str]) -> str:

@@ -5,10 +5,12 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
+from typing import NamedTuple
 
 from ..driver import Limits, Session
 from ..errors import ProgrammingError
 from ..sql.schema import schema_of
+from ..sqltext.schema import ForeignKey
 
 # The schema table does not list itself.
 _SCHEMA_TABLE = "sqlite_schema"
@@ -17,13 +19,21 @@ _SCHEMA_COLUMNS = ("type", "name", "tbl_name", "rootpage", "sql")
 Names = list[tuple[str, str]]  # sorted pairs: folded, and as written
 
 
+class Link(NamedTuple):
+    """A foreign key, seen from either of its tables: the other `table`, and pairs of an own column and one of that."""
+
+    table: str
+    columns: list[tuple[str, str]]
+
+
 class SchemaNames:
     """The names in one database. Immutable: a changed schema makes a new catalog.
 
-    It is made from `rows`: (type, name, None) for each object, and (None, table, column) for each column.
+    It is made from `rows`: (type, name, None) for each object, and (None, table, column) for each column; and
+    from the foreign `keys`.
     """
 
-    def __init__(self, rows: Iterable[Sequence[object]] = ()) -> None:
+    def __init__(self, rows: Iterable[Sequence[object]] = (), keys: Iterable[ForeignKey] = ()) -> None:
         self._columns: dict[str, list[str]] = {_SCHEMA_TABLE: list(_SCHEMA_COLUMNS)}
         relations = [_SCHEMA_TABLE]
         indexes: list[str] = []
@@ -41,6 +51,20 @@ class SchemaNames:
         self.indexes = _sorted_names(indexes)
         self.triggers = _sorted_names(triggers)
         self.columns = _sorted_names({column for columns in self._columns.values() for column in columns})
+        self._links: dict[str, list[Link]] = {}
+        for key in keys:
+            if key.fits_parent:
+                self._link(key.table, key.columns, key.parent, key.parent_columns)
+                self._link(key.parent, key.parent_columns, key.table, key.columns)
+
+    def _link(self, table: str, columns: Sequence[str], other: str, its_columns: Sequence[str]) -> None:
+        # REFERENCES may spell a table differently, or name one that is not there.
+        for _, name in matching(self.relations, other.lower(), exact=True):
+            self._links.setdefault(table.lower(), []).append(Link(name, list(zip(columns, its_columns, strict=True))))
+
+    def links_of(self, table: str) -> list[Link]:
+        """The foreign keys from and to a table."""
+        return self._links.get(table.lower(), [])
 
     def columns_of(self, relation: str) -> list[str]:
         """The columns in order; none if they are unknown, or there is no such table or view."""
@@ -74,7 +98,10 @@ def fetch(session: Session) -> SchemaNames:
         databases=session.databases,
     ) as another:
         schema = schema_of(another)
+        keys: list[ForeignKey] = []
+        with suppress(ProgrammingError):
+            keys = schema.foreign_keys()
         for with_columns in ("table", "view"), ("table",):  # a broken view makes the whole query fail
             with suppress(ProgrammingError):
-                return SchemaNames(schema.names(*with_columns))
-        return SchemaNames(schema.names())
+                return SchemaNames(schema.names(*with_columns), keys)
+        return SchemaNames(schema.names(), keys)

@@ -141,6 +141,11 @@ class Context:
         queries = _Queries(self._tokens, self._cursor_index, columns_of)
         return [source for level in queries.around for source in queries.sources(level)]
 
+    def joined(self, columns_of: ColumnsOf) -> list[FromItem]:
+        """The relations that the innermost query has named before the cursor."""
+        queries = _Queries(self._tokens[: self._cursor_index], self._cursor_index, columns_of)
+        return queries.sources(queries.around[0])
+
 
 def _may_go_on(token: InputToken, cursor: int) -> bool:
     """Whether text typed directly after this token would belong to it."""

@@ -1,4 +1,4 @@
-"""What is in the database is read in one query, on a connection of its own."""
+"""What is in the database is read on a connection of its own."""
 
 from __future__ import annotations
 
@@ -54,3 +54,10 @@ def test_it_reads_beside_an_open_transaction_and_does_not_touch_it(session: Sess
     assert session.transaction.is_open
     session.run("COMMIT")
     assert "later" in names(fetch(session).relations)
+
+
+def test_it_knows_foreign_keys_from_both_sides(session: Session) -> None:
+    session.run("CREATE TABLE pets (owner REFERENCES people)")
+    catalog = fetch(session)
+    assert catalog.links_of("pets") == [("people", [("owner", "id")])]
+    assert catalog.links_of("people") == [("pets", [("id", "owner")])]
