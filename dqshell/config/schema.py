@@ -7,6 +7,7 @@ To add a setting, add a `Key`. Keys in `CLUSTER` can also be given as an option 
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from typing import TypeGuard
@@ -25,6 +26,7 @@ class SettingType:
     of       str, bool, int or float
     choices  the possible texts, if they are few
     limits   the smallest and the greatest number
+    pattern  a regular expression that a text must match
     is_path  a file, whose path is relative to config.toml there
     """
 
@@ -33,6 +35,7 @@ class SettingType:
     _: KW_ONLY
     choices: Sequence[str] = ()
     limits: tuple[float, float] = (0, _LONGEST)
+    pattern: str = ""
     is_path: bool = False
 
     def check(self, value: object) -> Setting:
@@ -41,6 +44,8 @@ class SettingType:
             return ",".join(value)
         if self is ROUTES:
             return self._routes(value)
+        if self is COMMANDS:
+            return self._commands(value)
         if self.of is float and type(value) is int:
             value = float(value)
         if type(value) is self.of and isinstance(value, (str, int, float)) and self._allows(value):
@@ -49,6 +54,8 @@ class SettingType:
 
     def _allows(self, value: Setting) -> bool:
         if isinstance(value, str):
+            if self.pattern and not re.fullmatch(self.pattern, value):
+                return False
             return "\0" not in value and (not self.choices or value in self.choices)
         least, most = self.limits
         return isinstance(value, bool) or least <= value <= most
@@ -63,6 +70,16 @@ class SettingType:
             return value
         raise ValueError(self.words)
 
+    def _commands(self, value: object) -> str:
+        """A list of commands as one text, from which `commands_in` gets them back."""
+        import json
+
+        if isinstance(value, str):
+            value = [value]
+        if value == [] or _is_list_of_texts(value):
+            return json.dumps(value, ensure_ascii=False)
+        raise ValueError(self.words)
+
     def parse(self, text: str) -> Setting:
         """Read a value from text: an option, the environment, a DSN or a dot-command. Raises ValueError likewise."""
         if self.of is bool:
@@ -75,6 +92,13 @@ class SettingType:
             return self.check(self.of(text))
         except ValueError:
             raise ValueError(self.words) from None
+
+
+def commands_in(setting: Setting | None) -> list[str]:
+    """The commands in a setting of the type COMMANDS."""
+    import json
+
+    return list(json.loads(str(setting or "[]")))
 
 
 def _is_list_of_texts(value: object) -> TypeGuard[list[str]]:
@@ -101,6 +125,11 @@ PIN = SettingType("a path, or a SHA-256 in hexadecimal", is_path=True)
 SERVERS = SettingType('text or a list of texts, like ["10.0.0.1:9001", "10.0.0.2:9001"]')
 NODES = SettingType('text or a list of texts, like ["10.0.0.1", "10.0.0.2:9001"]')
 ROUTES = SettingType("MEMBER=ADDRESS, like 10.0.0.1:9001=127.0.0.1:19001; several as a list or a table")
+COMMANDS = SettingType('a list of statements and dot-commands, like [".timer on", "PRAGMA foreign_keys = ON"]')
+PROMPT = SettingType(
+    "one line of text, with no other braces than {cluster}, {database}, {node} and {state}",
+    pattern=r"(?:[^{}\n]|\{(?:cluster|database|node|state)\})*",
+)
 FLAG = SettingType("true or false", bool)
 SECONDS = SettingType("a number of seconds", float)
 MILLISECONDS = SettingType("a number of milliseconds", float)
@@ -163,7 +192,7 @@ CLUSTER = _table(
         variable="DQSHELL_SERVERS",
     ),
     Key("database", TEXT, "the default database", variable="DQSHELL_DATABASE"),
-    Key("via", ROUTES, "where to dial a member that is reached only through a tunnel or a NAT; one for each member"),
+    Key("via", ROUTES, "the address to dial for each member that is only reachable through a tunnel or a NAT"),
     Key(
         "transport",
         choice(*TRANSPORTS),
@@ -172,13 +201,13 @@ CLUSTER = _table(
     ),
     Key("cert", PATH, "TLS: the client's certificate, PEM", variable="DQSHELL_CERT"),
     Key("key", PATH, "TLS: its private key, PEM", variable="DQSHELL_KEY"),
-    Key("ca", PATH, "TLS: the certificate, or its authority's, that nodes must show, PEM; without it, the client's"),
+    Key("ca", PATH, "TLS: trust this certificate or authority (PEM); by default, the client's own certificate"),
     Key("pin", PIN, "TLS: accept only this certificate, regardless of names and dates: PEM, or its SHA-256"),
     Key("server_name", TEXT, "TLS: the name in the nodes' certificates, if it is not that of their host"),
     Key("insecure", FLAG, "TLS: trust any server", False),
     Key("http_host", TEXT, "the Host header, if nodes are reached through HTTPS by another address than their own"),
-    Key("timeout", SECONDS, "seconds for each step with one node; after such a silence, the others are asked", 5.0),
-    Key("wait", SECONDS, "seconds to wait: for a leader, if any node answers, and for a change to take effect", 15.0),
+    Key("timeout", SECONDS, "seconds to wait for one node at each step, before the others are asked", 5.0),
+    Key("wait", SECONDS, "seconds to wait for a leader while any node answers, and for a change to take effect", 15.0),
     Key("busy_timeout", SECONDS, "seconds to retry while another writer holds the database", 5.0),
     Key(
         "create",
@@ -196,8 +225,13 @@ CLUSTER = _table(
         option="readonly",
         off="no_readonly",
     ),
-    Key("fresh", FLAG, "exit with 4 if no majority confirms within --wait that the results were current", False),
-    Key("exactly_once", FLAG, "settle unknown outcomes, with tokens in a table of the database", False),
+    Key("fresh", FLAG, "detect stale reads: exit with 4 unless a majority confirms the results within --wait", False),
+    Key(
+        "exactly_once",
+        FLAG,
+        "find out whether a commit whose answer was lost was applied; this keeps a table in the database",
+        False,
+    ),
     Key(
         "begin",
         choice("deferred", "immediate", "sqlite3"),
@@ -208,7 +242,7 @@ CLUSTER = _table(
     Key(
         "prompt_color",
         choice("none", "red", "green", "yellow", "blue", "magenta", "cyan"),
-        "the colour of the prompt, such as red for production",
+        "the background colour of the prompt, such as red for production; with NO_COLOR, it is in reverse video",
         "none",
     ),
     Key(
@@ -218,18 +252,26 @@ CLUSTER = _table(
         "if it has just read, on dqlite 1.18.2 and later",
     ),
     Key("preferred_leaders", NODES, "the nodes that get the leadership when dqshell moves it, the best one first"),
-    Key(
-        "never_lead", NODES, "nodes that dqshell gives the leadership only if the leader must go, and no other is left"
-    ),
+    Key("never_lead", NODES, "the nodes that dqshell makes the leader only if the leader must go and no other is left"),
+    Key("startup", COMMANDS, "statements and dot-commands to run when the prompt opens, after those of [shell]"),
 )
+# These can run programs, so only the user's own file may set them, and no DSN.
+ONLY_IN_FILE = ("startup",)
 
 # [shell]: the prompt, and what people see on a terminal. Nothing here changes the output of scripts.
 SHELL = _table(
     Key("mode", TEXT, "the format of results on a terminal, as with -f"),
-    Key("confirm", FLAG, "ask before statements that empty or drop a table", True),
-    Key("pager", TEXT, "the program for results that are longer than the screen, instead of PAGER; empty for none"),
-    Key("keys", choice("emacs", "vi"), "the key bindings", "emacs"),
-    Key("theme", TEXT, "the colours for highlighting input: the name of a pygments style", "default"),
+    Key("confirm", FLAG, "ask before a statement that destroys data", True),
+    Key("pager", TEXT, "the program that shows long results, instead of $PAGER; empty for none"),
+    Key("keys", choice("emacs", "vi"), "the key bindings, like those of emacs or of vi", "emacs"),
+    Key("theme", TEXT, "the colours of the input: the name of a Pygments style", "default"),
     Key("toolbar", FLAG, "show the nodes below the prompt", True),
     Key("history", FLAG, "keep the input history in a file", True),
+    Key(
+        "prompt",
+        PROMPT,
+        "your own prompt, in which {cluster}, {database}, {node} and {state} are filled in. {state} is the indicator "
+        "of the transaction, and is added if you leave it out",
+    ),
+    Key("startup", COMMANDS, "statements and dot-commands to run once, when the prompt opens (only in the file)"),
 )

@@ -7,14 +7,14 @@ from typing import Any
 
 from ..errors import ConfigurationError, reason_of
 from ..system import small_files
-from .schema import CLUSTER, Setting
+from .schema import CLUSTER, ONLY_IN_FILE, Setting
 
 SCHEME = "dqlite://"
 
 _VOTER = 0  # as a Role in cluster.yaml
 
 # A DSN has other places for the servers and the database.
-_PARAMETERS = {name: key for name, key in CLUSTER.items() if name not in ("servers", "database")}
+_PARAMETERS = {name: key for name, key in CLUSTER.items() if name not in ("servers", "database", *ONLY_IN_FILE)}
 
 
 class GivenServers:

@@ -10,13 +10,14 @@ from __future__ import annotations
 import os
 import stat
 from collections.abc import Callable, Mapping, Sequence
-from functools import partial
-from typing import TYPE_CHECKING
+from contextlib import suppress
+from functools import cached_property, partial
+from typing import TYPE_CHECKING, NamedTuple
 
 from ..errors import ConfigurationError, InterfaceError
 from ..system import directories
 from . import servers
-from .schema import CLUSTER, SHELL, Key, Setting, from_directory
+from .schema import CLUSTER, SHELL, Key, Setting, commands_in, from_directory
 from .servers import GivenServers
 
 if TYPE_CHECKING:
@@ -261,6 +262,13 @@ def _no_such_cluster(name: str, known: Sequence[str]) -> ConfigurationError:
     return ConfigurationError(f"there is no cluster {name!r}", advice=advice)
 
 
+class StartupCommand(NamedTuple):
+    """A statement or dot-command for the start of the prompt, and where it is configured."""
+
+    text: str
+    origin: str
+
+
 class Preferences(ChosenSettings):
     """The user's settings for the prompt, by the names in schema.SHELL, and the named queries.
 
@@ -269,9 +277,11 @@ class Preferences(ChosenSettings):
 
     def __init__(self, variables: Mapping[str, str]) -> None:
         super().__init__(SHELL)
-        file = load(variables)
+        self._file = file = load(variables)
         self.queries: dict[str, str] = {}  # SQL by name
+        self.clusters: dict[str, dict[str, Setting]] = {}  # their settings by name
         if file is not None:
+            self.clusters = file.clusters
             self.queries = file.queries
             self.add(file.shell, lambda key: file.where("shell", key))
         if "PAGER" in variables:
@@ -279,6 +289,31 @@ class Preferences(ChosenSettings):
 
     def text(self, key: str) -> str:
         return super().text(key) or ""
+
+    def startup(self, cluster: str) -> list[StartupCommand]:
+        """The commands for the start of the prompt: those for all clusters, then those for the one with this name."""
+        if self._file is None:
+            return []
+        sections = {("shell",): self._file.shell, ("clusters", cluster): self.clusters.get(cluster, {})}
+        return [
+            StartupCommand(text, self._file.where(*place, "startup"))
+            for place, values in sections.items()
+            for text in commands_in(values.get("startup"))
+        ]
+
+    def colour_at(self, addresses: Sequence[str]) -> str:
+        """The `prompt_color` of the configured cluster that has one of these addresses, or "none"."""
+        return next((self._colours[address] for address in addresses if address in self._colours), "none")
+
+    @cached_property
+    def _colours(self) -> dict[str, str]:
+        colours: dict[str, str] = {}
+        for name, values in self.clusters.items():
+            if values.get("prompt_color", "none") != "none":
+                with suppress(ConfigurationError):  # it is reported to those who use that cluster
+                    addresses = cluster({"cluster": name}, {}, self._file).servers().addresses
+                    colours |= dict.fromkeys(addresses, str(values["prompt_color"]))
+        return colours
 
     def set(self, name: str, text: str) -> None:
         """Change a setting until the program ends. Raises InterfaceError."""

@@ -14,7 +14,7 @@ from ..cluster.node import Node, View
 from ..cluster.probe import look, once_led
 from ..cluster.product_health import ProductFindings
 from ..config.schema import CLUSTER as KEYS
-from ..config.schema import TEXT
+from ..config.schema import COMMANDS, TEXT
 from ..datadir.data_places import DataPlace, find_data
 from ..datadir.inspect import inspect
 from ..driver import ROLE_NAMES
@@ -264,7 +264,7 @@ class Report:
         for key, setting in KEYS.items():
             if chosen[key] is not None and chosen.origin(key) != "default":
                 # Texts, paths and addresses may be secret or name machines; numbers and choices cannot.
-                is_plain = setting.kind is not TEXT and not setting.kind.is_path and key != "servers"
+                is_plain = setting.kind not in (TEXT, COMMANDS) and not setting.kind.is_path and key != "servers"
                 value = str(chosen[key]) if is_plain else "given"
                 yield f"- {key}: {_escaped(value)} ({_escaped(chosen.origin(key))})"
         yield "- all others have their defaults"
