@@ -34,8 +34,8 @@ def test_a_whole_name_wins_over_longer_ones() -> None:
     [
         (".nodse", ".nodse is not a command", "Did you mean .nodes"),
         (".s", ".s is short for several commands", "Did you mean .s"),
-        (".xyzzy", ".xyzzy is not a command", ".help lists all commands."),
-        (".", "a dot alone is not a command", ".help lists all commands."),
+        (".xyzzy", ".xyzzy is not a command", ".help lists the commands."),
+        (".", "a dot alone is not a command", ".help lists the commands."),
         (".mode 'open", ".mode: a quote is not closed", None),
         (".read", "usage: .read FILE", None),
         (".headers", "usage: .headers on|off", None),
@@ -97,7 +97,7 @@ def test_settings_hold_until_they_are_changed(shell: Shell) -> None:
 
 
 def test_help_lists_all_commands_in_groups(shell: Shell) -> None:
-    everything = shell.run(".help\n")
+    everything = shell.run(".help all\n")
     for command in COMMANDS.values():
         assert f"  .{command.name}" in everything
         assert command.help.split()[0] in everything
@@ -114,7 +114,7 @@ def test_help_cuts_neither_a_summary_nor_an_option(shell: Shell) -> None:
 
 def test_help_explains_one_command_with_examples(shell: Shell) -> None:
     lines = shell.run(".help .hel\n").splitlines()
-    assert lines[:2] == [".help [COMMAND]", "  Show the commands, or explain one of them."]
+    assert lines[:2] == [".help [COMMAND|TOPIC]", "  Explain a command or a topic."]
     assert lines[-1].strip() == ".help mode"
 
 

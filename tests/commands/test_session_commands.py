@@ -12,6 +12,7 @@ import pytest
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Limits, Session
 from dqshell.system import interrupts
+from dqshell.system.shell_command import GIVEN
 from tests.addresses import NOBODY
 from tests.driver.nodes import wait_until
 from tests.facts import Facts
@@ -123,6 +124,23 @@ def test_connect_takes_a_dsn_too(shell: Shell) -> None:
     assert shell.interpreter.session.database == "elsewhere"
     shell.run(f".connect dqlite://{address}/elsewhere?cert=x\n")
     assert "which cert might change" in shell.errors
+
+
+def test_connect_by_name_takes_the_settings_of_that_cluster_and_stays_read_only(shell: Shell, tmp_path: Path) -> None:
+    config, console = tmp_path / "config.toml", shell.interpreter.console
+    place = f"servers = {list(shell.interpreter.session.addresses)}\ndatabase = 'elsewhere'"
+    config.write_text(
+        f"[clusters.prod]\n{place}\nread_only = true\n[clusters.lab]\n{place}\n"
+        f"[clusters.down]\nservers = '{NOBODY}'\nfresh = true"
+    )
+    console.environment.variables = {"DQSHELL_CONFIG": str(config)}
+    with GIVEN:
+        for typed, reached in ("prod", "prod"), ("lab", "lab"), ("down", "lab"):
+            assert shell.interpreter.run(f".connect {typed}") == (typed == reached)
+            session = shell.interpreter.session
+            assert (console.cluster, session.database, session.readonly) == (reached, "elsewhere", True)
+            assert (GIVEN.values["cluster"], console.must_be_fresh) == (reached, False)
+    session.close()
 
 
 def test_reconnect_finds_the_leader_anew(shell: Shell) -> None:

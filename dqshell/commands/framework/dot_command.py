@@ -191,12 +191,12 @@ def named(commands: Mapping[str, DotCommandSpec], name: str) -> DotCommandSpec:
     """
     name = name.removeprefix(".").lower()
     if not name:
-        raise InterfaceError("a dot alone is not a command", advice=".help lists all commands.")
+        raise InterfaceError("a dot alone is not a command", advice=".help lists the commands.")
     name = _SHORT.get(name, name)
-    if name in _ELSEWHERE:
-        raise InterfaceError(f".{name} is not a command", advice=_ELSEWHERE[name])
     if name in commands:
         return commands[name]
+    if name in _ELSEWHERE:
+        raise InterfaceError(f".{name} is not a command", advice=_ELSEWHERE[name])
     found = [known for known in commands if known.startswith(name)]
     meant = _oldest(found)
     if len(meant) == 1:
@@ -208,7 +208,7 @@ def named(commands: Mapping[str, DotCommandSpec], name: str) -> DotCommandSpec:
     near = found or difflib.get_close_matches(name, commands, n=3)
     hint = f"Did you mean {' or '.join('.' + known for known in near)}? " if near else ""
     what = "is short for several commands" if found else "is not a command"
-    raise InterfaceError(f".{name} {what}", advice=f"{hint}.help lists all commands.")
+    raise InterfaceError(f".{name} {what}", advice=f"{hint}.help lists the commands.")
 
 
 def _oldest(names: list[str]) -> list[str]:
@@ -242,4 +242,6 @@ _NEARER = {
 _ELSEWHERE = {
     "open": "The databases belong to the cluster: .use switches to another one.",
     "reconfigure": "go-dqlite's shell has it, for nodes that are stopped.",
+    "status": ".show shows the connection, and .nodes the cluster.",
+    "views": r".tables lists the views with the tables, and \dv lists only them.",
 }

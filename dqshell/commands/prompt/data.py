@@ -18,6 +18,7 @@ _ONE_RESULT = 2  # items of the input for which a file stays open: the command t
 _BYTE_ORDER_MARK = "\ufeff"  # by which spreadsheets know UTF-8
 
 _data = partial(dot_command, "Data")
+_output = partial(dot_command, "Output")
 
 
 @_data(
@@ -28,11 +29,14 @@ _data = partial(dot_command, "Data")
 def _import(shell: Shell, file: str, table: str, **options: Any) -> None:
     """Insert the records of a file into a table.
 
-    At the prompt, the format of the file is detected, as by dqshell import: -H says that the first record names the
-    columns, or --columns names them. In a script without these two, and with --ascii, --schema or -v, it works as in
-    sqlite3: the mode says how fields and records are separated, or --csv or --ascii does; -v tells more. --skip N
-    leaves out the first N records; a table that is missing is created, with columns named by the first record; FILE may
-    be |COMMAND. It is committed every 10,000 rows, unless a transaction is open.
+    At the prompt, the format of the file is detected, as by `dqshell import`. Use -H if the first record has the names
+    of the columns, or name them with --columns.
+
+    In a script, the command works as in sqlite3, unless you give -H or --columns. It also does with --ascii, --schema
+    or -v. Then the current mode, --csv or --ascii decides how fields and records are separated. -v shows more details.
+
+    --skip N leaves out the first N records. A missing table is created, and the first record names its columns. FILE
+    may be |COMMAND. Unless a transaction is open, the rows are committed 10,000 at a time.
 
     Examples:
       .import --csv people.csv people
@@ -84,11 +88,13 @@ def _import_detected(
 
 @_data("dump [PATTERN...]", options=("--data-only", "--newlines", "--nosys", "--preserve-rowids", "--force"))
 def _dump(shell: Shell, *words: str, **options: object) -> None:
-    """The database as SQL.
+    """Write the database as SQL.
 
-    As in sqlite3, out of one transaction: --data-only, --newlines, --nosys, --preserve-rowids. As in go-dqlite's shell,
-    .dump ADDRESS [DATABASE] copies the files of a database, as that node has them, into this directory; --force
-    replaces those of an earlier copy.
+    Everything is read in one transaction. The options --data-only, --newlines, --nosys and --preserve-rowids work as in
+    sqlite3.
+
+    `.dump ADDRESS [DATABASE]` works as in go-dqlite's shell instead. It copies the database's files from that node into
+    the current directory. --force replaces the files of an earlier copy.
 
     Examples:
       .dump
@@ -140,10 +146,10 @@ def _backup(shell: Shell, file: str) -> None:
 def _restore(
     shell: Shell, file: str, database: str | None = None, *, force: bool = False, dry_run: bool = False
 ) -> None:
-    """Put a SQLite file into a database.
+    """Load a SQLite file into a database.
 
-    It goes into DATABASE (the session's, if none is named); --force drops all that this has before; --dry-run only
-    shows what would be done.
+    Without DATABASE, it goes into the open database. --force first drops everything that the database has. --dry-run
+    only shows what would be done.
 
     Examples:
       .restore library.db library
@@ -158,8 +164,8 @@ def _restore(
 def _send_output(shell: Shell, *words: str, bom: bool = False) -> None:
     """Send results to a file, or to stdout again.
 
-    FILE may be |COMMAND, with words behind it. Without FILE, and with off or stdout, results go to standard output
-    again.
+    To send them to a shell command, give |COMMAND and its arguments. Without FILE, or with off or stdout, results go
+    to standard output again.
 
     Examples:
       .output people.txt
@@ -173,7 +179,7 @@ def _send_output(shell: Shell, *words: str, bom: bool = False) -> None:
 def _once(shell: Shell, *words: str, bom: bool = False) -> None:
     """Send the next result to a file.
 
-    FILE may be |COMMAND, with words behind it.
+    To send it to a shell command, give |COMMAND and its arguments.
 
     Examples:
       .once people.csv
@@ -204,8 +210,9 @@ def _send_results(shell: Shell, words: Sequence[str], bom: bool, lasts: int | No
 def _excel(shell: Shell, path: str = "") -> None:
     """Write the next result for a spreadsheet.
 
-    As .xlsx or, if FILE has another ending, as CSV with the mark by which spreadsheets know UTF-8. Texts stay texts,
-    and long numbers keep their digits. Without FILE, a new one is made and named.
+    If FILE ends with .xlsx, it becomes a workbook. Otherwise it becomes CSV with a byte order mark, by which
+    spreadsheets recognize UTF-8. Texts stay texts, and long numbers keep their digits. Without FILE, dqshell makes a
+    temporary file and tells you its name.
 
     Examples:
       .excel people.xlsx
@@ -226,30 +233,30 @@ def _excel(shell: Shell, path: str = "") -> None:
         shell.console.write(_BYTE_ORDER_MARK)
 
 
-@_data("echo on|off", offline=True, sets=True)
+@_output("echo on|off", offline=True, sets=True)
 def _echo(shell: Shell, flag: str) -> None:
-    """Print each statement and command before it is run."""
+    """Print each statement and command before it runs."""
     shell.options.echo = on_off(flag)
 
 
-@_data("timer on|off", offline=True, sets=True)
+@_output("timer on|off", offline=True, sets=True)
 def _timer(shell: Shell, flag: str) -> None:
-    """Say how long each statement took."""
+    """Show how long each statement took."""
     shell.options.timer = on_off(flag)
 
 
-@_data("eqp on|off", offline=True, sets=True)
+@_output("eqp on|off", offline=True, sets=True)
 def _eqp(shell: Shell, flag: str) -> None:
-    """Show how each statement will find its rows, before it is run.
+    """Show the query plan before each statement.
 
-    A scan of a large table is marked. Old servers answer nobody meanwhile, and may lose the leadership.
+    Scans of large tables are marked. An old server answers no other request during a scan, and may lose the leadership.
     """
     shell.options.plans = on_off(flag)
 
 
-@_data("changes on|off", offline=True, sets=True)
+@_output("changes on|off", offline=True, sets=True)
 def _changes(shell: Shell, flag: str) -> None:
-    """Print how many rows were changed, after each statement."""
+    """Show how many rows each statement changed."""
     options = shell.options
     options.changes = on_off(flag)
     if not (options.changes and options.is_behind):
@@ -262,9 +269,9 @@ def _changes(shell: Shell, flag: str) -> None:
     options.count(int(changed), int(total))  # type: ignore[arg-type]
 
 
-@_data("log FILE|off", offline=True, sets=True)
+@_output("log FILE|off", offline=True, sets=True)
 def _log(shell: Shell, file: str) -> None:
-    """Add all that is said beside results to a file."""
+    """Append notices, warnings and errors to FILE."""
     if file == "off":
         file = ""
     shell.console.log_to(file)

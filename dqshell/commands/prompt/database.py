@@ -14,7 +14,7 @@ _database = partial(dot_command, "Database")
 
 @_database("tables [PATTERN]")
 def _tables(shell: Shell, pattern: str = "%") -> None:
-    """The names of tables and views."""
+    """List the tables and views."""
     lines = list(table_lines(shell.session, pattern))
     for line in lines:
         shell.console.line(line)
@@ -24,14 +24,14 @@ def _tables(shell: Shell, pattern: str = "%") -> None:
 
 @_database("indexes [TABLE]")
 def _indexes(shell: Shell, table: str = "%") -> None:
-    """The names of indexes, of one table or all."""
+    """List all indexes, or those of one table."""
     for line in index_lines(shell.session, table):
         shell.console.line(line)
 
 
 @_database("databases", offline=True)
 def _databases(shell: Shell) -> None:
-    """The database that is open, and others that are known here."""
+    """List the open database and other known ones."""
     session, console = shell.session, shell.console
     access = "r/o" if session.readonly else "r/w"
     if session.database or not console.is_for_a_person:
@@ -47,9 +47,9 @@ def _databases(shell: Shell) -> None:
 
 @_database("schema [PATTERN...]", options=("--indent", "--nosys"))
 def _schema(shell: Shell, *patterns: str, indent: bool = False, nosys: bool = False) -> None:
-    """The CREATE statements.
+    """Show the CREATE statements.
 
-    --indent lays long ones out in lines, and --nosys leaves SQLite's own tables out.
+    --indent gives each column of a long statement its own line. --nosys leaves out SQLite's internal tables.
 
     Examples:
       .schema
@@ -64,9 +64,10 @@ def _schema(shell: Shell, *patterns: str, indent: bool = False, nosys: bool = Fa
 
 @_database("size")
 def _size(shell: Shell) -> None:
-    """What fills the database.
+    """Show what takes up space in the database.
 
-    The rows and pages of each table and index, the free pages, and an estimate of what VACUUM would give back.
+    This lists the rows and pages of each table and index, and the free pages. It also estimates how much space VACUUM
+    would give back.
     """
     from ..data.measuring import show_size
 
@@ -75,10 +76,11 @@ def _size(shell: Shell) -> None:
 
 @_database("references TABLE KEY...")
 def _references(shell: Shell, table: str, *key: str) -> None:
-    """Which rows refer to this one.
+    """Count the rows that refer to a row.
 
-    KEY is the value of the primary key (several, if it has several columns), or COLUMN=VALUE. The rows are counted by
-    table and foreign key. Rows that refer to those are counted, too, unless a DELETE would leave those in place.
+    Use it to see what a DELETE would affect. KEY is the row's primary key, with one value for each of its columns, or
+    COLUMN=VALUE. There is one count for each foreign key. If a DELETE would also remove the rows that were found, the
+    rows that refer to them are counted, too.
 
     Examples:
       .references people 7

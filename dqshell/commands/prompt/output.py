@@ -13,12 +13,15 @@ _output = partial(dot_command, "Output", offline=True, sets=True)
 
 @_output("mode [MODE] [TABLE]", options=OF_MODES)
 def _mode(shell: Shell, name: str | None = None, table: str = "table", **options: object) -> None:
-    """How results look: table, list, csv, json, and others.
+    """Choose the format of results.
 
-    TABLE is for insert mode. Options are --wrap N, --wordwrap on|off, --ww, --quote, --noquote and --exact-widths and
-    --numbers right for tables, --big-ints text for JSON, csv and tsv, --blobs hex|base64|text, --formulas text for csv
-    and tsv, --lf for csv without carriage returns, and --null TEXT. On the command line, -f takes all of it as one
-    argument.
+    `.help formats` lists the formats. TABLE is the table's name for the format insert. On the command line, -f takes
+    the format and its options as one argument.
+
+    Options for tables: --wrap N, --wordwrap on|off, --ww, --quote, --noquote, --exact-widths, --numbers right.
+
+    Options for programs that read the result: --big-ints text (JSON, csv and tsv), --formulas text (csv and tsv), --lf
+    (csv without carriage returns), --blobs hex|base64|text, --null TEXT.
 
     Examples:
       .mode box --wrap 20
@@ -37,9 +40,10 @@ def _mode(shell: Shell, name: str | None = None, table: str = "table", **options
 
 @_output("width [NUMBER...]")
 def _width(shell: Shell, *widths: str) -> None:
-    """Widths of a table's columns, in characters.
+    """Set the widths of a table's columns.
 
-    0 stands for as wide as needed, a negative width aligns to the right; without numbers, all are forgotten.
+    Give one number of characters for each column. 0 means as wide as needed, and a negative width aligns the column to
+    the right. Without numbers, all widths are automatic again.
 
     Examples:
       .width 10 -5 0
@@ -53,19 +57,19 @@ def _width(shell: Shell, *widths: str) -> None:
 
 @_output("headers on|off")
 def _headers(shell: Shell, flag: str) -> None:
-    """Show column names, or not."""
+    """Show or hide the column names."""
     shell.console.settings.headers = on_off(flag)
 
 
 @_output("nullvalue TEXT")
 def _nullvalue(shell: Shell, text: str) -> None:
-    """What to show for NULL."""
+    """Set the text that stands for NULL."""
     shell.console.settings.nullvalue = text
 
 
 @_output("separator COLUMN [ROW]")
 def _separator(shell: Shell, column: str, row: str | None = None) -> None:
-    """What to put between columns, and between rows."""
+    """Set the separators of columns and rows."""
     shell.console.settings.separator = column
     if row is not None:
         shell.console.settings.row_separator = row

@@ -11,7 +11,7 @@ from ...system.environment import Reader
 from ...system.interrupts import look, sleep, wait_for_end
 from ..framework.call import Quit
 from ..framework.dot_command import Shell, dot_command, named, on_off
-from ..framework.help import dot_explanation, dot_overview
+from ..framework.help import dot_explanation
 from .queries import last_statement
 
 _TO_END = 0.25  # seconds for a shell command to end after Ctrl-C
@@ -19,20 +19,24 @@ _TO_END = 0.25  # seconds for a shell command to end after Ctrl-C
 _command = partial(dot_command, "Program")
 
 
-@_command("help [COMMAND]", offline=True)
+@_command("help [COMMAND|TOPIC]", offline=True)
 def _help(shell: Shell, name: str | None = None) -> None:
-    """Show the commands, or explain one of them.
+    """Explain a command or a topic.
 
     Examples:
       .help
+      .help keys
       .help mode
     """
-    width = shell.console.environment.width
+    from .help_topics import first_page, topic_page, topics
+
+    commands, width = shell.commands, shell.console.environment.width
     if name is None:
-        lines = dot_overview(shell.commands, width)
+        lines = first_page(commands, width)
+    elif found := topics(commands).keys() & {name.lower(), f"{name.lower()}s"}:
+        lines = topic_page(found.pop(), commands, width)
     else:
-        command = named(shell.commands, name)
-        lines = dot_explanation(command, width)
+        lines = dot_explanation(named(commands, name), width)
     for line in lines:
         shell.console.line(line)
 
@@ -40,9 +44,9 @@ def _help(shell: Shell, name: str | None = None) -> None:
 @_command("quit [CODE]", offline=True)
 @_command("exit [CODE]", offline=True)
 def _quit(shell: Shell, code: str | None = None) -> None:
-    """Leave, with an exit code.
+    """Leave dqshell.
 
-    With --transaction, nothing is applied if CODE is not 0.
+    CODE becomes its exit code. In a script that runs with --transaction, any other code than 0 rolls everything back.
     """
     if code is not None:
         if not code.isdecimal() or int(code) > 255:
@@ -54,7 +58,7 @@ def _quit(shell: Shell, code: str | None = None) -> None:
 @_command("shell LINE", offline=True)
 @_command("system LINE", offline=True)
 def _shell(shell: Shell, line: str) -> None:
-    """Run a command of the system's shell."""
+    """Run a shell command."""
     import subprocess
 
     shell.console.flush()
@@ -74,9 +78,9 @@ def _shell(shell: Shell, line: str) -> None:
 
 @_command("edit [STATEMENT]")
 def _edit(shell: Shell, statement: str = "") -> bool | None:
-    """Change the last statement in $EDITOR, and run it.
+    """Edit the last statement, and run it.
 
-    Nothing is run if you change nothing, or delete everything.
+    It opens in $VISUAL or $EDITOR. Nothing is run if you change nothing, or delete everything.
     """
     import subprocess
     from tempfile import NamedTemporaryFile
@@ -112,7 +116,7 @@ def _print(shell: Shell, *words: str) -> None:
 def _read(shell: Shell, path: str) -> bool:
     """Run the statements and commands in a file.
 
-    FILE may be |COMMAND, whose output is run.
+    To run the output of a shell command instead, give |COMMAND as FILE.
 
     Examples:
       .read people.sql
@@ -135,16 +139,17 @@ def _read(shell: Shell, path: str) -> bool:
 
 @_command("bail on|off", offline=True, sets=True)
 def _bail(shell: Shell, flag: str) -> None:
-    """Stop a script at its first error, or go on."""
+    """Choose whether a script stops at an error."""
     shell.options.keeps_going = not on_off(flag)
 
 
 @_command("parameter init|list|set|unset|clear [NAME] [VALUE]", sets=True)
 def _parameter(shell: Shell, action: str, *rest: str) -> None:
-    """The values of parameters in statements.
+    """Give values to the parameters in statements.
 
-    set gives the parameter NAME, which begins with : @ $ or ?, the value of an SQL expression, or plain text if it is
-    not one. unset removes it, clear removes all, list shows all, init is not needed.
+    `set` gives the parameter NAME a value. NAME begins with one of the signs : @ $ ?. VALUE is evaluated as SQL, or
+    taken as text if that fails. `unset` removes one parameter, `clear` removes all, and `list` shows them. `init` does
+    nothing, and is there for scripts that were written for sqlite3.
 
     Examples:
       .parameter set :id 7

@@ -3,18 +3,14 @@
 from __future__ import annotations
 
 from functools import partial
-from time import localtime, strftime
+from time import strftime
 
 from ...cluster.target import Target
-from ...config import servers
-from ...config.schema import CLUSTER, SHELL, Setting
-from ...driver import Session
+from ...config.schema import CLUSTER, ONLY_IN_FILE, SHELL, Setting
 from ...errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted
-from ...output.report import shortened
 from ...sql.parameters import argument
 from ...sqltext.parameters import parameter_names
 from ...system.interrupts import sleep
-from ...system.shell_command import GIVEN
 from ...wording import counted
 from ..framework.call import run_at_prompt
 from ..framework.dot_command import Shell, check_free, dot_command
@@ -24,10 +20,13 @@ from . import queries
 
 _command = partial(dot_command, "Session")
 
+# The order in which `.set` has always listed these. Newer settings follow them.
+_FIRST_SETTINGS = ("confirm", "exactly_once", "history", "idle_timeout", "keys", "mode", "pager", "theme", "toolbar")
+
 
 @_command("show", offline=True)
 def _show(shell: Shell) -> None:
-    """Show the session and the settings for results."""
+    """Show the connection and the output settings."""
     session, settings = shell.session, shell.console.settings
     facts = {
         "database": session.database,
@@ -51,9 +50,9 @@ def _quoted(text: str) -> str:
     return '"' + text.encode("unicode_escape").decode().replace('"', '\\"') + '"'
 
 
-@_command("cluster", offline=True)
+@dot_command("Look", "cluster", offline=True)
 def _cluster(shell: Shell) -> None:
-    """The members, as go-dqlite's shell prints them."""
+    """List the members as go-dqlite's shell does."""
     from ...monitoring.node_table import show_like_go_dqlite
 
     show_like_go_dqlite(shell.console, Target.of(shell.session))
@@ -61,30 +60,24 @@ def _cluster(shell: Shell) -> None:
 
 @_command("last [N]", offline=True)
 def _last(shell: Shell, number: str = "10") -> None:
-    """Show the outcome of the last statements.
+    """Show whether the last statements were applied.
 
-    Applied, not applied or unknown, on which node, and when. Statements inside an open transaction are pending: their
-    outcome is that of the COMMIT.
+    The outcome of each is applied, not applied or unknown. In an open transaction it is pending, until the COMMIT
+    decides. N is the number of statements: 10 by default, and at most 50. Of a long statement, you see the beginning,
+    the end, and where it differs from the others.
     """
+    from .recent_statements import show_recent
+
     if not number.isdecimal():
         raise InterfaceError(f"{number!r}: expected a number")
-    console = shell.console
-    width = 100  # of the statement
-    if console.is_for_a_person:
-        width = max(console.environment.width - 70, 20)  # leave room for the other columns
-    rows = []
-    for done in shell.recent.last(int(number), shell.session.transaction):
-        began = strftime("%H:%M:%S", localtime(done.began))
-        outcome = "pending" if done.outcome is None else done.outcome.value
-        milliseconds = round(done.seconds * 1000, 1)
-        row_count = done.rows if done.changed is None else done.changed
-        rows.append((began, outcome, done.node, milliseconds, row_count, shortened(done.statement.sql, width)))
-    console.show(("time", "outcome", "node", "ms", "rows", "statement"), rows)
+    show_recent(shell.console, shell.recent.last(int(number), shell.session.transaction))
 
 
 @_command("use DATABASE", sets=True)
 def _use(shell: Shell, database: str) -> None:
-    """Switch to another database of the cluster, or to a model of Juju.
+    """Switch to another database.
+
+    With Juju, DATABASE can also be the name of a model.
 
     Examples:
       .use library
@@ -95,7 +88,7 @@ def _use(shell: Shell, database: str) -> None:
     shell.use(shell.session.elsewhere(models.for_session(database, shell.session, shell.console)))
 
 
-@_command("query-models STATEMENT", offline=True)
+@dot_command("Products", "query-models STATEMENT", offline=True)
 def _query_models(shell: Shell, sql: str) -> None:
     """Run a query on every model of Juju.
 
@@ -107,50 +100,32 @@ def _query_models(shell: Shell, sql: str) -> None:
     run_at_prompt(models, shell, query=sql)
 
 
-@_command("connect [SERVERS] [DATABASE]", sets=True)
-def _connect(shell: Shell, addresses: str | None = None, database: str | None = None) -> None:
-    """Connect now, or to another cluster.
+@_command("connect [CLUSTER] [DATABASE]", sets=True)
+def _connect(shell: Shell, cluster: str | None = None, database: str | None = None) -> None:
+    """Connect now, or switch to another cluster.
 
-    SERVERS is anything that -s accepts. The new cluster is reached in the same way as this one, for example with the
-    same certificates.
+    CLUSTER is the name of a cluster in the configuration file, which brings its own settings, but not its startup
+    commands. It can also be addresses, as for -s. These are reached with the present settings and certificates. In
+    both cases, a read-only session stays read-only.
 
     Examples:
       .connect
+      .connect prod
       .connect 10.0.0.1:9001,10.0.0.2:9001 library
     """
-    if addresses is not None:
+    if cluster is not None:
+        from .connecting import connect_to
+
         check_free(shell)
-        session = _session_at(shell, addresses, database)
-        if not shell.reads_script:  # if a failure went unnoticed, the following statements would go to the old cluster
-            session.connect()
-        shell.use(session)
-        GIVEN.values["connected"] = ",".join(session.addresses)
-        if shell.console.cluster:  # its settings still apply, but -s would override a name in the environment
-            GIVEN.values["cluster"] = shell.console.cluster
-        # The name and the colour in the prompt belong to the old cluster.
-        shell.console.cluster = ""
-        shell.console.prompt_color = "none"
+        connect_to(shell, cluster, database)
     shell.session.connect()
-
-
-def _session_at(shell: Shell, addresses: str, database: str | None) -> Session:
-    """A session like the present one on other servers, which may be a DSN. It is not connected yet."""
-    given: dict[str, Setting] = {"servers": addresses}
-    if addresses.startswith(servers.SCHEME):
-        given = servers.read_dsn(addresses, ".connect")
-    if others := given.keys() - {"servers", "database"}:
-        raise InterfaceError(
-            f".connect uses this cluster's settings, which {', '.join(sorted(others))} might change",
-            advice="Start another dqshell with -s instead.",
-        )
-    if database is None:
-        database = str(given.get("database", shell.session.database))
-    return shell.session.elsewhere(database, servers.read(str(given["servers"])).addresses)
 
 
 @_command("timeout MS", offline=True, sets=True)
 def _timeout(shell: Shell, milliseconds: str) -> None:
-    """Milliseconds to retry while another writer holds the database.
+    """Set how long to wait for another writer.
+
+    While another connection holds the write lock, a statement is tried again for up to MS milliseconds.
 
     Examples:
       .timeout 2000
@@ -162,7 +137,7 @@ def _timeout(shell: Shell, milliseconds: str) -> None:
 
 @_command("reconnect")
 def _reconnect(shell: Shell) -> None:
-    """Close the connection, and find the leader again."""
+    """Close the connection, and open a new one."""
     if shell.session.transaction.is_open:
         shell.console.confirm("the open transaction would be lost")
     shell.session.reconnect("the connection was closed on request")
@@ -172,30 +147,33 @@ def _reconnect(shell: Shell) -> None:
 
 @_command("set [SETTING] [VALUE]", offline=True, sets=True)
 def _set(shell: Shell, name: str | None = None, value: str | None = None) -> None:
-    """Show settings of the prompt, or change one until you leave.
+    """Show the settings, or change one.
 
-    For permanent changes, use the configuration file. exactly_once and idle_timeout are for the session: see
-    --exactly-once and --idle-timeout.
+    The change lasts until you leave. `.help settings` explains the settings, and how to keep them. You can also set
+    exactly_once and idle_timeout, which work like the options --exactly-once and --idle-timeout.
 
     Examples:
       .set
       .set confirm off
       .set pager ''
       .set keys vi
+      .set prompt '{database}{state}> '
       .set exactly_once on
       .set idle_timeout 300
     """
     preferences = shell.console.preferences
-    settings: dict[str, Setting | None] = {known: preferences[known] for known in SHELL}
+    settings: dict[str, Setting | None] = {known: preferences[known] for known in SHELL if known not in ONLY_IN_FILE}
     settings["exactly_once"] = shell.session.exactly_once
     idle = shell.session.limits.idle
     settings["idle_timeout"] = None if idle is None else f"{idle:g}"
+    if name in ONLY_IN_FILE:
+        raise InterfaceError(f"{name} can only be set in the configuration file", advice="See .help settings.")
     if name is not None and name not in settings:
         raise InterfaceError(f"there is no setting {name!r}; there are: {', '.join(sorted(settings))}")
     if name is None or value is None:
-        for known, present in sorted(settings.items()):
+        for known in dict.fromkeys([*_FIRST_SETTINGS, *settings]):
             if name in (None, known):
-                shell.console.line(f"{known:>12}: {_setting_in_words(present)}")
+                shell.console.line(f"{known:>12}: {_setting_in_words(settings[known])}")
     elif name not in SHELL:
         _set_for_session(shell, name, value)
     else:
@@ -224,9 +202,10 @@ def _set_for_session(shell: Shell, name: str, value: str) -> None:
 
 @_command("save NAME [STATEMENT]", offline=True)
 def _save(shell: Shell, name: str, statement: str = "") -> None:
-    """Save the last statement, or this one, under a name.
+    """Save a statement under a name.
 
-    It is saved in its own file in the data directory. .run runs it.
+    Without STATEMENT, the last statement is saved. Each goes to its own file in ~/.local/share/dqshell/queries. To run
+    it, type .run NAME.
 
     Examples:
       .save busy
@@ -240,10 +219,10 @@ def _save(shell: Shell, name: str, statement: str = "") -> None:
 
 @_command("run [QUERY] [ARGUMENT...]")
 def _run(shell: Shell, query: str | None = None, *arguments: str) -> bool | None:
-    """Run a named query, or list them.
+    """Run a saved query, or list them all.
 
-    Arguments are the values of ?1, ?2, ...: numbers, NULL, or texts. Queries come from .save, and from the section
-    [queries] of the configuration.
+    The arguments become the values of ?1, ?2 and so on. Each is a number, NULL, or a text. Queries come from .save, and
+    from the section [queries] of the configuration file.
 
     Examples:
       .run
@@ -270,7 +249,7 @@ def _run(shell: Shell, query: str | None = None, *arguments: str) -> bool | None
 def _watch(shell: Shell, seconds: str, sql: str) -> None:
     """Repeat a statement until Ctrl-C.
 
-    It continues after the loss of a leader. Any other failure ends it, and so does an unknown outcome.
+    It goes on when the leader changes. It stops at any other error, and if the outcome of the statement is unknown.
 
     Examples:
       .watch 2 SELECT count(*) FROM jobs

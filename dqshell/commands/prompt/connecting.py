@@ -1,0 +1,70 @@
+"""Take the shell to another cluster, which `.connect` names by its addresses or by its name in the configuration."""
+
+from __future__ import annotations
+
+from ...config import servers
+from ...config.schema import Setting
+from ...errors import InterfaceError
+from ...system.shell_command import GIVEN
+from ..framework.call import Call
+from ..framework.dot_command import Shell
+from ..framework.options import sql_options
+from ..framework.parsing import options_of, read
+
+
+def connect_to(shell: Shell, target: str, database: str | None) -> None:
+    """Replace the session. At the prompt, the old one stays if the new one cannot connect. Raises Error."""
+    if ":" not in target and target in shell.console.preferences.clusters:
+        _connect_by_name(shell, target, database)
+    else:
+        _connect_by_address(shell, target, database)
+
+
+def _connect_by_address(shell: Shell, addresses: str, database: str | None) -> None:
+    """Go to other servers, which may be a DSN, with the settings of the present cluster."""
+    given: dict[str, Setting] = {"servers": addresses}
+    if addresses.startswith(servers.SCHEME):
+        given = servers.read_dsn(addresses, ".connect")
+    if others := given.keys() - {"servers", "database"}:
+        raise InterfaceError(
+            f".connect uses this cluster's settings, which {', '.join(sorted(others))} might change",
+            advice="Start another dqshell with -s instead.",
+        )
+    if database is None:
+        database = str(given.get("database", shell.session.database))
+    session = shell.session.elsewhere(database, servers.read(str(given["servers"])).addresses)
+    if not shell.reads_script:  # if a failure went unnoticed, the following statements would go to the old cluster
+        session.connect()
+    shell.use(session)
+    GIVEN.values["connected"] = ",".join(session.addresses)
+    if shell.console.cluster:  # its settings still apply, but -s would override a name in the environment
+        GIVEN.values["cluster"] = shell.console.cluster
+    # The name and the colour in the prompt belong to the old cluster.
+    shell.console.cluster = ""
+    shell.console.prompt_color = "none"
+
+
+def _connect_by_name(shell: Shell, name: str, database: str | None) -> None:
+    """Go to a configured cluster with its own settings, as -C does. Options such as --readonly stay in force."""
+    console, old = shell.console, shell.session
+    values = read(options_of(sql_options), [f"--cluster={name}"]).params
+    values.update(readonly=old.readonly, exactly_once=old.exactly_once, fresh=console.must_be_fresh)
+    values["statement_timeout"] = old.limits.statement
+    if GIVEN.values.get("no_create"):
+        values["no_create"] = True
+    call = Call(console.environment, values)
+    call.console = console
+    before = console.listed, console.must_be_fresh
+    try:
+        session = call.session(database or call.database or old.database)
+        if not shell.reads_script:
+            session.connect()
+    except BaseException:  # also Ctrl-C
+        console.listed, console.must_be_fresh = before
+        console.attend(old)
+        raise
+    GIVEN.values.update(values, connected=None)
+    shell.use(session)
+    console.cluster = name
+    console.prompt_color = call.chosen.text("prompt_color") or "none"
+    console.usual_database = ""

@@ -1,0 +1,137 @@
+"""Write the pages of `.help`: one screen to begin with, and topics for the rest."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from textwrap import wrap
+from typing import NamedTuple
+
+from ...config.schema import SHELL
+from ...render.settings import MODE_NAMES
+from ..framework.dot_command import DotCommandSpec
+from ..framework.help import dot_explanation, dot_overview
+
+Commands = Mapping[str, DotCommandSpec]
+Rows = Mapping[str, str]
+
+
+class Topic(NamedTuple):
+    """A page of help: the commands of some `groups`, then a table of `rows`, then a paragraph of `text`."""
+
+    about: str
+    groups: tuple[str, ...] = ()
+    rows: Rows | None = None
+    text: str = ""
+
+
+_EVERYDAY = {
+    ".tables": "list the tables and views",
+    ".schema [TABLE]": "show the CREATE statements",
+    ".last": "show whether the last statements were applied",
+    ".nodes": "show every node of the cluster",
+    ".health": "check whether the cluster is healthy",
+    ".quit": "leave (or press Ctrl-D)",
+}
+_KEYS = {
+    "Enter": "run the input if it is complete, or else start a new line",
+    "Alt-Enter": "start a new line in any case",
+    "Tab": "complete a keyword, a name, or the condition of a join",
+    "Right, Ctrl-E": "accept the grey suggestion",
+    "Ctrl-P, Ctrl-N": "go to the previous or next entry of the history",
+    "Up, Down": "the same, among the entries that begin with what you typed",
+    "Ctrl-R": "search the history",
+    "Ctrl-A, Ctrl-E": "go to the beginning or the end of the line",
+    "Alt-B, Alt-F": "go back or forward by one word",
+    "Ctrl-W, Ctrl-U": "cut the last word, or everything before the cursor",
+    "Ctrl-K, Ctrl-Y": "cut the rest of the line; paste what was cut",
+    "Ctrl-_": "undo",
+    "F4, Ctrl-X Ctrl-E": "edit the input in $EDITOR",
+    "Ctrl-L": "clear the screen",
+    "Ctrl-C": "discard the input, or stop waiting for a statement",
+    "Ctrl-D": "leave",
+}
+_BACKSLASH = {
+    r"\d [TABLE]": "describe a table, or list the tables",
+    r"\dt, \dv, \di, \l": "list tables, views, indexes or databases",
+    r"\c DATABASE": "switch to another database",
+    r"\conninfo": "show the connection",
+    r"\x": "switch between tables and one column per line",
+    r"\g, \gx, \G": "end a statement; the last two show one column per line",
+    r"\watch [SECONDS]": "repeat a statement",
+    r"\timing": "switch the timer on or off",
+    r"\pset format|null X": "choose the format, or the text for NULL",
+    r"\e, \r": "edit the last statement; discard an unfinished one",
+    r"\i FILE, \o [FILE]": "run a file; send results to a file",
+    r"\copy": "copy a table to or from a CSV file",
+    r"\s": "show the last statements",
+    r"\echo TEXT, \! LINE": "print a text; run a shell command",
+    r"\?, \q": "show the help; leave",
+}
+
+TOPICS = {
+    "database": Topic("tables, indexes, and what takes up space", ("Database",)),
+    "cluster": Topic("look at the nodes, move the leader, change the members", ("Look", "Maintain", "Also")),
+    "data": Topic("import, export, back up and restore", ("Data",)),
+    "formats": Topic(
+        "how results look",
+        ("Output",),
+        text=f"The formats for .mode are {', '.join(MODE_NAMES)}. dqshell(1) lists more.",
+    ),
+    "session": Topic("other databases and clusters, saved queries, Juju", ("Session", "Products")),
+    "scripts": Topic("files of SQL, parameters, the editor and the shell", ("Program",)),
+    "settings": Topic(
+        "your own prompt, startup commands, the pager",
+        rows={name: key.help for name, key in SHELL.items()},
+        text=".set NAME VALUE changes a setting until you leave. To keep it, put it under [shell] in "
+        '~/.config/dqshell/config.toml. There, prompt_color = "red" under [clusters.NAME] marks a production cluster. '
+        "See dqshell-config(5).",
+    ),
+    "keys": Topic("editing, history and completion", rows=_KEYS, text="For the keys of vi, type .set keys vi"),
+    "backslash": Topic(
+        r"psql's commands, such as \d and \x",
+        rows=_BACKSLASH,
+        text="MySQL's SHOW TABLES, DESCRIBE and USE work, too.",
+    ),
+    "sandbox": Topic("break and repair the nodes of this sandbox", ("Sandbox",)),
+}
+
+
+def topics(commands: Commands) -> dict[str, Topic]:
+    """The topics that have something to show with these commands, and one for all commands."""
+    groups = tuple(dict.fromkeys(command.group for command in commands.values()))
+    present = {name: topic for name, topic in TOPICS.items() if topic.rows or topic.groups[0] in groups}
+    return {**present, "all": Topic("every command", groups)}
+
+
+def first_page(commands: Commands, width: int) -> list[str]:
+    """What a newcomer needs, in at most 22 lines of 80 columns."""
+    further = {f".help {name}": topic.about for name, topic in topics(commands).items()}
+    return [
+        "End SQL with a semicolon. Commands begin with a dot:",
+        *_table(_EVERYDAY, width),
+        "",
+        ".help COMMAND explains one command. These topics have the rest:",
+        *_table(further, width),
+    ]
+
+
+def topic_page(name: str, commands: Commands, width: int) -> list[str]:
+    """The help on a topic, and on the command with the same name, if there is one."""
+    topic = topics(commands)[name]
+    members = {word: command for word, command in commands.items() if command.group in topic.groups and word != name}
+    lines = dot_overview(members, width) + _table(topic.rows or {}, width)
+    if topic.text:
+        lines += ["", *wrap(topic.text, width - 1, break_on_hyphens=False, break_long_words=False)]
+    if name in commands:
+        lines = [*dot_explanation(commands[name], width), "", *lines]
+    return lines
+
+
+def _table(rows: Rows, width: int) -> list[str]:
+    indent = max(map(len, rows), default=0) + 4
+    lines = []
+    for term, text in rows.items():
+        lines += wrap(
+            text, max(width, indent + 20) - 1, initial_indent=f"  {term}".ljust(indent), subsequent_indent=" " * indent
+        )
+    return lines

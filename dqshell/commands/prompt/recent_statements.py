@@ -1,0 +1,82 @@
+"""Show the last statements with their outcomes, so that similar ones can be told apart."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+from os.path import commonprefix
+from textwrap import wrap
+from time import localtime, strftime
+
+from ...output.console import Console, safe
+from ...output.recent import RecentStatement
+from ...output.report import shortened
+
+_WHOLE = 130  # characters up to which a statement is shown in full
+# The characters that remain of a longer one: at its beginning, on each side of a difference, and at its end.
+_HEAD, _AROUND, _TAIL = 40, 16, 24
+_LEAST_WIDTH = 20  # of the column with the statements
+
+
+def show_recent(console: Console, recent: Sequence[RecentStatement]) -> None:
+    """Show a list that fits the terminal; or a result like any other, if the format is not that of a table."""
+    if console.is_for_a_person:
+        texts = abridged([done.statement.sql for done in recent])
+    else:
+        texts = [shortened(done.statement.sql) for done in recent]
+    if console.is_for_a_person and console.settings.mode in ("auto", "table", "box"):
+        for line in _lines(recent, texts, console.environment.width):
+            console.line(line)
+        return
+    rows = []
+    for done, text in zip(recent, texts, strict=True):
+        time, outcome, milliseconds, count = _facts(done)
+        rows.append((time, outcome, done.node, milliseconds, count, text))
+    console.show(("time", "outcome", "node", "ms", "rows", "statement"), rows)
+
+
+def _facts(done: RecentStatement) -> tuple[str, str, float, int | None]:
+    """The time of day, the outcome, the milliseconds, and the number of rows."""
+    outcome = "pending" if done.outcome is None else done.outcome.value
+    count = done.rows if done.changed is None else done.changed
+    return strftime("%H:%M:%S", localtime(done.began)), outcome, round(done.seconds * 1000, 1), count
+
+
+def _lines(recent: Sequence[RecentStatement], texts: Sequence[str], width: int) -> Iterator[str]:
+    """The list. To leave room for the statements it has no frame, and names the node only where that changes."""
+    if not recent:
+        yield "No statement has been run yet."
+        return
+    rows = [["time", "outcome", "ms", "rows"]]
+    rows += [["" if fact is None else str(fact) for fact in _facts(done)] for done in recent]
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    title, *facts = [
+        f"{time:<{widths[0]}}  {outcome:<{widths[1]}}  {milliseconds:>{widths[2]}}  {count:>{widths[3]}}  "
+        for time, outcome, milliseconds, count in rows
+    ]
+    yield f"{title}statement"
+    node: str | None = ""
+    for done, before, text in zip(recent, facts, texts, strict=True):
+        if done.node != node:
+            node = done.node
+            yield f"on {node}:" if node else "without a node:"
+        for line in wrap(safe(text), max(width - len(title) - 1, _LEAST_WIDTH), break_on_hyphens=False):
+            yield before + line
+            before = " " * len(title)
+
+
+def abridged(statements: Sequence[str]) -> list[str]:
+    """Each statement on one line. A long one keeps its ends, and the place where it first differs from each other."""
+    texts = [re.sub(r"\n\s*", " ", statement) for statement in statements]
+    return [text if len(text) <= _WHOLE else _abridge(text, texts) for text in texts]
+
+
+def _abridge(text: str, others: Sequence[str]) -> str:
+    kept = {*range(_HEAD), *range(len(text) - _TAIL, len(text))}
+    for other in others:
+        place = len(commonprefix([text, other]))  # noqa: RUF071  these are no paths
+        kept.update(range(max(place - _AROUND, 0), min(place + _AROUND, len(text))))
+    # Neighbouring positions have the same distance from their number in the list.
+    runs = groupby(enumerate(sorted(kept)), lambda pair: pair[1] - pair[0])
+    return " ... ".join("".join(text[position] for _, position in run) for _, run in runs)
