@@ -12,6 +12,7 @@ from prompt_toolkit.output import Output
 from ..commands.framework.call import Quit
 from ..commands.framework.dot_command import DotCommandSpec, named
 from ..commands.framework.unknown_words import unknown_at_prompt
+from ..commands.prompt.catalog import ClusterCommand
 from ..commands.prompt.other_shells import from_mysql
 from ..errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted
 from ..output.recent import RecentStatement
@@ -24,6 +25,7 @@ from .catalog import matching
 from .editor import Editor, PlainEditor
 from .ending import orderly_ends
 from .input import asks_for_help, ended, has_many_statements, interruption, is_complete, is_quit, unknown_word
+from .startup import HOW_TO_GO_ON, WITHOUT_CLUSTER, run_startup, state_of_cluster
 
 if TYPE_CHECKING:
     from prompt_toolkit.formatted_text import StyleAndTextTuples
@@ -31,12 +33,13 @@ if TYPE_CHECKING:
     from .background import Background
 
 
-# What may change the names that completion offers.
+# What may change the names that completion offers, or show the user names that another client has made.
 _SCHEMA_VERBS = ("CREATE", "ALTER", "DROP")
-_SCHEMA_COMMANDS = ("edit", "import", "read", "restore")
+_SCHEMA_COMMANDS = ("edit", "import", "read", "reconnect", "restore", "schema", "tables")
 
 _WAIT_FOR_STATE = 0.2  # seconds that the first prompt waits for the cluster, to show its state
 _WAIT_FOR_NAMES = 1.0  # the same if it names the databases of the cluster
+_WAIT_FOR_LEADER = 3.0  # seconds more if a startup command needs the leader; a silent node delays a look by one or two
 
 
 class Prompt:
@@ -79,14 +82,17 @@ class Prompt:
         return self._is_working
 
     def _run_until_left(self) -> None:
-        if self._interpreter.session.database:
-            self._background.wait(_WAIT_FOR_STATE)
-        else:
-            self._background.wait(_WAIT_FOR_NAMES)
-            self._explain_missing_database()
-        goes_on = True
+        self._greet()
+        try:
+            run_startup(
+                self._console.preferences.startup(self._console.cluster), self._run, self._can_run, self._console
+            )
+            goes_on = True
+        except Quit:
+            goes_on = not self._may_leave()
         while goes_on and not self._console.environment.is_ending:
             self._console.show_news()
+            self._follow_colour()
             self._editor.apply_preferences()
             try:
                 goes_on = self._run_next()
@@ -95,8 +101,34 @@ class Prompt:
             if not goes_on:
                 goes_on = not self._may_leave()
 
+    def _greet(self) -> None:
+        session, console = self._interpreter.session, self._console
+        self._background.wait(_WAIT_FOR_STATE if session.database else _WAIT_FOR_NAMES)
+        state = WITHOUT_CLUSTER
+        if isinstance(self._interpreter.commands["nodes"], ClusterCommand):  # files have a command that refuses
+            state = state_of_cluster(console.cluster, console.view, session.addresses)
+        console.greet(f"{state}\n{HOW_TO_GO_ON}")
+        if not session.database:
+            self._explain_missing_database()
+
+    def _can_run(self, text: str) -> bool:
+        """Whether a startup command can run without a long wait for a leader. In an outage, the prompt is needed."""
+        if self._is_offline(text):
+            return True
+        if self._console.view is None:
+            with suppress(Cancelled):
+                self._background.wait(_WAIT_FOR_LEADER)
+        view = self._console.view
+        return self._interpreter.session.node is not None or (view is not None and view.leader_is_confirmed)
+
+    def _follow_colour(self) -> None:
+        """A production cluster keeps its colour if it was reached by an address instead of its name."""
+        console = self._console
+        if not console.cluster and console.prompt_color == "none":
+            console.prompt_color = console.preferences.colour_at(self._interpreter.session.addresses)
+
     def _explain_missing_database(self) -> None:
-        message = "no database was chosen; .use DATABASE opens one, .nodes and .health need none"
+        message = "no database was chosen. Open one with .use DATABASE; .nodes and .health work without one"
         view = self._console.view
         members = []
         if view is not None and view.authority is not None:
@@ -153,22 +185,26 @@ class Prompt:
                 self._unfinished = f"{statement}\n"
         if is_quit(text):
             return False
-        if error := self._unknown_command(text):
+        self._run_typed(text)
+        return True
+
+    def _run_typed(self, text: str) -> None:
+        """Run input, or what a word of another shell stands for."""
+        if unknown_word(text) and (command := from_mysql(self._interpreter, text)):
+            self._run(command)  # as SQL, a read-only session would refuse DESCRIBE
+        elif error := self._unknown_command(text):
             self._console.error(error)
         elif asks_for_help(text):
             _, *topic = text.strip().rstrip(";").split()  # `help mode;`
             self._run(" ".join([".help", *topic]))
         elif text != "\\r":
             self._run(text)
-        return True
 
     def _unknown_command(self, text: str) -> InterfaceError | None:
         """The error for input that cannot be SQL, and need not be sent to find out."""
         word = unknown_word(text)
         is_first = text.lstrip().startswith(word) and not has_many_statements(text)
         if not word or not is_first or asks_for_help(text):
-            return None
-        if from_mysql(self._interpreter, text):
             return None
         return unknown_at_prompt(word, self._interpreter.commands)
 
@@ -200,8 +236,8 @@ class Prompt:
 
     # Run it.
 
-    def _run(self, text: str) -> None:
-        """Run input that is complete, and then bring the prompt and the background up to date."""
+    def _run(self, text: str) -> bool:
+        """Run complete input, and bring the prompt and the background up to date. Returns False after an error."""
         interpreter = self._interpreter
         text, is_vertical = ended(text) or (text, False)
         items = list(_items_of(text))
@@ -209,6 +245,8 @@ class Prompt:
         interpreter.failures.interrupted = False
         members = interpreter.session.members
         before = self._last_done()
+        failures = interpreter.failures.count
+        has_succeeded = False
         self._is_working = True
         try:
             if self._is_offline(text):
@@ -220,6 +258,7 @@ class Prompt:
                     if self._console.must_be_fresh:
                         interpreter.check_reads()
                 self._background.look_back()
+            has_succeeded = interpreter.failures.count == failures
         except Cancelled:
             if self._last_done() == before:  # otherwise its outcome was reported
                 self._console.error(Interrupted("interrupted while looking for the leader"))
@@ -230,12 +269,13 @@ class Prompt:
                 self._is_outcome_unknown = is_unknown
             interpreter.failures.forgive()  # input at a prompt does not affect the program's exit code
         if self._console.environment.is_ending:
-            return
+            return False
         if interpreter.failures.interrupted:
             self._editor.discard_typed()
         if interpreter.session.node is None or interpreter.session.members != members:
             self._background.look_now()
         self._background.read_names(anew=any(map(self._may_change_schema, items)))
+        return has_succeeded
 
     def _run_statements(self, text: str, is_vertical: bool, has_many: bool) -> None:
         """Run input, with one column per line if it `is_vertical`. If it `has_many` statements, errors say which."""
@@ -275,7 +315,8 @@ class Prompt:
             leader = "(connecting)"
         elif view.leader is not None:
             leader = view.leader.address
-        return prompt(self._interpreter.session, leader, self._is_outcome_unknown, self._console.cluster, columns)
+        own = self._console.preferences.text("prompt")
+        return prompt(self._interpreter.session, leader, self._is_outcome_unknown, self._console.cluster, columns, own)
 
 
 def _items_of(text: str) -> Iterator[Item]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
@@ -20,37 +21,39 @@ _MARKS = {TransactionState.OPEN: "*", TransactionState.LOST: "!"}
 
 
 def prompt(
-    session: Session, leader: str = "", unknown: bool = False, cluster: str = "", columns: int = 1000
+    session: Session, leader: str = "", unknown: bool = False, cluster: str = "", columns: int = 1000, own: str = ""
 ) -> StyleAndTextTuples:
-    """Build the prompt from the database, the connected node (or `leader`), and a mark for the state.
+    """Build the prompt from the `cluster`'s name, the database, the connected node (or `leader`), and an indicator.
 
-    The mark is `*` for an open transaction, `!` for a lost one, and `?` if the outcome of the last statement is
-    `unknown`. The configured name of the `cluster` comes first. With few `columns`, the prompt is shortened to leave
-    room for typing.
+    The indicator is `*` for an open transaction, `!` for a lost one, and `?` if the outcome of the last statement is
+    `unknown`. `own` is the user's setting. With few `columns`, the prompt is shortened to leave room for typing.
     """
-    mark = "?" if unknown else _MARKS.get(session.transaction.state, "")
-    marks = mark
-    if session.readonly:
-        marks = f"[read-only]{mark}"
-    where = session.node or leader or "(no leader)"
-    database = session.database or "(no database)"
-    if cluster:
-        database = f"{cluster}/{session.database}"
-    room = columns - min(20, columns // 2)
-    # From the longest form to the shortest, which is used even if it does not fit.
-    forms = [(database, f"@{where}", marks), (session.database, "", marks), ("", "", marks), ("", "", mark)]
-    parts: StyleAndTextTuples = []
-    for name, node, state in forms:
-        parts = [
-            ("class:prompt.database", safe(name)),
-            ("class:prompt", node[:1]),
-            ("class:prompt.node", safe(node[1:])),
-            ("class:prompt.mark", state),
-            ("class:prompt", "> "),
-        ]
-        if len(text_of(parts)) <= room:
-            break
-    return parts
+    indicator = "?" if unknown else _MARKS.get(session.transaction.state, "")
+    values = {
+        "{cluster}": ("class:prompt.database", cluster),
+        "{database}": ("class:prompt.database", session.database or "(no database)"),
+        "{node}": ("class:prompt.node", session.node or leader or "(no leader)"),
+        "{state}": ("class:prompt.mark", f"[read-only]{indicator}" if session.readonly else indicator),
+    }
+    # From the longest form to the shortest. The cluster's name stays longest, because it may warn of production.
+    name = "{cluster}/{database}" if cluster else "{database}"
+    shortest_name = "{cluster}" if cluster else "{database}"
+    for form in (_with_state(own or name + "@{node}> "), name + "{state}> ", shortest_name + "{state}> ", "{state}> "):
+        # The last blank has no colour, so that the input does not touch a coloured background.
+        text = form.removesuffix(" ")
+        pieces = [values.get(piece, ("class:prompt.text", piece)) for piece in re.split(r"(\{\w+\})", text)]
+        parts: StyleAndTextTuples = [*((kind, safe(piece)) for kind, piece in pieces), ("", form[len(text) :])]
+        if len(text_of(parts)) <= columns - min(20, columns // 2):
+            return parts
+    return [("class:prompt.mark", indicator), ("class:prompt.text", ">"), ("", " ")]
+
+
+def _with_state(form: str) -> str:
+    """Nobody should overlook a transaction. If the form lacks {state}, it is put before the closing sign."""
+    if "{state}" in form:
+        return form
+    beginning = form.rstrip(" >$#%:=")
+    return beginning + "{state}" + form[len(beginning) :]
 
 
 def text_of(parts: StyleAndTextTuples) -> str:

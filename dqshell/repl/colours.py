@@ -20,45 +20,71 @@ if TYPE_CHECKING:
 
 DEFAULT = "default"
 
-# The sixteen colours of every terminal, which the user has chosen.
+# None of a terminal's sixteen colours is readable in every scheme: "bright black" is the background of Solarized Dark.
+# So text has the terminal's own colour, or a background of ours, or one of these. They are among the 256 fixed colours,
+# and of the middle brightness that stands out from dark and light backgrounds alike.
+_GREY, _RED, _ORANGE, _GREEN = "#808080", "#d75f5f", "#d75f00", "#5f875f"
+_TEAL, _BLUE, _PURPLE = "#0087af", "#0087d7", "#af5fd7"
+_PANEL = "noreverse bg:#444444 #ffffff"
+_CHOSEN = "noreverse bg:#005faf #ffffff"
+_OF_CLUSTERS = {
+    "red": "bg:#af0000 #ffffff",
+    "green": "bg:#005f00 #ffffff",
+    "yellow": "bg:#ffd700 #000000",
+    "blue": "bg:#005faf #ffffff",
+    "magenta": "bg:#870087 #ffffff",
+    "cyan": "bg:#00d7d7 #000000",
+}
+_PARTS_OF_PROMPT = ("prompt.text", "prompt.database", "prompt.node", "prompt.mark")
+
 _AROUND = {
     "prompt.database": "bold",
-    "prompt.node": "ansicyan",
-    "prompt.mark": "ansired bold",
-    "auto-suggestion": "ansibrightblack",
-    "bottom-toolbar": "noreverse bg:ansibrightblack ansiwhite",
+    "prompt.node": _TEAL,
+    "prompt.mark": f"{_RED} bold",
+    "auto-suggestion": f"{_GREY} italic",  # in Solarized, what was typed is grey, too
+    "bottom-toolbar": _PANEL,
     "bottom-toolbar.leader": "bold",
-    "bottom-toolbar.bad": "bg:ansired ansiwhite",
-    "completion-menu": "bg:ansibrightblack ansiwhite",
-    "completion-menu.completion.current": "noreverse bg:ansicyan ansiblack",
-    "completion-menu.meta.completion": "bg:ansibrightblack ansiwhite",
-    "completion-menu.meta.completion.current": "bg:ansicyan ansiblack",
-    "scrollbar.background": "bg:ansibrightblack",
-    "scrollbar.button": "bg:ansiwhite",
-    "command": "ansimagenta bold",
+    "bottom-toolbar.bad": _OF_CLUSTERS["red"],
+    "completion-menu": _PANEL,
+    "completion-menu.completion.current": _CHOSEN,
+    "completion-menu.meta.completion": f"{_PANEL} #d0d0d0",
+    "completion-menu.meta.completion.current": _CHOSEN,
+    "scrollbar.background": "bg:#444444",
+    "scrollbar.button": "bg:#a8a8a8",
+    "command": f"{_PURPLE} bold",
+    # For these, prompt_toolkit has chosen among the sixteen.
+    "search": _OF_CLUSTERS["yellow"],
+    "control-character": _BLUE,
+    "nbsp": _ORANGE,
 }
 # The input has the names of Pygments, so that its styles fit.
 _INPUT = {
-    "pygments.keyword": "ansibrightblue",
-    "pygments.name.builtin": "ansimagenta",
-    "pygments.name.function": "ansicyan",
-    "pygments.name.variable": "ansibrightmagenta",
-    "pygments.literal.string": "ansigreen",
-    "pygments.literal.number": "ansiyellow",
-    "pygments.comment": "ansibrightblack",
+    "pygments.keyword": _BLUE,
+    "pygments.name.builtin": _RED,
+    "pygments.name.function": _PURPLE,
+    "pygments.name.variable": _GREEN,
+    "pygments.literal.string": _ORANGE,
+    "pygments.literal.number": _GREEN,
+    "pygments.comment": _GREY,
 }
-WITHOUT_COLOUR = Style.from_dict({"bottom-toolbar": "reverse", "prompt.database": "bold", "auto-suggestion": "italic"})
+
+
+def without_colour(prompt_color: str) -> BaseStyle:
+    """The style for NO_COLOR. The prompt of a cluster that has a colour is shown in reverse."""
+    rules = {"bottom-toolbar": "reverse", "prompt.database": "bold", "auto-suggestion": "italic"}
+    if prompt_color != "none":
+        rules |= dict.fromkeys(_PARTS_OF_PROMPT, "reverse bold")
+    return Style.from_dict(rules)
 
 
 def style(theme: str = DEFAULT, prompt_color: str = "none") -> BaseStyle:
     """The colours of a theme: ours, or for the input those of a Pygments style. Raises ValueError.
 
-    `prompt_color` is the colour of the cluster, which the whole prompt gets.
+    `prompt_color` is the colour of the cluster, which becomes the background of the prompt.
     """
     around = dict(_AROUND)
     if prompt_color != "none":
-        attributes = {"prompt": "", "prompt.database": "bold", "prompt.node": "", "prompt.mark": "reverse"}
-        around.update({part: f"ansi{prompt_color} {attribute}" for part, attribute in attributes.items()})
+        around |= dict.fromkeys(_PARTS_OF_PROMPT, f"{_OF_CLUSTERS[prompt_color]} bold")
     if theme == DEFAULT:
         return Style.from_dict({**around, **_INPUT})
     from pygments.styles import get_all_styles, get_style_by_name

@@ -28,8 +28,10 @@ class Continuation(Processor):
         self._drawn = transformation_input.document.lines
         return Transformation(transformation_input.fragments)
 
-    def prefix(self, width: int, number: int, _wraps: int) -> str:
-        """The prompt for a line of the text that is drawn."""
+    def prefix(self, width: int, number: int, wraps: int) -> str:
+        """The prompt for a line of the text that is drawn. A line that `wraps` gets none, so that it can be copied."""
+        if wraps:
+            return ""
         return self.text(self._drawn, number, width)
 
     def text(self, lines: Sequence[str], number: int, width: int) -> str:

@@ -11,10 +11,9 @@ from typing import TYPE_CHECKING
 
 from prompt_toolkit import PromptSession
 from prompt_toolkit.application import run_in_terminal
-from prompt_toolkit.enums import DEFAULT_BUFFER, EditingMode
-from prompt_toolkit.filters import Always, completion_is_selected, has_focus
+from prompt_toolkit.enums import EditingMode
+from prompt_toolkit.filters import Always
 from prompt_toolkit.input.typeahead import clear_typeahead
-from prompt_toolkit.key_binding import KeyBindings
 from prompt_toolkit.layout.processors import TabsProcessor
 from prompt_toolkit.output import ColorDepth
 from prompt_toolkit.output.defaults import create_output
@@ -23,25 +22,23 @@ from ..commands.prompt import queries
 from ..errors import Cancelled, ConfigurationError
 from ..system.interrupts import forget, listen
 from .appearance import forgotten, text_of, toolbar
-from .colours import WITHOUT_COLOUR, InputLexer, style
+from .colours import InputLexer, style, without_colour
 from .continuation import Continuation
 from .history import SuggestFromHistory, open_history
 from .input import cannot_go_on, interruption, is_complete, misplaced
+from .keys import IsCommand, key_bindings, load_history_before_keys
 from .ornaments import GuardedCompleter, GuardedLexer, GuardedSuggestions, Ornaments
 
 if TYPE_CHECKING:
     from prompt_toolkit.completion import Completer
     from prompt_toolkit.formatted_text import StyleAndTextTuples
     from prompt_toolkit.input import Input
-    from prompt_toolkit.key_binding import KeyPressEvent
     from prompt_toolkit.output import Output
 
     from .background import Background
     from .console import PromptConsole
 
     PromptText = Callable[[int], StyleAndTextTuples]  # returns the prompt for a number of columns
-
-IsCommand = Callable[[str], bool]  # whether `.word` is a command, even inside a statement
 
 
 class PlainEditor:
@@ -110,7 +107,7 @@ class Editor:
         )
         self._session: PromptSession[str] = PromptSession(
             multiline=True,
-            key_bindings=_key_bindings(is_command, console.announce),
+            key_bindings=key_bindings(is_command, console.announce),
             history=history,
             auto_suggest=GuardedSuggestions(ornaments, SuggestFromHistory()),
             prompt_continuation=ornaments.guarded(
@@ -121,7 +118,6 @@ class Editor:
             lexer=GuardedLexer(ornaments, InputLexer()),
             input_processors=[continuation, TabsProcessor(char1=" ", char2=" ")],
             include_default_pygments_style=False,
-            style=WITHOUT_COLOUR if self._is_colourless else None,
             color_depth=ColorDepth.DEPTH_1_BIT if self._is_colourless else None,
             enable_suspend=True,
             tempfile_suffix=".sql",
@@ -153,13 +149,17 @@ class Editor:
                 return self._session.prompt(
                     lambda: self._prompt(self._columns),
                     default=begun,
-                    pre_run=self._watch_background,
+                    pre_run=self._before_keys,
                     set_exception_handler=False,
                 )
         finally:
             signal.signal(signal.SIGINT, handler)  # prompt_toolkit before 3.0.42 leaves another one
             listen()  # asyncio has redirected the signals in the meantime
             forget()
+
+    def _before_keys(self) -> None:
+        self._watch_background()
+        load_history_before_keys(self.app)
 
     def _watch_background(self) -> None:
         """While the user types, show what has changed: news above the input, the rest in the prompt and toolbar."""
@@ -206,8 +206,7 @@ class Editor:
                 message = f"{origin}: {message}"
             raise ConfigurationError(message) from None
         self._theme_and_colour = wanted
-        if not self._is_colourless:
-            self._session.style = chosen
+        self._session.style = without_colour(self._console.prompt_color) if self._is_colourless else chosen
 
     def _fit_to_height(self, rows: int) -> None:
         """Give the menu and the toolbar as much room as a terminal with this number of rows has for them."""
@@ -240,6 +239,7 @@ class Editor:
             "VOTER": self._addresses,
             "QUERY": lambda: queries.names(self._preferences),
             "DATABASE": self._databases,
+            "CLUSTER": lambda: list(self._preferences.clusters),
         }
 
     def _databases(self) -> list[str]:
@@ -251,43 +251,3 @@ class Editor:
         if view:
             return [node.address for node in view.nodes]
         return self._interpreter.session.addresses
-
-
-def _key_bindings(is_command: IsCommand, tell: Callable[[str], object]) -> KeyBindings:
-    """The keys in addition to those of prompt_toolkit. `tell` shows a notice."""
-    keys = KeyBindings()
-    typing = has_focus(DEFAULT_BUFFER)  # not during a search
-
-    @keys.add("enter", filter=typing)
-    def _run(event: KeyPressEvent) -> None:
-        """Run complete input; otherwise start a new line."""
-        buffer = event.current_buffer
-        text = buffer.text
-        more_follows = bool(event.key_processor.input_queue)
-        if is_complete(text) or cannot_go_on(text, more_follows):
-            buffer.validate_and_handle()
-        elif parts := interruption(text, is_command):
-            _, command = parts
-            buffer.history.append_string(command)  # without the statement, which comes back at the next prompt
-            event.app.exit(result=text)
-        else:
-            message = misplaced(buffer.document.current_line)
-            buffer.newline()
-            if message and not more_follows:
-                tell(f"notice: {message}")
-
-    @keys.add("enter", filter=typing & completion_is_selected)
-    def _accept(event: KeyPressEvent) -> None:
-        event.current_buffer.complete_state = None
-
-    @keys.add("escape", "enter")
-    def _new_line(event: KeyPressEvent) -> None:
-        event.current_buffer.newline()
-
-    @keys.add("escape", "e")
-    @keys.add("f4")
-    def _edit(event: KeyPressEvent) -> None:
-        """Edit the input in $VISUAL or $EDITOR. It can still be changed before it is run."""
-        event.current_buffer.open_in_editor()
-
-    return keys

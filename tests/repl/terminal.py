@@ -61,6 +61,11 @@ class Terminal(Screen):
         line = self._screen.buffer[self.row]
         return str(line[self.lines[-1].index(text)].fg)
 
+    def background_of(self, text: str) -> str:
+        """The background of a text on the line of the cursor: its colour, or "reverse"."""
+        cell = self._screen.buffer[self.row][self.lines[-1].index(text)]
+        return "reverse" if cell.reverse else str(cell.bg)
+
     @property
     def toolbar(self) -> str:
         """The last line of the screen."""

@@ -113,6 +113,12 @@ def test_phrases_of_mysql_need_no_semicolon(shell: Interpreter) -> None:
     assert type_keys(shell, "CREATE TABLE t (a);\rshow tables\r") == "t\n"
 
 
+def test_phrases_of_mysql_work_in_a_read_only_session(shell: Interpreter) -> None:
+    shell.run("CREATE TABLE t (first_column);")
+    with Session(shell.session.addresses, shell.session.database, readonly=True) as session:
+        assert "first_column" in type_keys(Interpreter(session, shell.console), "describe t\r")
+
+
 def test_a_mistake_in_a_pasted_statement_runs_none_of_its_lines(shell: Interpreter) -> None:
     assert type_keys(shell, "CRATE TRIGGER x INSERT ON t BEGIN\rSELECT 1;\r") == ""
     assert "unknown command 'CRATE'" in said(shell.console.environment.stderr)

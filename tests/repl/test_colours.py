@@ -62,6 +62,6 @@ def test_nothing_is_lost() -> None:
 
 def test_a_theme_is_one_of_pygments_or_unknown() -> None:
     assert style("monokai").get_attrs_for_style_str("class:pygments.keyword").color
-    assert style("monokai").get_attrs_for_style_str("class:prompt.mark").color == "ansired"
+    assert style("monokai").get_attrs_for_style_str("class:prompt.mark").color == "d75f5f"
     with pytest.raises(ValueError, match="there is no theme 'nonsense'"):
         style("nonsense")

@@ -49,6 +49,32 @@ def test_a_narrow_terminal_leaves_room_to_type(session: Session) -> None:
     assert prompt_text(session, leader, columns=8) == "*> "
 
 
+def test_a_narrow_terminal_keeps_the_name_of_the_cluster(session: Session) -> None:
+    assert prompt_text(session, "n1.invalid:9001", cluster="prod", columns=30) == "prod/db> "
+    assert prompt_text(session, "n1.invalid:9001", cluster="prod", columns=12) == "prod> "
+
+
+@pytest.mark.parametrize(
+    ("own", "shown"),
+    [
+        ("{state}[{cluster}] {database} on {node}: ", "*[prod] db on n.invalid:1: "),
+        ("{database}> ", "db*> "),
+        ("sql $ ", "sql* $ "),
+        ("sql", "sql*"),
+        ("\x1b[2J> ", "\\x1b[2J*> "),
+        ("x" * 70, "prod/db*> "),
+    ],
+)
+def test_a_prompt_of_ones_own_always_shows_an_open_transaction(own: str, shown: str, session: Session) -> None:
+    session.transaction.connected()
+    session.transaction.succeeded(Statement("BEGIN"))
+    assert text_of(prompt(session, "n.invalid:1", cluster="prod", columns=80, own=own)) == shown
+
+
+def test_a_line_that_only_wraps_gets_no_prompt() -> None:
+    assert Continuation().prefix(20, 0, 1) == ""
+
+
 def test_the_mark_follows_the_transaction_and_doubt_is_shown_first(session: Session) -> None:
     session.transaction.connected()
     session.transaction.succeeded(Statement("BEGIN"))

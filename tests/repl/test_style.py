@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 @pytest.mark.parametrize(
     ("variables", "expected"),
-    [({"DQSHELL_CLUSTER": "prod"}, "red"), ({"DQSHELL_CLUSTER": "lab"}, "cyan"), ({"NO_COLOR": "1"}, "default")],
+    [({}, "af0000"), ({"DQSHELL_CLUSTER": "lab"}, "default"), ({"NO_COLOR": "1"}, "reverse")],
 )
 def test_the_prompt_has_the_colour_of_its_cluster(
     variables: dict[str, str], expected: str, cluster: Sandbox, database: str, tmp_path: Path
@@ -28,19 +28,27 @@ def test_the_prompt_has_the_colour_of_its_cluster(
     variables = {"DQSHELL_CONFIG": str(config), "DQSHELL_CLUSTER": "prod", **variables}
     with Terminal(home=tmp_path, columns=120, **variables) as terminal:
         assert terminal.prompt().startswith(f"{variables['DQSHELL_CLUSTER']}/{database}@127.0.0.1:")
-        assert terminal.colour_of("127.0.0.1") == expected
+        assert terminal.background_of("127.0.0.1") == expected
+        for target, name, is_marked in (
+            ("lab", "lab/", False),
+            (cluster.addresses[0], "", True),
+            ("prod", "prod/", True),
+        ):
+            terminal.run(f".connect {target}")
+            assert terminal.prompt().startswith(f"{name}{database}@")
+            assert (terminal.background_of("127.0.0.1") != "default") == is_marked
 
 
 @pytest.mark.parametrize("theme", ["default", "monokai"])
 def test_the_prompt_has_that_colour_with_every_theme(theme: str) -> None:
-    assert style(theme, "red").get_attrs_for_style_str("class:prompt.database").color == "ansired"
+    assert style(theme, "red").get_attrs_for_style_str("class:prompt.database").bgcolor == "af0000"
 
 
 def test_what_is_set_at_the_prompt_is_heeded_at_once(terminal: Terminal) -> None:
     assert terminal.run(".set theme monokai") == []
     terminal.type("select")
     terminal.expect("> select")
-    terminal.wait_for(lambda: terminal.colour_of("select") not in ("default", "brightblue"), "another colour")
+    terminal.wait_for(lambda: terminal.colour_of("select") not in ("default", "0087d7"), "another colour")
     terminal.type(CTRL_C)
     assert terminal.run(".set theme nonsense")[0].startswith("error: there is no theme 'nonsense'; Pygments has: ")
     assert terminal.run(".set theme") == ["       theme: monokai"]

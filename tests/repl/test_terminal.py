@@ -88,10 +88,17 @@ def test_a_menu_offers_what_is_in_the_database(cluster: Sandbox, database: str, 
         terminal.expect("\nAda\n")
 
 
+def test_the_menu_knows_a_table_that_was_made_in_a_transaction(terminal: Terminal) -> None:
+    for line in "BEGIN;", "CREATE TABLE made_later (a);", "COMMIT;":
+        terminal.run(line)
+    type_until_offered(terminal, "SELECT * FROM made", "_", "made_later")
+    terminal.type(CTRL_C)
+
+
 def test_what_is_typed_has_colours(terminal: Terminal) -> None:
     terminal.type("select 'x")
     terminal.expect("select 'x")
-    assert terminal.colour_of("select") == "brightblue"
+    assert terminal.colour_of("select") == "0087d7"
     terminal.type(CTRL_C)
 
 
