@@ -8,7 +8,10 @@ does the same, so it works on bytes.
 from __future__ import annotations
 
 import re
+from collections.abc import Callable, Iterator
 from itertools import islice
+
+from .values import is_narrow
 
 # The width that sqlite3 uses for a column without a limit.
 _UNLIMITED = 1_000_000
@@ -28,6 +31,35 @@ def lines(text: str, width: int, word_wrap: bool) -> list[str]:
         line, start = _line(data, start, width or _UNLIMITED, word_wrap)
         result.append(line)
     return result
+
+
+def wrapped(line: str, width: int, cell_width: Callable[[str], int]) -> Iterator[str]:
+    """Break a printable line into pieces of at most `width` cells of the screen, after a blank if there is a good one.
+
+    Unlike `lines`, this is not sqlite3's way: it knows wide characters, and the pieces together are the whole line.
+    """
+    start = 0
+    while (end := _end_of_piece(line, start, width, cell_width)) < len(line):
+        blank = line.rfind(" ", (start + end) // 2, end)
+        if blank >= 0 and line[end] != " ":
+            end = blank + 1
+        yield line[start:end]
+        start = end
+    yield line[start:]
+
+
+def _end_of_piece(line: str, start: int, width: int, cell_width: Callable[[str], int]) -> int:
+    """Where the longest piece ends that fits. It has at least one character, and keeps its combining marks."""
+    if is_narrow(line[start : start + width + 1]):
+        return start + max(width, 1)
+    end = start + 1
+    used = cell_width(line[start])
+    while end < len(line) and (used := used + cell_width(line[end])) <= width:
+        end += 1
+    # Some sequences are wider than their characters, such as a sign with the selector that makes it an emoji.
+    while end > start + 1 and cell_width(line[start:end]) > width:
+        end -= 1
+    return end
 
 
 def _line(data: bytes, start: int, width: int, word_wrap: bool) -> tuple[str, int]:

@@ -1,16 +1,13 @@
 """Write one value per line.
 
-The modes are line (as in sqlite3), vertical (like \\x in psql and \\G in mysql), and auto, which is vertical only if a
-table would be too wide.
+The modes are line (as in sqlite3) and vertical (like \\x in psql and \\G in mysql).
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-from .renderer import Page, Renderer, Write
-from .settings import Settings
-from .table import TableRenderer
+from .renderer import Page, Renderer
 
 
 def _template(names: Sequence[str], sizes: Sequence[int], width: int, rest: str) -> str:
@@ -52,37 +49,3 @@ class Vertical(Renderer):
         if "\n" in "".join(column):
             column = [cell.replace("\n", self._indent) for cell in column]
         return super()._texts(column)
-
-
-class Auto(TableRenderer):
-    """auto: a table if its first rows fit into the terminal, and otherwise vertical."""
-
-    def __init__(self, settings: Settings, write: Write) -> None:
-        super().__init__(settings, write)
-        self._vertical: Vertical | None = None
-        self._pages: list[Page] = []  # until the widths are chosen
-
-    def rows(self, page: Page) -> None:
-        if self._vertical is not None:
-            self._vertical.rows(page)
-            return
-        if self._sample is not None and not self._settings.exact_widths:  # with those, it is always a table
-            self._pages.append(page)
-        super().rows(page)
-
-    def _release(self, rows: Sequence[Sequence[str]], ends: list[bool]) -> None:
-        max_width = self._settings.max_width
-        if max_width is None or not rows or sum(map(abs, self._widths)) + self._borders <= max_width:
-            super()._release(rows, ends)
-        else:
-            self._vertical = Vertical(self._settings, self._write)
-            self._vertical.columns(self._names)
-            for page in self._pages:
-                self._vertical.rows(page)
-        self._pages = []
-
-    def finish(self) -> None:
-        if self._vertical is None:
-            super().finish()
-        if self._vertical is not None:  # finishing the table may have chosen this form just now
-            self._vertical.finish()

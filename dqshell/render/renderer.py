@@ -189,4 +189,4 @@ def _class_of(mode: str) -> str:
     return "tabulated.Tabulated"
 
 
-_imported: dict[str, type[Renderer]] = {}
+_imported: dict[str, Callable[[Settings, Write], Renderer]] = {}

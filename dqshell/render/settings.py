@@ -8,7 +8,7 @@ from typing import Any
 from ..errors import InterfaceError
 from .values import cell_width
 
-# For each mode, the class that writes it, and the column and row separators that it sets (None leaves them unchanged).
+# For each mode, what makes its renderer, and the column and row separators that it sets (None leaves them unchanged).
 # In the order in which sqlite3 tries them: an abbreviation selects the first match. The modes after json are our own.
 MODES: dict[str, tuple[str, str | None, str | None]] = {
     "line": ("lines.Line", None, "\n"),
@@ -29,7 +29,7 @@ MODES: dict[str, tuple[str, str | None, str | None]] = {
     "jsonl": ("json_text.JsonLines", None, None),
     "tsv": ("delimited.Tsv", None, None),
     "vertical": ("lines.Vertical", None, None),
-    "auto": ("lines.Auto", None, None),
+    "auto": ("auto.open_auto", None, None),
 }
 MODE_NAMES = list(MODES)
 _TABLES = ("column", "table", "box", "markdown", "auto")

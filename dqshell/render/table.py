@@ -72,10 +72,10 @@ class ColumnRenderer(Renderer):
             room = SAMPLE_ROWS - len(sample)
             sample.extend(rows[:room])
             if len(sample) == SAMPLE_ROWS or (sample and self._clock() - self._since >= SAMPLE_SECONDS):
-                self._release(*self._measure(sample))
+                self._release(sample)
             rows = rows[room:]
         if rows and self._sample is None:
-            self._write(self._lines(*self._break_into_lines(rows)))
+            self._stream(rows)
 
     @property
     def _borders(self) -> int:
@@ -86,7 +86,7 @@ class ColumnRenderer(Renderer):
         if self._spool is not None:
             self._release_spool(self._spool)
         elif self._sample or (self._sample is not None and self._settings.lossless):
-            self._release(*self._measure(self._sample))
+            self._release(self._sample)
         if self._sample is None and (tail := self._tail()):
             self._write(tail)
 
@@ -106,10 +106,15 @@ class ColumnRenderer(Renderer):
         self._widths = self._widths_for([self._heading, *rows])
         return rows, ends
 
-    def _release(self, rows: Sequence[Row], ends: list[bool]) -> None:
-        """Choose the widths, and write the sample, which was measured."""
+    def _release(self, sample: Sequence[Row]) -> None:
+        """Choose the widths, and write the sample."""
+        rows, ends = self._measure(sample)
         self._lay_out()
         self._write(self._head() + self._lines(rows, ends))
+
+    def _stream(self, rows: Sequence[Row]) -> None:
+        """Write rows that came after the sample."""
+        self._write(self._lines(*self._break_into_lines(rows)))
 
     def _add_to_spool(self, rows: Sequence[Row]) -> None:
         """Measure these rows, and store them until the end."""
@@ -168,13 +173,16 @@ class ColumnRenderer(Renderer):
         broken: list[Row] = []
         ends: list[bool] = []
         for row in rows:
-            cells = [lines(cell, wrap, self._settings.word_wrap) for cell, wrap in zip(row, self._wraps, strict=True)]
+            cells = self._lines_of_cells(row)
             height = max(map(len, cells))
             for cell in cells:
                 cell.extend([""] * (height - len(cell)))
             broken.extend(zip(*cells, strict=True))
             ends.extend([False] * (height - 1) + [True])
         return broken, ends
+
+    def _lines_of_cells(self, row: Row) -> list[list[str]]:
+        return [lines(cell, wrap, self._settings.word_wrap) for cell, wrap in zip(row, self._wraps, strict=True)]
 
     def _must_break(self, rows: Sequence[Row]) -> bool:
         """Whether a cell may need several lines. Usually none does, so the cheapest tests come first."""

@@ -1,8 +1,13 @@
-"""auto: a table where it fits, one column a line where it does not."""
+"""auto: a table whose long cells wrap, and one column a line only if the columns do not fit."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+from wcwidth import wcswidth
 
 from dqshell.render.renderer import open_renderer
 from dqshell.render.settings import Settings
@@ -36,12 +41,58 @@ def test_what_is_wider_goes_down_the_page() -> None:
     assert lines[4:] == [" id: 2", "xyz: d"]
 
 
-def test_the_first_rows_decide() -> None:
-    rows: list[tuple[int | str, ...]] = [(number, "x") for number in range(1000)]
-    lines = rendered(["a", "b"], [rows, [(1, "x" * 200)]], 40)
-    assert lines[0] == "+-----+---+"
-    assert lines[-2].startswith("| 1")
-    assert len(lines[-2]) == 40, "a later row is cut"
+def column_text(lines: Sequence[str], place: int) -> str:
+    """All that a column shows, with its name, and without blanks."""
+    return "".join(line.split("|")[place + 1] for line in lines if line.startswith("|")).replace(" ", "")
+
+
+def test_a_long_value_is_wrapped_between_words_and_the_table_stays() -> None:
+    assert rendered(["id", "note"], [[(1, "one two three four five\nsix"), (2, "ok")]], 24) == [
+        "+----+-----------------+",
+        "| id |      note       |",
+        "+----+-----------------+",
+        "| 1  | one two three   |",
+        "|    | four five       |",
+        "|    | six             |",
+        "+----+-----------------+",
+        "| 2  | ok              |",
+        "+----+-----------------+",
+    ]
+
+
+def test_numbers_and_short_texts_are_not_wrapped() -> None:
+    lines = rendered(["n", "at", "text"], [[(2**62, "2026-01-31 12:00:00", "x" * 500)]], 80)
+    assert lines[3].startswith(f"| {2**62} | 2026-01-31 12:00:00 | xxx")
+    assert set(map(len, lines)) == {80}
+
+
+def test_a_long_name_of_a_column_is_wrapped() -> None:
+    lines = rendered(["a", "n" * 100], [[(1, 2)]], 40)
+    assert column_text(lines, 1) == "n" * 100 + "2"
+
+
+@pytest.mark.parametrize("late", ["x" * 200, "語" * 100, "a\nb"])
+@pytest.mark.parametrize("early", ["x", "y" * 100])
+def test_a_long_value_after_the_first_rows_is_shown_whole(early: str, late: str) -> None:
+    rows: list[tuple[int | str, ...]] = [(1, early, "x")] * 1000
+    lines = rendered(["a", "b", "c"], [rows, [(123456, "z", late)]], 40)
+    assert column_text(lines, 2) == "c" + "x" * 1000 + late.replace("\n", "")
+    assert any(line.startswith("| 123456 | z") for line in lines)
+    assert max(map(wcswidth, lines)) <= 40
+
+
+CELLS = st.lists(st.sampled_from(["a", "word ", " ", "\n", "\t", "語", "e\u0301", "😀", "❤\ufe0f", "x" * 30])).map(
+    "".join
+)
+
+
+@given(st.lists(st.tuples(CELLS, CELLS), min_size=1, max_size=3), st.integers(27, 90))
+def test_wrapping_loses_nothing_and_keeps_the_borders_in_line(rows: list[tuple[str, str]], width: int) -> None:
+    lines = rendered(["a", "b"], [rows], width)
+    [table_width] = set(map(wcswidth, lines))
+    assert table_width <= width
+    for place, name in enumerate("ab"):
+        assert column_text(lines, place) == name + "".join("".join(row[place] for row in rows).split())
 
 
 def test_no_rows_are_no_lines() -> None:

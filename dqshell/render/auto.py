@@ -1,0 +1,150 @@
+"""Fit a result to the terminal without cutting anything: the mode auto.
+
+It is a table whose long cells continue on further lines. Only if the columns themselves do not fit side by side, the
+result is vertical. If later rows need other widths than the first ones, the table goes on in those, below a rule.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from .cell_lines import lines, wrapped
+from .lines import Vertical
+from .renderer import Page, Renderer, Write
+from .settings import Settings
+from .table import Row, TableRenderer
+from .values import are_numbers
+
+_READABLE = 10  # the least width in which texts are wrapped
+_LONG_NAME = 20  # a longer name of a column is usually an expression, and may be wrapped
+_LONGEST_NUMBER = len("-1.2345678901234567e+300")
+
+
+def open_auto(settings: Settings, write: Write) -> Renderer:
+    if settings.max_width is None or settings.exact_widths:
+        return TableRenderer(settings, write)
+    return FittedTable(settings, write, settings.max_width)
+
+
+class FittedTable(TableRenderer):
+    """A table of at most `screen` cells in width, or else the vertical form."""
+
+    def __init__(self, settings: Settings, write: Write, screen: int) -> None:
+        super().__init__(settings, write)
+        self._screen = screen
+        self._vertical: Vertical | None = None
+        self._pages: list[Page] = []  # until the form is chosen
+
+    def _prepare(self) -> None:
+        super()._prepare()
+        self._needed = self._widths  # for the longest line in each column so far; negative if aligned to the right
+        self._types: list[set[type]] = [set() for _ in self._names]
+        self._measure_lines([self._names])
+
+    def rows(self, page: Page) -> None:
+        if self._vertical is not None:
+            self._vertical.rows(page)
+            return
+        if self._sample is not None:
+            self._pages.append(page)
+        for types, column in zip(self._types, zip(*page, strict=True), strict=False):  # an empty page has no columns
+            types.update(map(type, column))
+        super().rows(page)
+
+    def finish(self) -> None:
+        if self._vertical is None:
+            super().finish()
+        if self._vertical is not None:  # finishing the table may have chosen this form just now
+            self._vertical.finish()
+
+    def _release(self, sample: Sequence[Row]) -> None:
+        pages, self._pages = self._pages, []
+        self._measure_lines(sample)
+        if sample and not self._fits(self._least_widths()):
+            self._vertical = Vertical(self._settings, self._write)
+            self._vertical.columns(self._names)
+            for page in pages:
+                self._vertical.rows(page)
+            return
+        self._widths = self._needed
+        self._lay_out()
+        self._write(self._head() + self._wrapped_rows(sample))
+
+    def _stream(self, rows: Sequence[Row]) -> None:
+        needed, widths = self._needed, self._widths
+        self._measure_lines(rows)
+        if self._needed != needed:
+            self._widths = self._needed
+            self._lay_out()
+        if self._widths != widths:
+            self._write(self._rule())
+            self._rule_due = False
+        self._write(self._wrapped_rows(rows))
+
+    # The widths.
+
+    def _measure_lines(self, rows: Sequence[Row]) -> None:
+        """Note how wide the columns would have to be for these rows, but not wider than --wrap or .width allow."""
+        needed = list(self._needed)
+        for place, column in enumerate(zip(*rows, strict=True)):
+            texts = column
+            if not "".join(column).isprintable():
+                texts = tuple(line for cell in column for line in lines(cell, 0, word_wrap=False))
+            width = min(max(map(self._width, texts)), self._wraps[place] or self._screen)
+            if width > abs(needed[place]):
+                needed[place] = -width if needed[place] < 0 else width
+        self._needed = needed
+
+    def _least_widths(self) -> list[int]:
+        """The narrowest columns that can still be read. Numbers and ordinary names stay on one line."""
+        least = []
+        for name, needed, types in zip(self._names, self._needed, self._types, strict=True):
+            width = max(_READABLE, min(self._width(name), _LONG_NAME))
+            if are_numbers(types):
+                width = max(width, _LONGEST_NUMBER)
+            least.append(min(abs(needed), width))
+        return least
+
+    def _fits(self, widths: Sequence[int]) -> bool:
+        return sum(widths) + self._borders <= self._screen
+
+    def _fit_to_screen(self, widths: list[int]) -> list[int]:
+        """Share the screen: the narrowest column that needs more room gets it first."""
+        shares = self._least_widths()
+        if not self._fits(shares):  # because of late rows, when it is too late for the vertical form
+            return super()._fit_to_screen(widths)
+        for _ in range(self._screen - self._borders - sum(shares)):
+            cramped = [place for place, share in enumerate(shares) if share < abs(widths[place])]
+            if not cramped:
+                break
+            shares[min(cramped, key=shares.__getitem__)] += 1
+        return [-share if width < 0 else share for share, width in zip(shares, widths, strict=True)]
+
+    # The lines.
+
+    def _wrapped_rows(self, rows: Sequence[Row]) -> str:
+        rows, ends = self._break_into_lines(rows)
+        self._ruled = self._ruled or not all(ends)
+        if not self._ruled:
+            self._rule_due = True  # in case that later rows have several lines
+        return self._lines(rows, ends)
+
+    def _must_break(self, rows: Sequence[Row]) -> bool:
+        return any(
+            not "".join(column).isprintable() or max(map(self._width, column)) > abs(width)
+            for width, column in zip(self._widths, zip(*rows, strict=True), strict=False)  # there may be no rows
+        )
+
+    def _lines_of_cells(self, row: Row) -> list[list[str]]:
+        return [
+            [piece for line in lines(cell, 0, word_wrap=False) for piece in wrapped(line, abs(width), self._width)]
+            for cell, width in zip(row, self._widths, strict=True)
+        ]
+
+    def _line(self, row: Row) -> str:
+        return self._start + self._separator.join(map(self._pad, row, self._widths)) + self._end
+
+    def _head(self) -> str:
+        heading, _ = self._break_into_lines([self._names])
+        names = [self._separator.join(map(self._centre, line, self._widths)) for line in heading]
+        return self._rule() + "".join(self._start + line + self._end for line in names) + self._rule()
