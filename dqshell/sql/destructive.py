@@ -1,12 +1,12 @@
-"""Ask before a statement deletes the database, or empties, overwrites or drops a whole table."""
+"""Ask before a statement deletes the database, or empties, overwrites or drops a whole table or column."""
 
 from __future__ import annotations
 
 from ..driver import Session
 from ..output.console import Console
+from ..sqltext.extent import affected, dropped_column
 from ..sqltext.statement import Statement
 from ..sqltext.target import StatementTarget
-from ..sqltext.tokens import outside_parentheses, tokens
 from ..wording import counted
 from .reading import ask
 
@@ -30,8 +30,7 @@ def ask_about(statement: Statement, session: Session, console: Console) -> None:
     target = affected(statement)
     if target is None:
         return
-    effect = {"DELETE": "empties", "UPDATE": "changes every row of"}.get(statement.verb, f"drops the {target.kind}")
-    question = f"this {effect} {target.name!r}"
+    question = f"this {_effect(statement, target)} {target.name!r}"
     if target.kind == "table":
         rows = _rows_in_words(session, target)
         if not rows:
@@ -40,13 +39,18 @@ def ask_about(statement: Statement, session: Session, console: Console) -> None:
     console.confirm(question)
 
 
-def affected(statement: Statement) -> StatementTarget | None:
-    """What a DROP, or a DELETE or UPDATE without WHERE, deletes or changes as a whole. None for other statements."""
-    if statement.verb == "DROP":
-        return statement.target
-    if statement.verb in ("DELETE", "UPDATE") and "WHERE" not in outside_parentheses(tokens(statement.sql)):
-        return statement.target
-    return None
+def _effect(statement: Statement, target: StatementTarget) -> str:
+    """What the statement does to its target, as the words before the name."""
+    match statement.verb:
+        case "DROP":
+            return f"drops the {target.kind}"
+        case "ALTER":
+            return f"drops the column {dropped_column(statement)!r} of"
+        case "DELETE":
+            return "empties"
+        case "UPDATE":
+            return "changes every row of"
+    return "may overwrite every row of"
 
 
 def _rows_in_words(session: Session, table: StatementTarget) -> str:

@@ -17,9 +17,9 @@ from dqshell.driver.sessions.foreign_keys import ForeignKeys
 from dqshell.errors import EndangersServer, NoValue, Refused
 from dqshell.kube.guards import unnoticed
 from dqshell.past.undo.current_schema import Present
-from dqshell.sql.destructive import affected
 from dqshell.sql.parameters import Parameters
 from dqshell.sqltext.definition import Definition, conflict_actions
+from dqshell.sqltext.extent import affected
 from dqshell.sqltext.statement import Statement, is_setting
 from dqshell.sqltext.tokens import spans
 
