@@ -28,7 +28,6 @@ if TYPE_CHECKING:
 
 
 _QUICK = 0.1  # seconds; if an answer takes longer, sending queries in advance gains nothing
-_MAY_DESTROY = ("DELETE", "UPDATE", "DROP")
 
 
 class Application(Protocol):
@@ -135,7 +134,7 @@ class Executor:
         was_asked = not statement.reads and self._application.guard(statement, is_typed)
         if self.one_transaction is not None and self.one_transaction.skips(statement):
             return False
-        may_destroy = is_typed and statement.verb in _MAY_DESTROY and not was_asked
+        may_destroy = is_typed and statement.writes and not was_asked
         if may_destroy or statement.deletes_database:
             from .destructive import ask_about
 

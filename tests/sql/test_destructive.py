@@ -6,10 +6,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.errors import Refused
 from dqshell.sql import destructive
-from dqshell.sql.destructive import affected, ask_about
+from dqshell.sql.destructive import ask_about
+from dqshell.sqltext.extent import affected
 from dqshell.sqltext.statement import Statement
 from tests.facts import Facts
 from tests.memory import console, said
@@ -32,6 +34,15 @@ if TYPE_CHECKING:
         ("DROP VIEW main.v", "view", "v"),
         ("DELETE FROM ignore", "table", "ignore"),
         ("UPDATE fail SET a = 1", "table", "fail"),
+        ("ALTER TABLE users DROP COLUMN a", "table", "users"),
+        ("alter /* x */ table main.users drop [a b] -- y", "table", "users"),
+        ("DELETE FROM users WHERE 1 = 1 RETURNING a", "table", "users"),
+        ("UPDATE users SET a = 1 WHERE true", "table", "users"),
+        ("UPDATE users SET a = o.a FROM (SELECT a FROM o WHERE a) AS o", "table", "users"),
+        ("UPDATE users SET a = o.a FROM o WHERE o.id = 7 AND o.name IS NOT 'x'", "table", "users"),
+        ("UPDATE users AS u SET a = users.a FROM users WHERE users.id = 7", "table", "users"),
+        ("REPLACE INTO users SELECT * FROM old", "table", "users"),
+        ("INSERT INTO users SELECT * FROM old WHERE true ON CONFLICT DO UPDATE SET a = 1", "table", "users"),
     ],
 )
 def test_what_is_affected_as_a_whole_is_seen(sql: str, kind: str, name: str) -> None:
@@ -42,7 +53,29 @@ def test_what_is_affected_as_a_whole_is_seen(sql: str, kind: str, name: str) -> 
 
 @pytest.mark.parametrize(
     "sql",
-    ["DELETE FROM t WHERE a", "UPDATE t SET a = 1 where b", "SELECT 1", "INSERT INTO t SELECT 1", "DELETE", "DROP"],
+    [
+        *(
+            "DELETE FROM t WHERE a",
+            "UPDATE t SET a = 1 where b",
+            "SELECT 1",
+            "INSERT INTO t SELECT 1",
+            "DELETE",
+            "DROP",
+        ),
+        "DELETE FROM t WHERE",
+        "DELETE FROM t WHERE main.t.a = 1.5",
+        "DELETE FROM t WHERE a IN (SELECT o.a FROM o)",
+        "UPDATE t SET a = o.a FROM o WHERE o.id = T.id",
+        "UPDATE t AS x SET a = o.a FROM o WHERE o.id = x.id",
+        "UPDATE t SET a = o.a FROM o WHERE o.key = id",
+        "ALTER TABLE t ADD COLUMN [drop]",
+        "ALTER TABLE t RENAME TO dropped",
+        "ALTER TABLE t DROP CONSTRAINT c",
+        "REPLACE INTO t VALUES (1)",
+        "REPLACE INTO t SELECT * FROM old WHERE id = 1",
+        "INSERT INTO t SELECT * FROM old",
+        "EXPLAIN DELETE FROM t",
+    ],
 )
 def test_what_is_limited_or_nonsense_is_none(sql: str) -> None:
     assert affected(Statement(sql)) is None
@@ -72,6 +105,8 @@ def test_the_question_says_how_many_rows(session: Session, monkeypatch: pytest.M
     assert question("DELETE FROM users", session) == "this empties 'users', 3 rows"
     assert question("UPDATE users SET a = 1", session) == Facts("changes every row", "'users'", "3 rows")
     assert question("DROP TABLE users", session) == "this drops the table 'users', 3 rows"
+    assert question('ALTER TABLE users DROP "a"', session) == Facts("drops the column 'a'", "'users'", "3 rows")
+    assert question("REPLACE INTO users SELECT * FROM empty", session) == Facts("may overwrite", "'users'", "3 rows")
     assert question("DROP INDEX i", session) == "this drops the index 'i'"
     monkeypatch.setattr(destructive, "_COUNTED", 2)
     assert question("DELETE FROM users", session) == "this empties 'users', more than 2 rows"
@@ -80,6 +115,16 @@ def test_the_question_says_how_many_rows(session: Session, monkeypatch: pytest.M
 def test_nothing_is_asked_where_nothing_can_be_lost(session: Session) -> None:
     for sql in ("DELETE FROM empty", "DROP TABLE empty", "DELETE FROM nowhere", "SELECT 1"):
         assert question(sql, session) == ""
+
+
+@pytest.mark.parametrize(("in_script", "columns"), [(False, 2), (True, 1)])
+def test_a_column_is_dropped_without_a_question_only_in_a_script(
+    session: Session, in_script: bool, columns: int
+) -> None:
+    output = console("n\n", on_terminal=True)
+    Interpreter(session, output, in_script=in_script).run("ALTER TABLE users ADD b; ALTER TABLE users DROP b;")
+    assert ("[y/N]" in said(output.environment.stderr)) != in_script
+    assert len(session.run("PRAGMA table_info(users)").fetchall()) == columns
 
 
 def test_it_can_be_switched_off(session: Session) -> None:
