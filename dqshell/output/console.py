@@ -248,8 +248,8 @@ class Console(Listener):
 
     def error(self, error: Error, place: Place | None = None) -> None:
         """Report an error: what happened, to which node, what became of the statement, and what to do next."""
-        text = "\n".join(explain(error, place))
-        self._log_line(text)
+        self._log_line("\n".join(explain(error, place)))
+        text = "\n".join(explain(error, place, self.environment.width))
         try:
             if self._verbosity.as_json:
                 text = explain_as_json(error, place)

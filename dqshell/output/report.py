@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from ..errors import Error, Outcome, TransactionLost, Unavailable
+from ..errors import Error, Outcome, ProgrammingError, TransactionLost, Unavailable
 
 _BLOB = r"(?i)\bx'[0-9a-f]{17,}'"
 _KEY_MARKS = ("PRIVATE", "MI", "MHcC", "MC4C")  # the last ones begin a base64 key
@@ -31,12 +31,21 @@ class Place(NamedTuple):
         return f"line {self.line}"
 
 
-def explain(error: Error, place: Place | None = None) -> list[str]:
-    """The lines of a message: what happened and what became of the statement; which statement; what to do next."""
+def explain(error: Error, place: Place | None = None, width: int = 0) -> list[str]:
+    """The lines of a message: what happened and what became of the statement; which statement; what to do next.
+
+    With the `width` of a screen, a syntax error also gets its line and a caret.
+    """
     lines = [_headline(error, place)]
     lines += [f"  {line}" for line in getattr(error, "report", ())]
     if error.statement is not None and _needs_statement(error, place):
         lines.append(f"  {shortened(error.statement)}")
+    if width and isinstance(error, ProgrammingError):
+        from .caret import pointed_out  # it needs the module sqlite3
+
+        first_line = place.line if place is not None and place.file is not None else 1
+        excerpt = pointed_out(error, first_line, width, _without_secrets)
+        lines += [line for line in excerpt if line != lines[-1]]  # a short statement may stand there already
     if error.advice:
         lines.append(f"hint: {error.advice}")
     if place is not None and place.resume:
@@ -135,6 +144,10 @@ def shortened(sql: str, width: int = 100) -> str:
     if len(text) > width:
         return text[: width - 3] + "..."
     return text
+
+
+def _without_secrets(sql: str) -> str:
+    return without_keys(re.sub(_BLOB, "x'...'", sql))
 
 
 def without_keys(text: str) -> str:
