@@ -8,6 +8,7 @@ from collections.abc import Callable
 from ...errors import InterfaceError
 from ...render.literals import identifier
 from ...sql.description import COLUMNS, Description, relations
+from ...sql.reading import ask
 from ...sqltext.patterns import CLOSED_STRING
 from ...sqltext.quoting import text_literal, unquoted
 from ...sqltext.tokens import read_tokens
@@ -239,6 +240,8 @@ def from_mysql(shell: Shell, sql: str) -> str:
     if command is None:
         return ""
     name = unquoted(words[-1])
+    if command in ("\\d", ".schema", ".indexes") and ask(shell.session, _columns_query(name)) == []:
+        return f"\\d {identifier(name)}"  # it fails for a missing table, as MySQL does
     if command == "\\d":
         if shell.console.is_for_a_person:
             return f"\\d {identifier(name)}"
