@@ -10,12 +10,12 @@ import click
 from ...config.schema import number
 from ...errors import ExitCode, InterfaceError
 from ...files import exporting
-from ...files.header_mark import mark_headerless
 from ...files.importing.plan import ImportPlan
 from ...files.importing.reading import form_of
 from ...files.importing.run import Import
 from ...files.importing.source import ImportSource
 from ...files.importing.tokens import Tokens
+from ...files.marks import EXACT, HEADERLESS, set_mark
 from ...output.console import Console
 from ...output.output_file import kind_of
 from ...render.settings import Settings
@@ -264,10 +264,12 @@ def _check_output(path: str | None, private: bool, format: str | None) -> None:
 
 
 def _report_file(console: Console, path: str, size: int, settings: Settings) -> None:
-    """Report an exported file. If it has no header, mark it, so that an import does not take its first row for one."""
+    """Report an exported file, and mark it with what an import cannot see in it."""
     notice = f"{path}: {size:,} bytes"
     if not settings.headers and settings.mode in _WITH_HEADER:
         notice += ", without a header (-H adds one)"
         if size:
-            mark_headerless(path)
+            set_mark(path, HEADERLESS)
+    if settings.mode == "tsv":
+        set_mark(path, EXACT)
     console.notice(notice)

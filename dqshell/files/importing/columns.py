@@ -20,7 +20,7 @@ from ...errors import DataError, InterfaceError
 from ...output.console import Console
 from ...output.progress import ProgressLine
 from ...sqltext.quoting import fold
-from ..header_mark import is_headerless
+from ..marks import EXACT, HEADERLESS, has_mark
 from .delimited import OpenFields
 from .first_record import field_texts
 from .json_records import parse
@@ -93,7 +93,7 @@ class ColumnChoice:
         if isinstance(first[1], OpenFields):  # a bad record, which is reported when it is loaded
             return known, [first]
         names = field_texts(records.fields(first))
-        if not _are_columns(names, known) or is_headerless(source.path):
+        if not _are_columns(names, known) or has_mark(source.path, HEADERLESS):
             return known, [first]
         self._console.notice("the first record names the columns, and is not imported (-H)")
         self.has_found_header = True
@@ -144,6 +144,7 @@ class ColumnChoice:
             return ["NUMERIC"] * width
         if plan.types != DETECTED or not source.path:  # a pipe can be read only once
             return ["TEXT"] * width
+        has_gaps = plan.form.has_gaps and plan.null is None and not has_mark(source.path, EXACT)
         known_width = 0 if has_header else width
         with ImportSource.open(source.path) as again:
             records = open_records(again, self._form_as_given, known_width, has_header, lambda _: None)
@@ -153,7 +154,9 @@ class ColumnChoice:
                 next(records, None)
             progress = ProgressLine(self._console, f"{again.name.rpartition('/')[2]} (types)", "rows", again.total)
             try:
-                return column_types(records, width, plan.null, lambda count: progress.update(again.size, count))
+                return column_types(
+                    records, width, plan.null, lambda count: progress.update(again.size, count), has_gaps
+                )
             finally:
                 progress.finish()
 

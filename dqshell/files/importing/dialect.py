@@ -46,6 +46,7 @@ class Form:
         self.quote = _option_character("--quote", quote)
         self.encoding = encoding
         self.has_nulls = True  # an empty field is NULL, unless it is quoted
+        self.has_gaps = False  # its writer may not tell an empty text from a missing value
         self.doubt = ""  # why the first record, which names the columns, may be a row instead
         self.skip_lines = skip_lines  # lines above the table
         self.margin = 0  # blank columns left of the table

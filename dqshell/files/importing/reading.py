@@ -79,6 +79,7 @@ def open_records(
     form.format = "csv"
     separators = dialect.find(text.head, form, delimiter, width, names_columns, tell)
     records = open_delimited(text, separators, form, source.name, tell)
+    form.has_gaps = _quotes_needlessly(text.head, separators.column)
     records.skip_lines(form.skip_lines)
     if form.margin:
         return BehindMargin(records, form.margin)
@@ -113,6 +114,7 @@ def _open_tsv(text: Text, form: Form, names_columns: bool, column: str, tell: Te
         first_lines = text.head.decode("utf-8", "replace").split("\n")[form.skip_lines :][:20]
         numbered = enumerate([line.rstrip("\r").split(column) for line in first_lines], form.skip_lines + 1)
         dialect.check_header([(line, fields) for line, fields in numbered if any(map(str.strip, fields))], form, tell)
+    form.has_gaps = True
     empty_field = rb"(?m)\t\t|^\t|\t\r?$"
     if form.has_nulls and rb"\N" not in text.head and re.search(empty_field, text.head):
         tell("empty fields are empty texts, except in numeric columns (to read them as NULL, use --null '')")
@@ -126,6 +128,12 @@ def _open_tsv(text: Text, form: Form, names_columns: bool, column: str, tell: Te
     records = EscapedRecords(text, column, is_mysql=re.search(only_mysql, text.head) is not None)
     records.skip_lines(form.skip_lines)
     return records
+
+
+def _quotes_needlessly(head: bytes, column: str) -> bool:
+    """Whether a plain word or number is in quotes. Programs that quote everything write a missing value as "", too."""
+    separator = re.escape(column.encode())
+    return re.search(rb'(?m)(?:^|%b)"[A-Za-z0-9]+"(?:%b|\r?$)' % (separator, separator), head) is not None
 
 
 def _has_tabs(head: bytes) -> bool:

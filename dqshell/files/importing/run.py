@@ -13,7 +13,7 @@ from ...output.console import Console
 from ...sqltext.quoting import quoted
 from ...sqltext.statement import ROLLBACK
 from ...wording import counted, plural
-from ..header_mark import is_headerless
+from ..marks import HEADERLESS, has_mark
 from .columns import ColumnChoice, Columns
 from .json_records import UnknownKeys
 from .loading import Loading
@@ -88,7 +88,7 @@ class Import:
     def _open(self, source: ImportSource, known: Columns, has_header: bool) -> Records:
         """Return the records of the file. `known` has the columns of the table, if it exists."""
         plan = self._plan
-        if has_header and not plan.header and is_headerless(source.path):
+        if has_header and not plan.header and has_mark(source.path, HEADERLESS):
             raise InterfaceError(
                 f"line 1 is a row: {source.name} was exported without a header",
                 advice="Name the columns: --columns NAME,... Or export it again with -H.",

@@ -123,7 +123,7 @@ def create_table(table: str, names: Sequence[str], types: Sequence[str] = ()) ->
 
 
 # The notations that the numbers in a column may have, and the type with which SQLite writes them back unchanged.
-_INTEGER, _WHOLE, _FRACTION, _NONE = "1", "1.0", "1.5", "none"
+_INTEGER, _WHOLE, _FRACTION, _EMPTY, _NONE = "1", "1.0", "1.5", "", "none"
 _TYPES = {
     frozenset((_INTEGER,)): "INTEGER",
     frozenset((_WHOLE,)): "REAL",
@@ -133,25 +133,31 @@ _TYPES = {
 }
 
 
-def column_types(records: Records, width: int, null: str | None, seen: Callable[[int], object]) -> list[str]:
+def column_types(
+    records: Records, width: int, null: str | None, seen: Callable[[int], object], has_gaps: bool = False
+) -> list[str]:
     """INTEGER, REAL or NUMERIC for each column whose values are all numbers as SQLite writes them, otherwise TEXT.
 
     So every value reads back as it is in the file. `null`: the text that means NULL. NULLs and records of another width
     do not count. `seen` is called with the number of records so far.
+
+    With `has_gaps`, an empty text among numbers is a missing number, unless the file has another way to write NULL.
     """
     count = 0
     columns: list[set[str]] = [set() for _ in range(width)]
     for fields in _fields(records, width):
         look()
+        has_gaps = has_gaps and None not in fields
         for place, notations in enumerate(columns):
             if _NONE not in notations:
-                notations |= _notations(
-                    [field for field in fields[place::width] if field is not None and field != null]
-                )
+                texts = [field for field in fields[place::width] if field is not None and field != null]
+                notations |= _notations(texts)
         if all(_NONE in notations for notations in columns):
             break
         count += len(fields) // width
         seen(count)
+    if has_gaps:
+        columns = [notations - {_EMPTY} for notations in columns]
     return [_TYPES.get(frozenset(notations), "TEXT") for notations in columns]
 
 
@@ -193,6 +199,8 @@ def _notations(texts: Sequence[str]) -> set[str]:
 
 def _notation(text: str) -> str:
     """Return the notation of a number, or _NONE if SQLite would not write the same text back."""
+    if not text:
+        return _EMPTY
     if text.removeprefix("-").isdecimal():
         is_stored = str(int(text[:20])) == text and -(1 << 63) <= int(text) < 1 << 63
         return _INTEGER if is_stored else _NONE

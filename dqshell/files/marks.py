@@ -1,0 +1,31 @@
+"""Remember of an exported file what its content cannot tell an import.
+
+    headerless  it has no header, although its first row may look just like one
+    exact       an empty field of tsv is an empty text, because NULL would have been written as \\N
+
+A mark is an extended attribute, so the content stays as it is. It holds the file's size, and an edit makes it void.
+Most copies lack it, and some file systems keep none. Then the import has to guess, and says so.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+HEADERLESS = "user.dqshell.headerless"
+EXACT = "user.dqshell.exact"
+
+
+def set_mark(path: str, mark: str) -> None:
+    """Mark a complete file, if its file system allows that."""
+    if hasattr(os, "setxattr"):
+        with suppress(OSError):
+            os.setxattr(path, mark, b"%d" % os.path.getsize(path))
+
+
+def has_mark(path: str, mark: str) -> bool:
+    """Whether the file has the mark, and is as long as it was then."""
+    if hasattr(os, "getxattr"):
+        with suppress(OSError):
+            return os.getxattr(path, mark) == b"%d" % os.path.getsize(path)
+    return False
