@@ -162,7 +162,7 @@ def test_a_mistyped_command_without_input_is_no_success(cluster: Sandbox) -> Non
         done = within("-s", cluster.addresses[0], *words)
         assert (done.code, done.first) == (2, Facts(f"error: '{words[0]}' is neither", "command", "database"))
     assert "Did you mean nodes?" in done.stderr
-    for words in ("sql", "helth"), ("inventory",), ("helth", "-e", "SELECT 1"):
+    for words in ("sql", "helth"), ("sql", "inventory"), ("helth", "-e", "SELECT 1"):
         assert within("-s", cluster.addresses[0], *words).code == 0
 
 
@@ -319,7 +319,7 @@ def test_the_options_of_sqlite3_mean_what_they_mean_there(
 def test_options_that_mean_something_else_here_are_explained(cluster: Sandbox) -> None:
     servers = ("-s", cluster.addresses[0], "library")
     for words, hint in (
-        (("-c", "select 1"), '-e "SQL"'),
+        (("-c", "select 1"), "library -e 'select 1'"),
         (("-f", "file.sql"), "--read file.sql"),
         (("-separator", ";"), "-e '.separator X'"),
     ):

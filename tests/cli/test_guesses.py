@@ -6,7 +6,9 @@ import shlex
 
 import pytest
 
+from tests.addresses import NOBODY
 from tests.cli.program import within
+from tests.facts import Facts
 
 
 @pytest.fixture
@@ -44,6 +46,11 @@ def run(cluster, database, tmp_path, monkeypatch):
         ("DB --csv --header 'SELECT 1'", "DB -f csv -header 'SELECT 1'"),
         ("DB --command 'SELECT 1'", "DB -e 'SELECT 1'"),
         ("'SELECT 1' -d DB", "DB 'SELECT 1'"),
+        ("leader -f json", "nodes -f json"),
+        ("nodes --no-headers", "nodes -f list"),
+        ("query DB 'SELECT 1'", "DB 'SELECT 1'"),
+        ("DB describe books", "DB 'describe books'"),
+        ("ready", "health"),
     ],
 )
 def test_the_line_that_is_named_works(guess, line, run, cluster, database):
@@ -69,6 +76,13 @@ def test_no_line_is_named_that_would_do_something_else(guess):
     assert (done.code, "Type:" in done.stderr) == (2, False)
 
 
+def test_the_line_for_a_snapshot_names_the_only_known_database(run, database, tmp_path):
+    assert run("DB 'SELECT * FROM books'", DQSHELL_CREATE="").code == 0  # from now on, its name is known here
+    assert run("snapshot save x.db").stderr.endswith(f"hint: Type: dqshell backup {database} x.db\n")
+    assert run("backup DB x.db").code == 0
+    assert (tmp_path / "x.db").exists()
+
+
 def test_help_shows_no_empty_default():
     assert '""' not in within("import", "--help").stdout
 
@@ -83,9 +97,23 @@ def test_a_word_that_is_no_database_is_an_error_without_any_input(word, meant, r
     assert meant in done.stderr.partition("Did you mean")[2]
 
 
-def test_a_new_database_without_any_input_is_said_to_be_new(run):
-    done = run("quite_another")
-    assert (done.code, "no database 'quite_another' yet" in done.stderr) == (0, True)
+@pytest.mark.parametrize("stdin", ["", "-- nothing\n"])
+def test_an_unknown_word_without_sql_is_an_error(run, stdin):
+    done = run("quite_another", stdin)
+    assert (done.code, done.first) == (2, Facts("'quite_another'", "neither a command nor a database"))
+    assert run("sql quite_another", stdin).code == 0
+    assert run("DB", stdin).code == 0
+
+
+def test_an_unknown_word_without_sql_fails_if_no_node_answers():
+    assert within("-s", NOBODY, "--wait", "0", "handover").code == 3
+
+
+@pytest.mark.parametrize("phrase", ["describe", "desc", "show columns from", "show create table", "show index from"])
+def test_the_description_of_a_missing_table_is_an_error(phrase, run):
+    done = run(f"DB '{phrase} book'")
+    assert (done.code, done.stderr) == (1, Facts("no such table: book", "Did you mean books?"))
+    assert run(f"DB '{phrase} books'").code == 0
 
 
 @pytest.mark.parametrize(

@@ -105,22 +105,22 @@ def split(arguments: Sequence[str]) -> tuple[str, list[str]]:
 
     For `plan` and another command, the result is that command with --dry-run.
     """
-    name, rest = _take_word(arguments, options_of(sql_options))
+    name, rest = take_word(arguments, options_of(sql_options))
     if name not in COMMANDS:
         return "sql", list(arguments)
     if name == "plan":
-        inner, others = _take_word(rest, options_of(sql_options))
+        inner, others = take_word(rest, options_of(sql_options))
         inner = inner.removeprefix(".")
         if inner in plannable():
             return inner, ["--dry-run", *others]
     elif any(one.startswith(f"{name} ") for one in COMMANDS):
-        inner, others = _take_word(rest, COMMANDS[name].load().options)
+        inner, others = take_word(rest, COMMANDS[name].load().options)
         if f"{name} {inner}" in COMMANDS:  # such as "sandbox up"
             return f"{name} {inner}", others
     return name, rest
 
 
-def _take_word(arguments: Sequence[str], options: Sequence[click.Option]) -> tuple[str, list[str]]:
+def take_word(arguments: Sequence[str], options: Sequence[click.Option]) -> tuple[str, list[str]]:
     """The first word that is neither one of the options nor its value, and the words without it; "" if none."""
     found = peek(options, arguments, allow_interspersed_args=False)
     left, values = found.args, list(found.params.values())

@@ -104,12 +104,14 @@ def explanation(entry: CommandEntry, width: int) -> str:
     page.write_usage(f"dqshell {entry.name}", f"[OPTIONS] {command.arguments}".rstrip())
     page.write_paragraph()
     _write_paragraphs(page, command.text)
-    own = [_option_row(option, ctx) for option in command.options if not is_among(option, connection_options)]
-    _write_section(page, "Options", [*own, ("-h, --help", "show this help")])
+    # Commands that read files have only a few of these options, so they list them as their own.
+    shared = options_of(connection_options) if any("--servers" in option.opts for option in command.options) else []
+    own = [option for option in command.options if not (shared and is_among(option, connection_options))]
+    _write_section(page, "Options", [*(_option_row(option, ctx) for option in own), ("-h, --help", "show this help")])
     if entry.name == "sql":
         title = "For the connection and messages, also of other commands"
-        _write_section(page, title, [_option_row(option, ctx) for option in options_of(connection_options)])
-    elif len(own) < len(command.options):
+        _write_section(page, title, [_option_row(option, ctx) for option in shared])
+    elif shared:
         page.write("\nFor the connection and messages (-C, -s, -q, ...): see dqshell sql --help\n")
     subcommands = [other for other in COMMANDS.values() if f"{entry.name} " in other.name]
     _write_section(page, "Commands", [(subcommand.name.split()[1], subcommand.help) for subcommand in subcommands])

@@ -88,15 +88,19 @@ class Command(click.Command):
         from difflib import get_close_matches  # only a mistake needs it
 
         known = [flag for option in self.options for flag in option.opts]
-        near = get_close_matches(flag, known, n=3, cutoff=0.75)
+        # --no-headers looks much like --headers, but means the opposite.
+        alike = [name for name in known if name.startswith("--no-") == flag.startswith("--no-")]
+        near = get_close_matches(flag, alike, n=3, cutoff=0.75)
         if not near and len(flag) > 2:  # it may be an abbreviation
             near = [name for name in known if name.startswith(flag)]
-        if near:
+        if flag in ("-s", "--servers") and "--cluster" in known:
+            advice = f"This command reads a node's files, not a server. {command} --help explains it."
+        elif near:
             advice = f"Did you mean {' or '.join(near)}?"
         elif command.startswith("."):
             advice = f"Options: {', '.join(map(long, self.options))}."
         else:
-            advice = f"{command} --help lists all."
+            advice = f"{command} --help lists all options."
         return InterfaceError(f"{command} has no option {flag}", advice=advice)
 
     def values(self, ctx: click.Context) -> Values:

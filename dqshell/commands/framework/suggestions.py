@@ -9,16 +9,21 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from itertools import takewhile
 
 import click
 
-from ...errors import InterfaceError
+from ...errors import ConfigurationError, InterfaceError
+from ...output.report import shortened
 from ...render.settings import MODE_NAMES
-from .options import is_address
-from .parsing import Command, peek, takes_value
+from ...system.shell_command import exact_command, shell_command
+from .catalog import COMMANDS, split, take_word
+from .options import is_address, is_to_be_run, sql_options
+from .other_tools import DATABASE, FLAGS, our_command, our_phrase, with_our_meanings, with_servers
+from .parsing import Command, options_of, peek, takes_value
 
-_MOST_MISTAKES = 3
+_MOST_MISTAKES = 6
 
 # What other tools call an option, by our name for it.
 _ALIASES = {
@@ -27,25 +32,109 @@ _ALIASES = {
     "directory": ("dir", "data-dir", "datadir", "path"),
     "servers": ("endpoint", "endpoints", "host", "hosts", "server", "url"),
     "execute": ("command", "query", "sql"),
+    "cluster": ("context", "profile", "scope"),
+    "ca": ("cacert", "ca-cert", "certificate-authority", "ssl-ca"),
+    "cert": ("client-certificate", "ssl-cert"),
+    "key": ("client-key", "ssl-key"),
+    "timeout": ("command-timeout", "connect-timeout", "dial-timeout", "request-timeout"),
+    "expect_leader": ("leader", "master", "primary"),
 }
-_DATABASE = ("d", "db", "dbname", "database")
+_DATABASE = ("d", "D", "db", "dbname", "database")
+_LOGIN = ("u", "U", "user", "username", "password")  # dqlite has no users
+_FORMATS = {"wide": "table", "yaml": "json"}  # the nearest that we have
 _NODE = ("address", "candidate", "id", "member", "node", "to")
 
 
-def repaired(command: Command, words: Sequence[str], mistakes: int = _MOST_MISTAKES) -> list[str] | None:
-    """The words with their mistakes mended; None if there is no good guess."""
-    if not mistakes:
+def probable_words(typed: Sequence[str]) -> list[str] | None:
+    """The command line with its mistakes mended; None if there is no good guess."""
+    if "--version" in typed or "-V" in typed:
+        return ["--version"]
+    if "-?" in typed:
+        return ["--help"]
+    if list(typed) in (["-l"], ["--list"]):
+        return [DATABASE, ".databases"]
+    name, _ = split(typed)
+    flags = {flag for option in COMMANDS[name].load().options for flag in option.opts}
+    mended = _repaired(with_servers(typed, {"-h", "-H", *flags}))
+    return None if mended == list(typed) else mended
+
+
+def mistaken_words(
+    words: Sequence[str], typed: Sequence[str], usual_database: Callable[[], str]
+) -> ConfigurationError | None:
+    """The error for words that are not a database and SQL, if they probably mean something else.
+
+    `typed` is the whole command line, whose options stay in the line that is suggested.
+    """
+    better = our_command(words)
+    if not better:
         return None
+    options = list(reversed(typed))  # from the end, because an option before a word may have the same value
+    for word in words:
+        options.remove(word)
+    line = _repaired_or_help([*reversed(options), *better], _MOST_MISTAKES) or better
+    # A guess at the database is only harmless for a command that changes nothing.
+    if better[:2] == ["backup", DATABASE]:
+        line = [usual_database() if word == DATABASE else word for word in line]
+    return ConfigurationError(
+        f"{shortened(words[0])!r} is not a command, and {shortened(words[1])!r} is not SQL",
+        advice=f"Type: {exact_command('dqshell', *line)}",
+    )
+
+
+def nothing_to_do(word: str) -> ConfigurationError:
+    """The error for a word that is neither a command nor a database, and came without SQL."""
+    advice = "dqshell --help lists all commands."
+    if ours := our_phrase([word]):
+        advice = f"Type: {shell_command('dqshell', *ours)}"
+    return ConfigurationError(f"{word!r} is neither a command nor a database, and no SQL was given", advice=advice)
+
+
+def _repaired(words: list[str], mistakes: int = _MOST_MISTAKES) -> list[str] | None:
+    """The words if a command accepts them, or else the first guess that leads to such words."""
+    if mistakes < 0:
+        return None
+    words = with_our_meanings(words)
+    if ours := _with_our_command(words):
+        return _repaired_or_help(ours, mistakes - 1)
+    name, rest = split(words)
+    command = COMMANDS[name].load()
+    if _accepts(command, rest):
+        return words
+    typed_name = name.split() if len(rest) < len(words) else []
     # Each guess mends one mistake. If the command still refuses it, there may be another one.
-    for guess in _guesses(command, list(words)):
-        try:
-            command.make_context(command.name, list(guess))
-        except InterfaceError:
-            if better := repaired(command, guess, mistakes - 1):
-                return better
-        else:
-            return guess
-    return None
+    guesses = [[*typed_name, *guess] for guess in _guesses(command, rest)]
+    if name == "leader":  # it prints only an address; `nodes` has the formats, and --watch
+        guesses.append(["nodes", *rest])
+    return next(filter(None, (_repaired(guess, mistakes - 1) for guess in guesses)), None)
+
+
+def _repaired_or_help(words: list[str], mistakes: int) -> list[str] | None:
+    """Like `_repaired`, for words whose command is a guess already. Its help is better than nothing."""
+    name, _ = split(words)
+    if name == "sql":
+        return words if "--help" in words else _repaired(words, mistakes)
+    return _repaired(words, mistakes) or [*name.split(), "--help"]
+
+
+def _accepts(command: Command, words: Sequence[str]) -> bool:
+    try:
+        command.make_context(command.name, list(words))
+    except InterfaceError:
+        return False
+    return True
+
+
+def _with_our_command(words: list[str]) -> list[str]:
+    """The words with our command in place of another tool's, such as `member list`; empty if there is none."""
+    first, others = take_word(words, options_of(sql_options))
+    begin = next((place for place, word in enumerate(others) if word != words[place]), len(others))
+    follows_unknown_option = bool(peek(options_of(sql_options), words[:begin]).args)  # it may be its value
+    if not first or follows_unknown_option or any(map(is_to_be_run, words)) or "--read" in words:
+        return []
+    phrase = list(takewhile(lambda word: not word.startswith("-"), words[begin:]))
+    ours = our_phrase(phrase) if first in COMMANDS else our_command(phrase)
+    return [*words[:begin], *ours, *words[begin + len(phrase) :]] if ours else []
 
 
 def _guesses(command: Command, words: list[str]) -> Iterator[list[str]]:
@@ -75,11 +164,29 @@ def _option_replaced(command: Command, words: list[str], wrong: str, has_room: b
         return
     if len(name) > 1 and any(f"-{name}" in param.opts for param in command.params):
         yield [*before, wrong[1:], *behind]  # sqlite3 spells it with one dash
-    if not equals:
-        if not behind:
-            return
-        value, *behind = behind
-    if value.startswith("-"):
+    if wrong in FLAGS and set(behind[:1]).isdisjoint(MODE_NAMES):  # etcdctl's -w is followed by a format
+        yield [*before, *_our_flag(wrong, words), *behind]
+    elif equals:
+        yield from _value_placed(command, name, value, (before, behind), has_room)
+    elif behind and not behind[0].startswith("-"):
+        yield from _value_placed(command, name, behind[0], (before, behind[1:]), has_room)
+
+
+def _our_flag(flag: str, words: Sequence[str]) -> list[str]:
+    """Our words for another tool's option without a value. A format that the user has chosen stays."""
+    ours = FLAGS[flag].split()
+    if "-f" in ours and ("-f" in words or "--format" in words):
+        return []
+    return ours
+
+
+def _value_placed(
+    command: Command, name: str, value: str, around: tuple[list[str], list[str]], has_room: bool
+) -> Iterator[list[str]]:
+    """The words before and behind the unknown option `name`, with its value where the command takes it."""
+    before, behind = around
+    if name in _LOGIN:
+        yield [*before, *behind]
         return
     if has_room and name in _DATABASE and _begins_with_database(command):
         yield [value, *before, *behind]
@@ -100,6 +207,8 @@ def _our_options(command: Command, name: str, value: str) -> tuple[list[str], st
     """The names of our options that another tool's option may stand for, and its value as they take it."""
     if value in MODE_NAMES:
         return ["format"], value
+    if value in _FORMATS and name in ("o", "output"):
+        return ["format"], _FORMATS[value]
     if _are_servers(value) and (name in _ALIASES["servers"] or not _takes_a_node(command)):
         return ["servers"], re.sub(r"https?://", "", value)
     return [ours for ours, theirs in _ALIASES.items() if name in theirs and ours != "servers"], value

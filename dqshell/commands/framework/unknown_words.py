@@ -7,15 +7,14 @@ import re
 from collections.abc import Collection, Iterable, Sequence
 
 from ...errors import ConfigurationError, InterfaceError
-from ...output.report import shortened
-from ...system.shell_command import exact_command, shell_command
+from ...system.shell_command import shell_command
 from .catalog import COMMANDS
 from .options import VERBS, is_address, is_to_be_run
 
 _DIGITS = "0123456789"
 
 # Commands of patronictl, etcdctl and similar tools, and ours for each.
-_FOREIGN_COMMANDS = {
+FOREIGN_COMMANDS = {
     **dict.fromkeys(("status", "list", "ls", "members", "member", "topology", "show", "cluster", "info"), "nodes"),
     **dict.fromkeys(("switchover", "failover", "move-leader", "stepdown", "promote"), "transfer"),
     **dict.fromkeys(("endpoint", "check", "ping", "alarm"), "health"),
@@ -37,7 +36,7 @@ _HINTS = {
 
 def probable_command(word: str) -> str:
     """The command of the command line that an unknown word probably means, or ""."""
-    return _FOREIGN_COMMANDS.get(word.lower()) or _closest(word.lower(), COMMANDS)
+    return FOREIGN_COMMANDS.get(word.lower()) or _closest(word.lower(), COMMANDS)
 
 
 def _closest(word: str, known: Iterable[str], similarity: float = 0.75) -> str:
@@ -47,53 +46,15 @@ def _closest(word: str, known: Iterable[str], similarity: float = 0.75) -> str:
     return next(iter(get_close_matches(word, known, 1, similarity)), "")
 
 
-def mistaken_words(words: Sequence[str], typed: Sequence[str]) -> ConfigurationError | None:
-    """The error for words that are not a database and SQL, if they probably mean something else.
-
-    `typed` is the whole command line, whose options stay in the line that is suggested.
-    """
-    first, second = words[:2]
-    is_word = re.fullmatch(r"(?!--)[\w./~:\[\]-]+", second) and not is_to_be_run(f"{second} x")
-    if not is_word or second.upper() == "END":
-        return None
-    if first in ("completion", "completions"):
-        return ConfigurationError(f"{first!r} is not a command", advice=_how_to_complete(second))
-    better = _meant_words(*words)
-    if not better:
-        return None
-    options = list(reversed(typed))  # from the end, because an option before a word may have the same value
-    for word in words:
-        options.remove(word)
-    return ConfigurationError(
-        f"{shortened(first)!r} is not a command, and {shortened(second)!r} is not SQL",
-        advice=f"Type: {exact_command('dqshell', *reversed(options), *better)}",
-    )
+def is_no_sql(argument: str) -> bool:
+    """Whether this argument is a single word that cannot be a whole statement."""
+    if argument.upper() == "SELECT":  # the quotes around a query were forgotten
+        return True
+    is_word = re.fullmatch(r"(?!--)[\w./~:\[\]-]+", argument) and not is_to_be_run(f"{argument} x")
+    return bool(is_word) and argument.upper() != "END"
 
 
-def _meant_words(first: str, second: str, *rest: str) -> list[str]:
-    """The command and arguments that these words probably stand for; empty if there is no good guess."""
-    meant = probable_command(first)
-    if first == "help":  # help recovery
-        topic = probable_command(second).partition(" ")[0]
-        if topic in COMMANDS:
-            return [topic, "--help"]
-        return ["--help"]
-    if second in COMMANDS:  # shop backup copy.db; get nodes
-        arguments = list(rest)
-        kinds = [argument.type.name for argument in COMMANDS[second].load().positional]
-        if not meant and first != "get" and "DATABASE" in kinds:
-            arguments.insert(kinds.index("DATABASE"), first)
-        return [second, *arguments]
-    if second.endswith(".sql") or os.path.isfile(second):  # shop migration.sql
-        return [first, *(word for file in (second, *rest) for word in ("--read", file))]
-    if meant not in COMMANDS:
-        return []
-    if COMMANDS[meant].load().positional:  # cordon 2
-        return [meant, second, *rest]
-    return [meant]  # member list
-
-
-def _how_to_complete(shell: str) -> str:
+def how_to_complete(shell: str) -> str:
     if shell not in ("bash", "zsh", "fish"):
         return "Tab works in bash, zsh and fish. For the line that sets it up, type: dqshell completion bash"
     command = f"_DQSHELL_COMPLETE={shell}_source dqshell"
@@ -149,7 +110,7 @@ def _advice_at_prompt(word: str, commands: Collection[str]) -> str:
     name = word.lower()
     if name in _HINTS:
         return _HINTS[name]
-    command = name if name in commands else _FOREIGN_COMMANDS.get(name, "")
+    command = name if name in commands else FOREIGN_COMMANDS.get(name, "")
     if command not in commands:
         if verb := _closest(word.upper(), sorted(VERBS)):
             return f"Did you mean {verb}?"

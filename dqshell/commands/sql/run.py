@@ -22,7 +22,7 @@ from ..framework.call import Call, Quit, open_console
 from ..framework.catalog import COMMANDS
 from ..framework.options import is_address, is_to_be_run, sql_options
 from ..framework.parsing import ORDER, Kind
-from ..framework.unknown_words import mistaken_database, mistaken_words, probable_command
+from ..framework.unknown_words import how_to_complete, is_no_sql, mistaken_database, probable_command
 from .interpreter import Interpreter
 
 if TYPE_CHECKING:
@@ -98,7 +98,7 @@ def _run_on_cluster(call: Call, database: str | None, statements: Sequence[str],
     is_prompt = _is_prompt(call, statements)
     has_no_sql = (is_prompt or statements) and not any(map(is_to_be_run, statements))
     if may_be_command and has_no_sql:
-        _check_that_it_is_meant(call, session, reports_missing=is_prompt)
+        _check_that_it_is_meant(call, session, is_prompt=is_prompt)
     try:
         code = feed(interpreter, call, statements)
     except OSError:  # nobody reads the output any more
@@ -106,7 +106,7 @@ def _run_on_cluster(call: Call, database: str | None, statements: Sequence[str],
         raise
     did_nothing = code == 0 and interpreter.reads_script and not interpreter.has_begun
     if did_nothing and may_be_command:  # otherwise, a mistyped `health` in a probe would always succeed
-        _check_that_it_is_meant(call, session, reports_missing=True)
+        _check_that_it_is_meant(call, session, is_idle=True)
     return code
 
 
@@ -216,37 +216,59 @@ def _interpreter(
 def _check_for_a_command(call: Call, words: Sequence[str]) -> None:
     """Raise ConfigurationError if the words cannot be a database and SQL, and probably mean something else."""
     error = None
-    if len(words) > 1:
-        error = mistaken_words(words, call.values["typed"])
-    elif call.chosen["servers"] is None:  # otherwise the cluster is asked whether it has such a database
-        error = mistaken_database(words[0])
+    if len(words) == 1:
+        if call.chosen["servers"] is None:  # otherwise the cluster is asked whether it has such a database
+            error = mistaken_database(words[0])
+    elif is_no_sql(words[1]):
+        from ..framework.suggestions import mistaken_words
+
+        if words[0] in ("completion", "completions"):
+            raise ConfigurationError(f"{words[0]!r} is not a command", advice=how_to_complete(words[1]))
+        error = mistaken_words(words, call.values["typed"], lambda: _usual_database(call))
     if error is not None:
         raise error
 
 
-def _check_that_it_is_meant(call: Call, session: Session, reports_missing: bool) -> None:
+def _usual_database(call: Call) -> str:
+    """For a suggested line: the configured database, or the only one that is known of the cluster, or a placeholder."""
+    names = [call.database] if call.database else []
+    if not names:
+        with suppress(Error), Search(call.target.addresses, call.target.network).run(_GLANCE) as leader:
+            names = call.known_databases().names(leader.cluster())
+    return names[0] if len(names) == 1 else "DATABASE"
+
+
+def _check_that_it_is_meant(call: Call, session: Session, *, is_prompt: bool = False, is_idle: bool = False) -> None:
     """Raise ConfigurationError if the database does not exist and its name probably means something else.
 
-    With `reports_missing`, any other database that does not exist gets a notice.
+    Any other database that does not exist gets a notice at the prompt. It is an error if the run `is_idle`, because no
+    SQL came. Raises Error if such a run cannot find out.
     """
     name = session.database
     databases = call.known_databases()
     error = mistaken_database(name)
-    if error is None and (not reports_missing or databases.has_anywhere(name)):
+    if error is None and (not (is_prompt or is_idle) or databases.has_anywhere(name)):
         return
     # A refusal is worth the whole wait for a leader. A mere notice must not delay the prompt.
-    wait = session.limits.wait if error else _GLANCE
+    wait = session.limits.wait if error or is_idle else _GLANCE
     try:
         with Search(session.addresses, session.network).run(wait) as leader:
             members = leader.cluster()
             if databases.has(name, members) or exists(name, leader.address, members, session.network):
                 return
     except Error:
-        if error is None:
-            return
-        raise error from None
+        if error is not None:
+            raise error from None
+        if is_idle:
+            raise
+        return
     if error := mistaken_database(name, databases.names(members)):
         raise error
+    if is_idle:
+        from ..framework.suggestions import nothing_to_do
+
+        GIVEN.values["opened"] = None  # the line that is suggested must not take it for a database
+        raise nothing_to_do(name)
     call.console.notice(f"there is no database {name!r} yet; the first CREATE makes it")
 
 

@@ -1,0 +1,170 @@
+"""Know what psql, mysql, etcdctl, patronictl, kubectl and rqlite call our commands and options.
+
+Nothing here is ever run. It only goes into the line that an error message suggests.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Container, Sequence
+from itertools import pairwise
+
+from .catalog import COMMANDS
+from .options import is_address, is_to_be_run
+from .unknown_words import FOREIGN_COMMANDS, probable_command
+
+DATABASE = "DATABASE"  # in a suggested line, the user has to put a name in its place
+
+# First words, and ours for them. `*` stands for the arguments that follow; without it, they are left out.
+_PHRASES = {
+    "alarm list": "health",
+    "cluster-info": "nodes",
+    "config current-context": "config",
+    "config get-contexts": "profiles",
+    "config view": "config",
+    "delete node": "remove *",
+    "describe node": "describe *",
+    "endpoint hashkv": "compare",
+    "endpoint status": "nodes",
+    "handover": "transfer *",
+    "member promote": "assign * voter",
+    "nodes list": "nodes",
+    "ready": "health",
+    "restart": "rolling-restart --help",
+    "sandbox list": "sandbox status",
+    "show-config": "config",
+    "snapshot restore": f"restore * {DATABASE}",
+    "snapshot save": f"backup {DATABASE} *",
+    "snapshot status": "backup --verify *",
+    "top": "kube top",
+    "wait": "leader --wait 60",
+}
+
+# Options without a value, and ours for them. "" if dqshell has no use for one.
+FLAGS = {
+    **dict.fromkeys(("-x", "--expanded", "-E"), "-f vertical"),
+    **dict.fromkeys(("-w", "-W"), "--watch"),
+    **dict.fromkeys(("-B", "--batch"), "-f tabs"),
+    **dict.fromkeys(("-A", "--no-align", "-t", "--tuples-only", "-At", "-tA"), "-f list"),
+    **dict.fromkeys(("-N", "--skip-column-names", "--no-header", "--no-headers", "--noheader"), "-f list"),
+    **dict.fromkeys(("-X", "--no-psqlrc", "--force", "--ignore-daemonsets", "-p"), ""),
+    "--read-only": "--readonly",
+    "--single-transaction": "--transaction",
+}
+
+_RUNS_SQL = ("connect", "exec", "execute", "open", "query", "run", "shell", "use")  # before a database
+_DOT_COMMANDS = ("databases", "indexes", "schema", "tables")
+
+_HOST = ("-h", "-H", "--host", "--hostname")
+_PORT = ("-p", "-P", "--port")
+
+
+def our_command(words: Sequence[str]) -> list[str]:
+    """The command and arguments that these words probably stand for; empty if there is no good guess."""
+    if ours := our_phrase(words):
+        return ours
+    first, *rest = words
+    if not rest:
+        return [FOREIGN_COMMANDS[first]] if FOREIGN_COMMANDS.get(first) in COMMANDS else []
+    if first == "help":  # help recovery
+        topic = probable_command(rest[0]).partition(" ")[0]
+        return [topic, "--help"] if topic in COMMANDS else ["--help"]
+    return _as_sql(*words) or _as_command(*words)
+
+
+def _as_sql(first: str, second: str, *rest: str) -> list[str]:
+    """A database and what is to be run on it, if the words seem to mean that."""
+    if second.endswith(".sql") or (os.path.isfile(second) and second not in COMMANDS):  # shop migration.sql
+        return [first, *(word for file in (second, *rest) for word in ("--read", file))]
+    if first in _RUNS_SQL:  # query shop "SELECT 1"
+        return [second, *rest]
+    if first in _DOT_COMMANDS:  # schema shop
+        return [second, " ".join([f".{first}", *rest])]
+    if second in _DOT_COMMANDS:  # shop schema books
+        first = DATABASE if first in FOREIGN_COMMANDS else first  # show tables
+        return [first, " ".join([f".{second}", *rest])]
+    is_about_node = any(word.isdecimal() or is_address(word) for word in rest)
+    is_unquoted = second.lower() in ("select", "show") or (second.lower() == "describe" and not is_about_node)
+    if is_unquoted and rest and first not in FOREIGN_COMMANDS:  # shop show tables
+        return [first, " ".join([second, *rest])]
+    return []
+
+
+def _as_command(first: str, second: str, *rest: str) -> list[str]:
+    """One of our commands and its arguments, if the words seem to mean that."""
+    meant = probable_command(first)
+    if second in COMMANDS:  # shop backup copy.db; get nodes
+        arguments = list(rest)
+        kinds = [argument.type.name for argument in COMMANDS[second].load().positional]
+        if not meant and first != "get" and "DATABASE" in kinds:
+            arguments.insert(kinds.index("DATABASE"), first)
+        return [second, *arguments]
+    if first == "get":  # get pods
+        return ["kube", "get", second, *rest]
+    if meant not in COMMANDS:
+        return []
+    if COMMANDS[meant].load().positional:  # cordon 2
+        return [meant, second, *rest]
+    return [meant]  # member list
+
+
+def our_phrase(words: Sequence[str]) -> list[str]:
+    """Our command and arguments for the command of another tool that these words begin with; empty if unknown."""
+    for length in (2, 1):
+        if ours := _PHRASES.get(" ".join(words[:length])):
+            before, star, behind = ours.partition("*")
+            arguments = words[length:] if star else ()
+            return [*before.split(), *arguments, *behind.split()]
+    return []
+
+
+def with_servers(words: Sequence[str], known: Container[str]) -> list[str]:
+    """The words with -s in place of the options for a host and a port. The command has the `known` flags itself."""
+    words = [part for word in words for part in _without_equals(word)]
+    port_at = _place(words, [flag for flag in _PORT if flag not in known], r"\d+")
+    # -h and -H are options of ours, too. So without a port, the next word must not look like a database or a file.
+    host_at = _place(words, _HOST, r"[\w.:\[\]][\w.:\[\]-]*")
+    if host_at is not None and port_at is None and words[host_at] in known and not is_host(words[host_at + 1]):
+        host_at = None
+    places = [place for place in (host_at, port_at) if place is not None]
+    if not places:
+        return words
+    address = "127.0.0.1" if host_at is None else words[host_at + 1]
+    if not is_address(address):
+        address += ":PORT" if port_at is None else f":{words[port_at + 1]}"
+    words[min(places) : min(places) + 2] = ["-s", address]
+    if len(places) == 2:
+        del words[max(places) : max(places) + 2]
+    return words
+
+
+def is_host(word: str) -> bool:
+    """Whether this can hardly be anything but a machine."""
+    return is_address(word) or re.fullmatch(r"localhost|[\d.]{7,}", word) is not None
+
+
+def _without_equals(word: str) -> list[str]:
+    flag, equals, value = word.partition("=")
+    return [flag, value] if equals and flag in (*_HOST, *_PORT) else [word]
+
+
+def _place(words: Sequence[str], flags: Container[str], value: str) -> int | None:
+    """Where the first of these flags stands, with a value that matches this pattern."""
+    places = range(len(words) - 1)
+    return next((place for place in places if words[place] in flags and re.fullmatch(value, words[place + 1])), None)
+
+
+def with_our_meanings(words: Sequence[str]) -> list[str]:
+    """The words without the uses of our own options that mean something else in other tools."""
+    words = list(words)
+    for place, (flag, value) in enumerate(pairwise(words)):
+        if flag == "-c" and is_to_be_run(value):
+            words[place] = "-e"
+        elif flag == "-f" and value.endswith(".sql"):
+            words[place] = "--read"
+        elif flag in ("--timeout", "--wait") and re.fullmatch(r"[\d.]+s", value):
+            words[place + 1] = value.removesuffix("s")
+    if words[-1:] == ["--cluster"]:  # for etcdctl, it means all members
+        words.pop()
+    return words
