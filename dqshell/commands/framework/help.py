@@ -22,19 +22,19 @@ _UNBREAKABLE = "\N{NON-BREAKING HYPHEN}"
 _BEGIN = """\
 Usage: dqshell [OPTIONS] [COMMAND] ...
 
-  The operator's shell for dqlite clusters.
+  Run SQL on a dqlite cluster, and look after the cluster itself.
 
-  dqshell -s HOST:PORT DATABASE              run SQL at a prompt
+  dqshell sandbox                            try it on a temporary cluster
+  dqshell -s HOST:PORT DATABASE              open a prompt for SQL
   dqshell -s HOST:PORT DATABASE "SELECT 1"   run SQL and exit
-  generate | dqshell -s HOST:PORT DATABASE   run a script
-  dqshell -s HOST:PORT nodes                 show the cluster
-  sudo dqshell -C microk8s health            check that of a product
-  dqshell sandbox                            a cluster to play with
-  dqshell --version                          the versions
+  dqshell -s HOST:PORT DATABASE < FILE       run a script
+  dqshell -s HOST:PORT nodes                 list the nodes of the cluster
+  sudo dqshell -C microk8s health            check the cluster of MicroK8s
+  dqshell --version                          show the versions
 """
 _END = (
-    "A first word that is not a command is a database. Connection options may stand before the command, too. `dqshell "
-    "COMMAND --help` explains a command; `dqshell sql --help` lists the options for connections and SQL."
+    "If the first word is not a command, it is the name of a database. `dqshell COMMAND --help` explains a command. "
+    "`dqshell sql --help` lists the options for the connection, which may stand before or after the command."
 )
 
 
