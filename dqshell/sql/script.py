@@ -127,7 +127,7 @@ class Script:
             raise UnreadableScript(
                 f"a statement of more than {MAX_STATEMENT >> 20} MiB is not sent",
                 self._splitter.begun,
-                advice="If it is shorter, a quote or a semicolon is missing in it.",
+                advice="If it should be shorter, look for a missing quote or semicolon in it.",
             )
 
     def feed_bytes(self, data: bytes) -> Iterator[Item]:

@@ -378,7 +378,7 @@ def test_what_cannot_be_done_is_said_before_anything_is(into: Into, cluster: San
         (
             "data.csv",
             ("--reject", "{0}/before", "--on-error", "stop"),
-            "--reject needs skipped records",
+            "--reject saves skipped records",
         ),
         ("data.jsonl", ("--null", ""), "--null is for csv and tsv"),
     ],

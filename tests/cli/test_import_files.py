@@ -95,15 +95,15 @@ def test_all_of_these_are_the_same_table(data: bytes, name: str, options: tuple[
 def test_what_was_found_out_is_said(into: Into) -> None:
     assert into.run("a;b\n1,5;2\n", "-H").stderr == Facts("separated by semicolons", "--delimiter")
     done = into.run("a,b\ncafé,“x”\n".encode("cp1252"), "-H")
-    assert "was read as Windows-1252 (--encoding cp1252)" in done.stderr
+    assert done.stderr == Facts("was read as Windows-1252", "cp1252", "--encoding")
     assert into.sql("SELECT * FROM t") == "'1,5',2\n'café','“x”'\n"
 
 
 @pytest.mark.parametrize(
     ("data", "name", "cause", "hint"),
     [
-        ("a,b\nGenève,1\n".encode("cp1252"), "a.csv", "is not UTF-8 (line 2, byte 0xe8)", "it reads 'Genève,1'"),
-        ("a,b\nПривет,1\n".encode("cp1251"), "a.csv", "is not UTF-8 (line 2, byte 0xcf)", "--encoding: with cp1252"),
+        ("a,b\nGenève,1\n".encode("cp1252"), "a.csv", "is not UTF-8 (line 2, byte 0xe8)", "place reads 'Genève,1'"),
+        ("a,b\nПривет,1\n".encode("cp1251"), "a.csv", "is not UTF-8 (line 2, byte 0xcf)", "--encoding. With cp1252"),
         (b"Report\n\na,b\n1,2\n3,4\n", "a.csv", "line 1 does not name the 2 columns", "--skip-lines 2"),
         (b"Report,,\n,,\na,b,c\n1,2,3\n3,4,5\n", "a.csv", "line 1 does not name the 3 columns", "--skip-lines 2"),
         (b"a;b|c;d\n1;2|3;4\n", "a.csv", "separated by semicolons or vertical bars", "--delimiter"),
@@ -132,7 +132,7 @@ def test_a_byte_of_another_encoding_far_down_is_rejected_with_its_line(into: Int
     done = into.run(data, "-H")
     assert done.code == 1
     assert "error: line 100002: the byte 0xe9 is not valid UTF-8" in done.stderr
-    assert "To also skip line 100002: --skip 100001." in done.stderr
+    assert "To leave out line 100002 as well, use --skip 100001." in done.stderr
     assert into.sql("SELECT count(*) FROM t") == "100000\n"
     assert into.run(data, "-H", "--skip", "100001").code == 0
     assert into.sql("SELECT b FROM t WHERE a > 1") == "'y'\n"
@@ -170,7 +170,7 @@ def test_values_go_into_typed_columns_as_they_are_meant(into: Into) -> None:
     into.sql("CREATE TABLE t (id INTEGER, price REAL, born DATE, active BOOLEAN, note TEXT NOT NULL, any)")
     done = into.run('id,price,born,active,note,any\n1,,31.12.2024,yes,,\n,"1.234,50",,f,x,y\n3,2.5,,,z,""\n', "-H")
     assert done.code == 0
-    assert done.stderr == Facts("1 text", "not a number: '1.234,50' in price")
+    assert done.stderr == Facts("1 text", "not a number; the first is '1.234,50' in price")
     assert into.sql("SELECT * FROM t") == (
         "1,NULL,'31.12.2024',1,'',NULL\nNULL,'1.234,50',NULL,0,'x','y'\n3,2.5,NULL,NULL,'z',''\n"
     )
@@ -240,14 +240,14 @@ def test_spreadsheets_are_read(into: Into) -> None:
     data = (into.directory / "b.xlsx").read_bytes()
     done = into.run(data, "-H", name="b.xlsx")
     assert done.code == 0
-    assert done.stderr == Facts("blank rows", "skipped", "others: 1")
+    assert done.stderr == Facts("skipped 1 blank row")
     assert into.sql("SELECT * FROM t") == ("1,'Anna','1990-01-02','2024-05-06 07:08:09',12.5,1\n2,NULL,NULL,NULL,3,0\n")
     into.sql("DROP TABLE t")
     done = into.run(data, "-H", "--sheet", "Other", name="b.csv")
-    assert done.stderr == Facts("hint: If line 2 does", "--skip-lines 1")
+    assert done.stderr == Facts("hint: If line 2 is the header", "--skip-lines 1")
     assert into.run(data, "-H", "--sheet", "2", "--skip-lines", "1", name="b.csv").code == 0
     assert into.sql("SELECT * FROM t") == "1,'x'\n"
-    assert "There are: First, Other." in into.run(data, "--sheet", "Third", name="b.xlsx").stderr
+    assert "The sheets are: First, Other." in into.run(data, "--sheet", "Third", name="b.xlsx").stderr
     assert "cannot be read" in into.run(b"PK\x03\x04 no", name="b.xlsx").first
 
 
@@ -278,7 +278,7 @@ def test_a_pipe_with_a_name_loses_nothing(into: Into) -> None:
     done = within(*into.words("-H", file="pipe"))
     writer.join()
     assert done.code == 0, done
-    assert "with the columns id, name, city, all TEXT (--types)" in done.stderr
+    assert done.stderr == Facts("with the columns id, name, city, all TEXT", "--types")
     assert into.sql("SELECT * FROM t") == ROWS.replace("1,", "'1',").replace("2,", "'2',")
 
 
@@ -290,7 +290,7 @@ def test_a_title_hides_neither_the_separator_nor_the_header(into: Into) -> None:
             line = title.count("\n")
             assert (done.code, done.first) == (2, Facts("notice", "separated by")), done
             assert "does not name the 3 columns" in done.stderr
-            assert f"--skip-lines {line}. If none" in done.stderr, done
+            assert f"--skip-lines {line}. If the file has no header" in done.stderr, done
             into.sql("DROP TABLE IF EXISTS t")
 
 
@@ -563,7 +563,7 @@ def test_a_number_that_sqlite_would_write_in_another_way_stays_a_text(into: Into
 def test_what_is_to_be_skipped_counts_the_header_once(into: Into) -> None:
     data = "a,b\n1,x\n2,y\n3\n4,z\n"
     done = into.run(data)
-    assert done.stderr == Facts("hint: To resume", "--skip 3", "line 4: --skip 4")
+    assert done.stderr == Facts("hint: To resume", "--skip 3", "line 4 as well, use --skip 4")
     assert into.run(data, "--skip", "4").code == 0
     assert into.sql("SELECT a FROM t") == "1\n2\n4\n"
 

@@ -35,7 +35,7 @@ def ask_passphrase(key: str) -> str:
     except OSError:
         raise ConfigurationError(
             f"the key in {key} is encrypted, and there is no terminal to ask for its passphrase",
-            advice="Name a key without one, which `openssl pkey -in KEY -out PLAIN` makes.",
+            advice="Use a key without a passphrase. `openssl pkey -in KEY -out PLAIN` makes one.",
         ) from None
     with terminal:
         before = termios.tcgetattr(terminal)

@@ -39,7 +39,7 @@ class _NeedsCluster(DotCommandSpec):
     def run(self, shell: Shell, words: Sequence[str]) -> bool:
         raise InterfaceError(
             f".{self.name} needs a running cluster, and this database was opened from files",
-            advice="Start another dqshell for that.",
+            advice="To work on the cluster, start another dqshell.",
         )
 
 
@@ -88,7 +88,7 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
             readonly = _why_unchangeable(log, node)
         else:
             _report_moment(console, log, database, index, is_estimated=not at.isdecimal())
-            readonly = "the past cannot be changed"
+            readonly = "--at shows an earlier state, which cannot be changed"
         yield Offline(node, database, log, readonly)
 
 
@@ -117,7 +117,7 @@ def _why_unchangeable(log: Log, node: FileNode) -> str:
     """Why nothing can be added to this log; "" if it can."""
     if isinstance(log.files, PackedFolder):
         recover = shell_command("dqshell", "recover", "COPY")
-        return f"{log.place.shown} is an archive; `{recover}` makes a node's data of a copy"
+        return f"{log.place.shown} is an archive; `{recover}` turns a copy of it into a node's data directory"
     if not log.place.path:
         return f"{log.place.shown} is in an archive"
     if reason := why_running(log.place.path, ()):
@@ -154,7 +154,7 @@ class Offline:
         if len(rows) > _ROWS_SHOWN:
             console.notice(f"and {len(rows) - _ROWS_SHOWN} more rows")
         if not rows:
-            console.notice(f"no row changes, but {len(amendment.pages)} pages do")
+            console.notice(f"no row is changed, but {len(amendment.pages)} pages of the database are")
         if amendment.shrinks and not may_shrink:
             raise Refused(f"not done: {_SHRUNK}", advice="If no node is that old, use --unsafe.")
         inspect = shell_command("dqshell", "inspect", "DIR...")

@@ -53,11 +53,11 @@ def open_delimited(
         signs = _Signs(text.head, separators.column.encode())
         signs.check(form.has_nulls)
         if signs.is_from_mysql(name):
-            tell("the fields have MySQL's escapes, and \\N is NULL (-f tsv)")
+            tell("the file is read with MySQL's escapes, as with -f tsv, so \\N is NULL")
             form.format = "tsv"
             return EscapedRecords(text, separators.column, is_mysql=True)
         if signs.escapes_its_quotes():
-            tell('quotes inside fields are escaped as \\" (--quote)')
+            tell("\\\" inside a field is read as a quote; to keep the backslash, use --quote '\"'")
             file = _Requoted(text, signs.escape_pattern(form.has_nulls))
     records = DelimitedRecords(file, separators)
     records.has_nulls = form.has_nulls

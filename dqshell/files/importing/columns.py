@@ -37,7 +37,11 @@ Columns = list[tuple[str, str]]  # names and declared types
 # but are rows.
 Chosen = tuple[Columns | None, list[Record]]
 
-_IF_IT_IS_A_ROW = "If it is one, drop the table, and import again with --columns NAME,... If it is not, add -H."
+_IF_IT_IS_A_ROW = (
+    "If it is a row, drop the table and import again with --columns NAME,... "
+    "If it is the header, all is well, and -H avoids this warning."
+)
+_NAME_THEM = "Create the table first, or name its columns with --columns NAME,..."
 _SAMPLE = 1000  # objects whose keys become the first columns
 _FEW = 20  # columns that are listed individually
 
@@ -95,7 +99,7 @@ class ColumnChoice:
         names = field_texts(records.fields(first))
         if not _are_columns(names, known) or has_mark(source.path, HEADERLESS):
             return known, [first]
-        self._console.notice("the first record names the columns, and is not imported (-H)")
+        self._console.notice("the first record names the columns, so it is not imported, as with -H")
         self.has_found_header = True
         return self._columns_named(known, names, source), []
 
@@ -111,7 +115,7 @@ class ColumnChoice:
         if missing:
             raise InterfaceError(
                 f"the table {self._plan.table} has no column {', '.join(map(repr, missing))}",
-                advice=f"It has {', '.join(name for name, _ in known)}.",
+                advice=f"Its columns are: {', '.join(name for name, _ in known)}.",
             )
         folded = [fold(name) for name in names]
         if repeated := next((name for name in folded if folded.count(name) > 1), None):
@@ -131,7 +135,7 @@ class ColumnChoice:
         self.has_created_table = True
         columns = _describe_columns(names, types)
         if self._plan.types == DETECTED and "TEXT" in types and not source.path:
-            columns += ", all TEXT (--types)"
+            columns += ", all TEXT, because a pipe cannot be read ahead (for numbers, use --types numeric)"
         self._console.notice(f"the table {self._plan.table} was created, with {columns}")
         return list(zip(names, types, strict=True))
 
@@ -171,9 +175,13 @@ class ColumnChoice:
             if isinstance(value, dict):
                 names.update((fold(name), name) for name in value if fold(name) not in names)
             elif not names:
-                raise InterfaceError(f"there is no table {self._plan.table}, and arrays do not name columns")
+                raise InterfaceError(
+                    f"there is no table {self._plan.table}, and arrays do not name columns", advice=_NAME_THEM
+                )
         if not names:
-            raise InterfaceError(f"there is no table {self._plan.table}, and the first object names no columns")
+            raise InterfaceError(
+                f"there is no table {self._plan.table}, and the first object names no columns", advice=_NAME_THEM
+            )
         self._loading.added = lambda name: self._console.notice(f"the column {name} was added to {self._plan.table}")
         return self._create(list(names.values()), source)
 

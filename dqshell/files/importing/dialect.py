@@ -144,14 +144,14 @@ def _detect_delimiter(lines: Sequence[str], quote: str, width: int, tell: Tell) 
     """The character that separates the fields; a comma unless there is evidence for another one."""
     likely = _likely_delimiters(lines, quote, width)
     if not likely and lines and re.fullmatch(r'"[^"]*"( "[^"]*")+', lines[0]):
-        raise InterfaceError("the fields may be separated by blanks", advice="Then use --delimiter space.")
+        raise InterfaceError("the fields may be separated by blanks", advice="If they are, use --delimiter space.")
     commas_separate = "," in likely and any(map(_SEPARATING_COMMA.search, lines))
     if not likely or likely == [","] or commas_separate:
         return ","
     if len(likely) > 1:
         names = " or ".join(_NAMES[delimiter] for delimiter in likely)
         raise InterfaceError(f"the fields may be separated by {names}", advice="Name the separator with --delimiter.")
-    tell(f"the fields are separated by {_NAMES[likely[0]]} (--delimiter)")
+    tell(f"the fields are separated by {_NAMES[likely[0]]}; if that is wrong, use --delimiter")
     return likely[0]
 
 
@@ -221,14 +221,14 @@ def _check_title(records: Sequence[Numbered], tell: Tell) -> None:
             return
         last_line = sample[0][0] + "".join(map(str, sample[0][1])).count("\n")
         if sample[1][0] == last_line + 1:  # no blank line between them
-            tell(f"line {sample[1][0]} looks like a header, too: do both lines belong to the table? (--skip-lines)")
+            tell(f"line {sample[1][0]} looks like a header, too; to leave out the lines above it, use --skip-lines")
             return
     for line, record in sample[1:]:
         if _names_most(record, width):
             raise InterfaceError(
-                f"line {sample[0][0]} does not name the {width} columns",
-                advice=f"If line {line} does, skip the lines above it: --skip-lines {line - 1}. If none does, name "
-                "the columns: --columns NAME,...",
+                f"line {sample[0][0]} does not name the {width} columns, so it cannot be the header",
+                advice=f"If line {line} is the header, use --skip-lines {line - 1}. If the file has no header, name "
+                "the columns with --columns NAME,...",
             )
 
 

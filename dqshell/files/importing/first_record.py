@@ -33,7 +33,7 @@ def doubt_about_names(records: Sequence[tuple[int, Sequence[object]]]) -> str:
     shown = ", ".join(rows[0])
     if len(shown) > _SHOWN:
         shown = f"{shown[:_SHOWN]}..."
-    return f"line {records[0][0]} names the columns, and is not imported, but it looks like a row: {shown}"
+    return f"line {records[0][0]} was taken as the header and not imported, but it looks like a row: {shown}"
 
 
 def field_texts(fields: Sequence[object]) -> list[str]:

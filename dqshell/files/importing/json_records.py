@@ -190,7 +190,8 @@ def _path_to_records(value: Any, columns: set[str], tell: Tell, wanted: str) -> 
     if wanted:
         if wanted not in candidates:
             raise InterfaceError(
-                f"there are no records under {wanted!r}", advice=f"There are: {', '.join(candidates) or 'none'}."
+                f"there are no records under {wanted!r}",
+                advice=f"The keys that hold records are: {', '.join(candidates) or 'none'}.",
             )
         candidates = {wanted: candidates[wanted]}
     elif columns and columns >= set(map(fold, value)):  # each key names a column, so the object is a row
@@ -200,7 +201,7 @@ def _path_to_records(value: Any, columns: set[str], tell: Tell, wanted: str) -> 
     if len(candidates) > 1:
         raise InterfaceError(
             f"there are records under {' and under '.join(map(repr, candidates))}",
-            advice=f"Choose: {shell_command('--sheet', next(iter(candidates)))}",
+            advice=f"Choose one, for example: {shell_command('--sheet', next(iter(candidates)))}",
         )
     for name, path in candidates.items():
         tell(f"the records under {name!r} are imported")

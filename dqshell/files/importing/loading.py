@@ -225,7 +225,7 @@ class Loading:
         elif done:
             advice = f"To resume, run the import with --skip {done}."
         if self.bulk is not None and self.bulk.stopped_at is not None:
-            advice += f" To also skip line {self.bulk.stopped_at.line}: --skip {done + 1}."
+            advice += f" To leave out line {self.bulk.stopped_at.line} as well, use --skip {done + 1}."
         return advice.lstrip()
 
 

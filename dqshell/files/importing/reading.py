@@ -33,7 +33,7 @@ def form_of(file: str, format: str = "", **known: Any) -> Form:
         name = name.removesuffix(ending)
     ending = name.rpartition(".")[2]
     if ending == "sql":
-        advice = shell_command("dqshell", "DATABASE", "--read", "FILE")
+        advice = f"Type: {shell_command('dqshell', 'DATABASE', '--read', 'FILE')}"
         raise InterfaceError("a script must be run, not imported", advice=advice)
     guessed = "xlsx" if ending == "xlsm" else format_of(name)
     if guessed not in FORMATS:  # an export in another format
@@ -74,7 +74,7 @@ def open_records(
     if _is_tsv(text.head, form, width):
         if delimiter or not is_like_csv(text.head, form):
             return _open_tsv(text, form, names_columns, delimiter or "\t", tell)
-        tell("fields may be in quotes, and backslashes are data, as in files from spreadsheets (--quote)")
+        tell("the file is read as from a spreadsheet: quotes around fields are removed, and backslashes are data")
         delimiter = "\t"
     form.format = "csv"
     separators = dialect.find(text.head, form, delimiter, width, names_columns, tell)
@@ -93,7 +93,7 @@ def _detect_json(head: bytes, source: ImportSource, form: Form, tell: Tell) -> N
         may_be_all = source.size == source.total or re.search(rb'"\s*:\s*\[\s*\{', head)
         is_one_line = b"\n" not in head.strip()
         form.format = "json" if may_be_all and is_one_line else "jsonl"
-        tell(f"the file is read as JSON (-f {form.format})")
+        tell(f"the file is read as JSON, as with -f {form.format}")
     if form.format == "jsonl" and _is_one_value(head):
         form.format = "json"
 
@@ -117,12 +117,12 @@ def _open_tsv(text: Text, form: Form, names_columns: bool, column: str, tell: Te
     form.has_gaps = True
     empty_field = rb"(?m)\t\t|^\t|\t\r?$"
     if form.has_nulls and rb"\N" not in text.head and re.search(empty_field, text.head):
-        tell("empty fields are empty texts, except in numeric columns (to read them as NULL, use --null '')")
+        tell("empty fields are NULL in numeric columns, and empty texts in others; for NULL in all, use --null ''")
     if re.search(rb'(?m)(?:^|\t)"[^"\t\n]*"(?:\t|\r?$)', text.head):
-        tell("quotes around fields belong to the texts (to remove them, use --quote '\"')")
+        tell("quotes around fields are imported as part of the text; to remove them, use --quote '\"'")
     # Do not refuse this: `export` writes the same bytes for a text that begins with \section and a line end.
     if path := re.search(rb"(?m)(?:^|\t)(\\\\[\w.-]+\\[bfnrtv])", text.head):
-        tell(f"{path[1].decode()} is read as escapes (if it begins a network path, use --quote '\"')")
+        tell(f"{path[1].decode()} is read as escapes; if it begins a network path, use --quote '\"'")
     # MySQL escapes a separator or line end by a backslash before it, and a zero byte by `\0` before any character.
     only_mysql = rb"(?<!\\)(?:\\\\)*\\(?:%b|\n|0[0-7]?[^0-7])" % re.escape(column.encode())
     records = EscapedRecords(text, column, is_mysql=re.search(only_mysql, text.head) is not None)

@@ -160,7 +160,7 @@ def _blocks(file: Readable, separator: bytes) -> Iterator[tuple[bytes, bool]]:
         parts.append(data)
         size += len(data)
         if size > MAX_RECORD:
-            raise InterfaceError(f"a record of more than {MAX_RECORD >> 20} MiB")
+            raise InterfaceError(f"a record of more than {MAX_RECORD >> 20} MiB cannot be imported")
     if data := b"".join(parts).removeprefix(mark):
         yield data, False
 

@@ -91,7 +91,7 @@ class Import:
         if has_header and not plan.header and has_mark(source.path, HEADERLESS):
             raise InterfaceError(
                 f"line 1 is a row: {source.name} was exported without a header",
-                advice="Name the columns: --columns NAME,... Or export it again with -H.",
+                advice="Name the columns with --columns NAME,... or export the file again with -H.",
             )
         width = 0 if has_header else len(plan.columns or known)
         names = [name for name, _ in known]
@@ -133,12 +133,14 @@ class Import:
         """Point out what was imported, but may not be what the user wanted."""
         notice = self._console.notice
         for line in self._loading.stray_records.suspicious_lines(rows.records):
-            notice(f"line {line} is unlike its neighbours: does it belong to the table?")
+            notice(f"line {line} is unlike its neighbours, but was imported; check that it is not a total or a note")
         if rows.odd:
             texts = f"{counted(rows.odd, 'text')} {plural(rows.odd, 'is', 'are')}"
-            notice(f"{texts} in a numeric column, but not a number: {rows.example}")
+            notice(f"{texts} in a numeric column, but not a number; the first is {rows.example}")
         if rows.rounded:
-            notice(f"{rows.rounded:,} integers of more than 64 bits were rounded: a TEXT column keeps them")
+            notice(
+                f"{rows.rounded:,} integers of more than 64 bits were rounded; to keep all digits, use a TEXT column"
+            )
 
     # An import that ends early.
 

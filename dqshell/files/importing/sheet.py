@@ -15,6 +15,7 @@ from ...driver import Value
 from ...errors import InterfaceError
 from ...output.output_file import OUR_SHEET
 from ...system.interrupts import look
+from ...wording import counted
 from .dialect import Form, check_header
 from .records import Record, Records, Tell
 from .source import ImportSource
@@ -126,11 +127,11 @@ def _chosen_sheet(sheets: Sequence[Any], name: str, tell: Tell) -> Any:
     if name.isdecimal() and 1 <= int(name) <= len(sheets):
         return sheets[int(name) - 1]
     if name or not sheets:
-        raise InterfaceError(f"there is no sheet {name!r}", advice=f"There are: {', '.join(names)}.")
+        raise InterfaceError(f"there is no sheet {name!r}", advice=f"The sheets are: {', '.join(names)}.")
     visible = [sheet for sheet in sheets if sheet.sheet_state == "visible"]
     chosen = next(filter(_has_values, visible), (visible or sheets)[0])
     if len(sheets) > 1:
-        tell(f"the sheet {chosen.title!r} is imported, one of {len(sheets)} (--sheet)")
+        tell(f"the sheet {chosen.title!r} is imported, one of {len(sheets)}; --sheet chooses another")
     return chosen
 
 
@@ -171,7 +172,7 @@ def _records(rows: Iterable[tuple[int, Sequence[object]]], is_ours: bool, tell: 
             last = number
             yield number, values
     if skipped:
-        tell(f"blank rows that were skipped between others: {skipped:,}")
+        tell(f"skipped {counted(skipped, 'blank row')} inside the table")
 
 
 def _inspect_archive(path: str) -> tuple[int, bool]:
@@ -187,7 +188,7 @@ def _inspect_archive(path: str) -> tuple[int, bool]:
                 content, limit = "texts", _MOST_TEXTS
             if part.file_size > limit:
                 raise InterfaceError(
-                    f"the spreadsheet has {part.file_size >> 20} MiB of {content}, which is too much",
+                    f"the spreadsheet has {part.file_size >> 20} MiB of {content}, which is too much to import",
                     advice="Save it as csv.",
                 )
             largest = max(largest, part.file_size)

@@ -57,7 +57,7 @@ class ImportSource:
         assert self._process.stdout is not None
         self._process.stdout.close()  # ends a command that is still writing
         if wait_for_end(self._process) and kind is None:
-            raise Error(f"the command whose output was imported ended with {self._process.returncode}")
+            raise Error(f"the command whose output was imported ended with exit code {self._process.returncode}")
 
     def again(self) -> BinaryIO:
         """Open the same file again, for a library that needs to seek. It is closed with this one. Raises OSError."""

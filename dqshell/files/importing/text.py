@@ -107,7 +107,9 @@ def _only_member(source: ImportSource) -> BufferedIOBase:
     """Open the only file in a zip archive. Raises InterfaceError."""
     name = source.name
     if not source.path:
-        raise InterfaceError(f"{name} is a zip archive, which must be a file", advice="Unpack it: unzip -p FILE | ...")
+        raise InterfaceError(
+            f"{name} is a zip archive, which cannot be read from a pipe", advice="Unpack it: unzip -p FILE | ..."
+        )
     try:
         archive = ZipFile(source.again())
     except BadZipFile as error:
@@ -194,14 +196,14 @@ def _detect_encoding(head: bytes, name: str, tell: Tell) -> str:
         pass
     offset = next((match.start() for match in _HIGH.finditer(head) if not _is_certain(head, match.start())), None)
     if offset is None:
-        tell(f"{name} is not UTF-8, and was read as Windows-1252 (--encoding cp1252)")
+        tell(f"{name} is not UTF-8, and was read as Windows-1252 (cp1252); if that is wrong, use --encoding")
         return "cp1252"
     line = head.count(b"\n", 0, offset) + 1
     begin = max(head.rfind(b"\n", 0, offset) + 1, offset - 15)
     shown = re.split(rb"[\r\n]", head[begin : offset + 15])[0].decode("cp1252", "replace")
     raise InterfaceError(
         f"{name} is not UTF-8 (line {line}, byte 0x{head[offset]:02x}), and several encodings are possible",
-        advice=f"Name one with --encoding: with cp1252, it reads {shown!r}.",
+        advice=f"Name the encoding with --encoding. With cp1252, that place reads {shown!r}.",
     )
 
 

@@ -117,7 +117,7 @@ def test_what_cannot_be_imported_is_an_error(arguments: str, message: str, shell
 
 def test_a_command_that_fails_is_an_error_though_its_rows_are_there(shell: Shell, here: Path) -> None:
     shell.run('CREATE TABLE t (a, b);\n.import --csv "|cat twice.csv; exit 3" t\n')
-    assert shell.errors == Facts("error", "command", "ended with 3")
+    assert shell.errors == Facts("error", "command", "ended with exit code 3")
     assert shell.run("SELECT count(*) FROM t;") == "5\n"
 
 
