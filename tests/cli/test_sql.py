@@ -133,7 +133,7 @@ def test_results_and_everything_else_never_mix(servers: str, database: str) -> N
     done = dqshell("-s", servers, database, "--keep-going", stdin="SELECT 1;\nSELEC;\nSELECT 2;\n.nope\nSELECT 3;")
     assert done.stdout == "1\n2\n3\n"
     assert done.stderr.startswith(
-        'error: line 2: near "SELEC": syntax error (code 1); not applied\n  SELEC\nerror: line 4: '
+        'error: line 2: near "SELEC": syntax error (code 1); not applied\n  SELEC\n  ^\nerror: line 4: '
     )
     assert done.code == 1
 

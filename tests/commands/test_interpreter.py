@@ -125,7 +125,7 @@ def test_an_error_in_a_file_names_it_and_stops_the_script_that_reads_it(shell: S
     inner.write_text("\nSELEC;\nSELECT 'not reached';\n")
     outer.write_text(f".read {inner}\nSELECT 'not reached';\n")
     assert shell.run(f"SELECT 1;\n.read {outer}\nSELECT 'not reached';\n") == "1\n"
-    assert shell.errors == f'error: {inner}: line 2: near "SELEC": syntax error (code 1); not applied\n  SELEC\n'
+    assert shell.errors == f'error: {inner}: line 2: near "SELEC": syntax error (code 1); not applied\n  SELEC\n  ^\n'
     assert shell.interpreter.exit_code is ExitCode.FAILED
 
 
@@ -166,7 +166,7 @@ def test_quit_ends_all_input(shell: Shell, tmp_path: Path) -> None:
 
 def test_text_given_as_a_whole_has_no_line_numbers(shell: Shell) -> None:
     assert not shell.interpreter.run("SELECT 1;\nSELEC")
-    assert shell.errors == 'error: near "SELEC": syntax error (code 1); not applied\n'
+    assert shell.errors == 'error: near "SELEC": syntax error (code 1); not applied\n  SELEC\n  ^\n'
 
 
 def test_odd_line_separators_are_blanks_and_not_lines(shell: Shell) -> None:

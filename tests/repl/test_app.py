@@ -195,9 +195,10 @@ def test_help_needs_no_dot(shell: Interpreter) -> None:
 def test_an_error_ends_its_line_and_no_more(shell: Interpreter) -> None:
     assert type_keys(shell, "SELECT 1; SELEC; SELECT 2;\rSELECT 3;\r.nope\rSELECT 4;\r") == "1\n3\n4\n"
     errors = said(shell.console.environment.stderr).splitlines()
-    assert errors[:4] == [
+    assert errors[:5] == [
         'error: line 1: near "SELEC": syntax error (code 1); not applied',
         "  SELEC",
+        "  ^",
         Facts("notice: 1 statement", "not run"),
         "error: .nope is not a command",
     ]
