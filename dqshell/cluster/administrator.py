@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from ..driver import Listener
 from ..driver.node.restart_marker import set_weight
 from ..errors import Cancelled, DatabaseError, Error, Outcome, Refused
+from ..system.log import Logger
 from . import drains
 from .change import carry_out, with_progress
 from .drain_marker import DrainMarker, read_marker, this_user
@@ -17,6 +18,8 @@ from .policy import Policy
 from .quorum import DRAINED_WEIGHT, Member
 from .survey import survey
 from .target import Target
+
+_log = Logger(__name__)
 
 
 class Administrator:
@@ -86,6 +89,7 @@ class Administrator:
         """Set a node's weight, or its drain marker. A node that does not answer needs none: it counts as down."""
         if not node.answers:
             return
+        _log.info("setting the weight of %s to %d", node.address, weight)
         try:
             with self.target.network.connect(node.address) as connection:
                 set_weight(connection, weight)

@@ -7,6 +7,7 @@ from time import monotonic
 
 from ..driver import VOTER, Listener
 from ..errors import Cancelled, Error, LeaderElsewhere, Partial, Refused, partly_done
+from ..system.log import Logger
 from ..wording import joined, listed
 from . import transfer
 from .choice import best_leader
@@ -19,6 +20,8 @@ from .quorum import Standing
 from .quorum_check import QuorumCheckStep, check_without
 from .survey import PatientPoller
 from .target import Target
+
+_log = Logger(__name__)
 
 
 def carry_out(
@@ -35,13 +38,16 @@ def carry_out(
     runner = _StepRunner(everyone, listener, policy or Policy(), force)
     texts = [str(step) for step in plan.steps]
     for number, (step, members_after) in enumerate(zip(plan.steps, plan.states[1:], strict=True)):
+        _log.info("step %d of %d: %s", number + 1, len(texts), step)
         begun = monotonic()
         try:
             result = runner.run(step, Standing(members_after))
         except (Error, Cancelled) as error:
+            _log.info("step %d has failed: %s", number + 1, type(error).__name__)
             if number == 0:
                 raise
             raise with_progress(error, texts[:number], texts[number:]) from None
+        _log.info("step %d is done: %s", number + 1, result)
         listener.notice(f"done after {monotonic() - begun:.2f} s: {result}")
     return runner.is_proven
 

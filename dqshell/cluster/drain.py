@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from time import time
 
 from ..errors import NOTHING_CHANGED, Cancelled, Error, NoLeader, Refused
+from ..system.log import Logger
 from . import drains
 from . import plan as plans
 from .administrator import Administrator, still_present
@@ -18,6 +19,8 @@ from .drain_marker import DrainMarker, ago
 from .drains import DrainRecord
 from .plan import AssignStep, Members, Plan
 from .quorum import Member, Standing
+
+_log = Logger(__name__)
 
 _SHUTDOWN = 900.0  # seconds that a machine may take to stop its workloads, after it was told to reboot
 
@@ -36,9 +39,11 @@ def drain(admin: Administrator, plan: Plan, node: Member, marker: DrainMarker) -
     After an error whose exit code says that nothing was changed, marker and record are as before. Raises as
     `change.carry_out` does; ConfigurationError if the record cannot be written; Error if the node must not go down.
     """
+    _log.info("draining %s", node.address)
     earlier_record = drains.find(node, plan.before)
 
     def take_back() -> None:
+        _log.info("the drain of %s has failed; restoring its weight and the record of drains", node.address)
         if node.marker is None and admin.marker_of(node) in (marker, None):
             admin.weigh(node, node.weight or 0)
         record.replace_with(earlier_record)
@@ -61,6 +66,7 @@ def drain(admin: Administrator, plan: Plan, node: Member, marker: DrainMarker) -
             admin.listener.notice(f"{node.address} stays marked as drained: drain it again, or undrain it")
         raise
     drains.forget_early_undrain(node, plan.before)
+    _log.info("%s is drained: %s", node.address, result.standing)
     return result
 
 

@@ -19,11 +19,14 @@ from ..errors import (
     TimedOut,
 )
 from ..system.interrupts import sleep
+from ..system.log import Logger
 from .node import Node, View
 from .policy import Policy
 from .probe import Watcher, once_led
 from .target import Target
 from .transfer_guards import between_writes
+
+_log = Logger(__name__)
 
 _POLL = 0.002  # seconds between two questions to the same node
 _SETTLED = 0.3  # seconds after which an unchanged answer is final
@@ -101,6 +104,7 @@ def hand_over(
                     f"interrupted: {old} was asked to hand the leadership to {new}",
                     advice="It may still do so: check the nodes.",
                 ) from None
+    _log.info("%s leads after %.0f ms, and a majority of the voters confirms it", new, gap)
     return gap if refusal is None else None
 
 
@@ -108,10 +112,12 @@ def _request(plan: TransferPlan, connection: Connection, timeout: float) -> Outc
     """Ask the leader to hand over. Returns its error if the leadership may move all the same: old servers may even
     crash after they have handed it over."""
     assert plan.next_leader.id is not None  # voters always have an id
+    _log.info("asking %s to transfer the leadership to %s", plan.leader.address, plan.next_leader.address)
     begun = monotonic()
     try:
         connection.transfer(plan.next_leader.id, timeout)
     except OutcomeUnknown as error:
+        _log.info("the request to %s has failed: %s, code %s", plan.leader.address, type(error).__name__, error.code)
         if error.reason == _NO_VOTER:
             raise Refused(f"{plan.next_leader.address} is no longer a voter, and only a voter can lead") from None
         return error

@@ -17,6 +17,7 @@ from ..errors import (
     TimedOut,
 )
 from ..system.interrupts import sleep
+from ..system.log import Logger
 from . import transfer
 from .choice import leader_class
 from .findings import Findings
@@ -26,6 +27,8 @@ from .policy import FORMER_LEADER, Policy
 from .quorum import Member
 from .survey import PatientPoller
 from .target import Target
+
+_log = Logger(__name__)
 
 # Seconds between two transfers. In the short rest, waiting writers get their turn. The long one is for clusters whose
 # nodes are restarted: a follower may lose its first answers to a new leader on a connection from before a restart. It
@@ -119,6 +122,7 @@ class LeadershipRound:
         if not view.leader.restart_reason:
             findings.failed.pop(leader, None)  # it has led after all
         findings.heard[leader] = {node.address for node in view.voters if node.named_leader == leader}
+        _log.info("quorum check: %s leads, and is followed by %s", leader, sorted(findings.heard[leader] - {leader}))
 
     def _move_to(self, address: str) -> None:
         """Move the leadership, or note why that fails. Then look again."""
@@ -139,6 +143,7 @@ class LeadershipRound:
         except (Abandoned, Interrupted, NoLeader):
             raise
         except Error as error:
+            _log.info("quorum check: %s could not take the leadership: %s", address, type(error).__name__)
             self.findings.failed[address] = error
             self.is_given_up = isinstance(error, (LeaderElsewhere, TimedOut))
         finally:
@@ -168,6 +173,7 @@ class LeadershipRound:
             if must_not_return:
                 reason = "it did not hand over promptly, and on dqlite 1.18.2 must not lead again so soon"
                 self.findings.failed[first] = Error(reason)
+        _log.info("quorum check: %s took %.0f ms to hand over, which is too long", first, delay)
         del self.findings.heard[first]
         self._listener.notice(f"{first} did not hand over promptly, so it counts only if it leads again")
 

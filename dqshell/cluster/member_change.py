@@ -24,12 +24,15 @@ from ..errors import (
     Refused,
     TimedOut,
 )
+from ..system.log import Logger
 from ..system.shell_command import shell_command
 from .node import Node, View
 from .plan import AddStep, AssignStep
 from .quorum import Standing
 from .survey import PatientPoller, roles_of
 from .target import Target
+
+_log = Logger(__name__)
 
 _TRANSFER = (
     "While the leader waits for a spare to catch up, for up to a minute, it accepts no other change. Transferring the "
@@ -166,16 +169,19 @@ class MemberChange:
     def _send_on(self, connection: Connection) -> None:
         # The answer to a promotion comes only when the node has caught up, so it gets all the time that is left.
         timeout = max(round(self._clock.left, 1), self._target.network.timeout)
+        _log.info("asking %s to %s", connection.address, self._step)
         try:
             _send(connection, self._step, timeout)
         except Cancelled:
             message = f"interrupted while {connection.address} was about to {self._step}"
             raise Abandoned(message, advice="Check the nodes: it may have.") from None
+        _log.info("%s has accepted the change", connection.address)
         self._accepted = True
         self._doubt = self._cause = None
 
     def _note_failure(self, error: DatabaseError, leader: Node) -> None:
         """Raise if the leader has refused the step for good. Otherwise it will be looked for, and sent again."""
+        _log.info("the request to %s has failed: %s, code %s", leader.address, type(error).__name__, error.code)
         self._cause = error
         if not self._is_refusal(error, leader):
             if isinstance(error, OutcomeUnknown):

@@ -24,6 +24,7 @@ from itertools import combinations
 
 from ..driver import VOTER, Listener
 from ..errors import Refused
+from ..system.log import Logger
 from ..wording import joined, listed
 from .choice import leader_class, possible_leaders
 from .findings import Findings
@@ -33,6 +34,8 @@ from .plan import AssignStep, Members, Plan, TransferStep
 from .policy import Policy
 from .quorum import Member, majority
 from .target import Target
+
+_log = Logger(__name__)
 
 
 class QuorumCheckStep(TransferStep):
@@ -177,9 +180,11 @@ def check_without(step: QuorumCheckStep, target: Target, listener: Listener, pol
     if _has_succeeded(step):
         leadership.end_on_best(_best_group(step), by_class=not is_in_series)
     if _has_succeeded(step):  # still, after that move
+        _log.info("the quorum check without %s has passed", step.node.address)
         for address in findings.failed:
             listener.notice(f"{findings.failure(address)}. {findings.advice(address)}")
         return f"proven: {listed(_best_group(step))} can commit without {step.node.address}; {findings.leader} leads"
+    _log.info("the quorum check without %s has failed", step.node.address)
     # Moving back shows nothing new, and must not hide what was found.
     problems = _problems(step)
     if not leadership.is_given_up:

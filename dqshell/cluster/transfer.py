@@ -20,6 +20,7 @@ from ..errors import (
     Unavailable,
     partly_done,
 )
+from ..system.log import Logger
 from .choice import best_leader
 from .handover import CHECK_THE_NETWORK, TransferPlan, hand_over
 from .node import Node, View
@@ -27,6 +28,8 @@ from .policy import Policy
 from .survey import PatientPoller
 from .target import Target
 from .transfer_guards import is_stuck, must_not_lead_again
+
+_log = Logger(__name__)
 
 _ATTEMPTS = 5
 
@@ -173,6 +176,12 @@ class _Move:
             problem = self._attempt(plan)
             if problem is None:
                 return plan.next_leader.address
+            _log.info(
+                "attempt %d to make %s the leader has failed: %s",
+                attempt,
+                plan.next_leader.address,
+                type(problem).__name__,
+            )
             if self._is_final(problem, plan):
                 break
             view = self._look()
@@ -233,6 +242,7 @@ class _Move:
 
     def _move_on_from(self, stuck: str) -> str:
         """Take the leadership from a node that serves nobody. Returns the new leader, if any one is good enough."""
+        _log.info("the new leader %s serves no client, so the leadership moves on", stuck)
         problem = Refused(
             f"as the leader, {stuck} served no client",
             advice=f"Restart {stuck}; it may need kill -9. A client has probably died in the middle of a result there.",

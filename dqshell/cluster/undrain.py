@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 
 from ..driver import SPARE, VOTER
 from ..errors import NOTHING_CHANGED, Error
+from ..system.log import Logger
 from . import drains
 from . import plan as plans
 from .administrator import Administrator
@@ -13,6 +14,8 @@ from .drains import DrainRecord
 from .quorum import Member
 from .survey import wait_until_followed
 from .write_probe import wait_until_caught_up
+
+_log = Logger(__name__)
 
 
 class Undrain:
@@ -52,6 +55,7 @@ class Undrain:
     def carry_out(self, admin: Administrator, database: str | None = None, readonly: bool = False) -> None:
         """`database`: where to make a test write; None for none. Raises as `change.carry_out` does."""
         address = self.node.address
+        _log.info("undraining %s", address)
         if self.plan.steps:
             self._restore_roles(admin)
         with admin.reporting_changes():
@@ -64,6 +68,7 @@ class Undrain:
             self._restore_weight(admin)  # last, so that the node stays drained if it does not catch up
         if self.record is not None:
             self.record.forget()
+        _log.info("%s is undrained", address)
 
     def _restore_roles(self, admin: Administrator) -> None:
         self._restore_weight(admin)  # first, because no plan relies on a node that has the marker

@@ -34,10 +34,13 @@ from ..errors import (
     TimedOut,
 )
 from ..system.interrupts import sleep
+from ..system.log import Logger
 from ..system.progress import PREPARING
 from .node import View
 from .probe import Poller
 from .target import Target
+
+_log = Logger(__name__)
 
 TABLE = "dqshell_undrain_"  # followed by 128 random bits
 
@@ -70,11 +73,15 @@ def prove_write(database: str, view: View, target: Target, listener: Listener, r
             [(version,)] = session.run("PRAGMA user_version").fetchall()
             session.run(f"PRAGMA user_version = {version!r}")
             session.run("COMMIT")
+        _log.info("the test write to %r has succeeded", database)
     except Busy:
+        _log.info("the test write to %r has failed: the database is locked", database)
         problem = _about_the_lock(database, monotonic() - begun, leader, kind)
     except NoLeader as error:
+        _log.info("no test write to %r was tried: there is no leader", database)
         problem = f"no write to {database!r} was tried: {error.message}"
     except DatabaseError as error:
+        _log.info("the test write to %r has failed: %s, code %s", database, type(error).__name__, error.code)
         problem = f"a write to {database!r} failed: {error.message}"
     return (monotonic() - begun) * 1000, problem
 
@@ -142,11 +149,13 @@ def wait_until_caught_up(address: str, database: str, target: Target, listener: 
                 # A node that is far away or busy gets at least --timeout, even at the end of --wait.
                 patience = max(min(clock.left, PREPARING), target.network.timeout)
                 if _has(address, database, table.encode(), target.network, patience):
+                    _log.info("%s has the test table, so it has caught up", address)
                     return
             except DatabaseError as error:
                 if not may_ask_another(error):
                     raise suspected("the request for a copy", error) from None
                 said = error.message
+            _log.debug("%s does not show the test table yet", address)
             took = monotonic() - begun
             if not clock.keep_waiting(f"{address} catches up"):
                 raise TimedOut(
@@ -188,6 +197,7 @@ def temporary_table(session: Session, clock: Poller, listener: Listener, is_ours
                     raise
                 if not clock.keep_waiting(f"{error.message}; once more"):
                     raise TimedOut(f"no test table could be created in {session.database!r}: {error.message}") from None
+        _log.info("created the test table %s in %r", name, session.database)
         yield name
     finally:
         listener.waiting("")
@@ -203,6 +213,7 @@ def _drop(session: Session, table: str, listener: Listener, with_database: bool)
                 session.delete_database()
             else:
                 session.run(f"DROP TABLE IF EXISTS main.{table}")
+            _log.info("dropped the test table %s", table)
             return
         except Error as error:
             if attempt == _DROPS or not _is_passing(error):

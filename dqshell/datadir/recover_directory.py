@@ -35,8 +35,11 @@ from ..storage.names import INCOMPLETE, LOCK, PUT_ASIDE, segment_in, snapshot_in
 from ..storage.recovery import RecoveredLog, find_flaw
 from ..system import small_files
 from ..system.atomic_file import cannot, explained, lock, sync_directory
+from ..system.log import Logger
 from .file_copies import NOT_SUPPORTED, copy_access, copy_all, copy_content, link, write_new
 from .packed import SUFFIX
+
+_log = Logger(__name__)
 
 UNFINISHED, UNREPORTED, UNDOING = "dqshell-unfinished", "dqshell-unreported", "dqshell-undoing"
 NEW, BEFORE, UNDONE = ".new-", ".before-", ".undone-"
@@ -62,7 +65,9 @@ def replace(directory: str, source: Folder, log: RecoveredLog, texts: Mapping[st
                 _clean_up(directory)
                 new = _unused_name(directory, NEW)
                 _make(new, directory, source, log, texts)
+                _log.info("wrote %s, whose log ends with entry %d", new, log.last.index)
                 _verify(new, log)
+                _log.info("verified %s", new)
                 os.rename(new, before)  # so that the exchange gives the old directory its final name
                 exchange(directory, before)
                 is_exchanged = True
@@ -86,6 +91,7 @@ def put_back(directory: str) -> None:
         # The first of the three steps is taken back. After the second one, the third is taken.
         name = path.removesuffix(ASIDE) if os.path.lexists(directory) else directory
         if not os.path.lexists(name):
+            _log.info("an earlier run was interrupted; renaming %s to %s", path, name)
             with explained("rename", path):
                 os.rename(path, name)
 
@@ -159,6 +165,7 @@ def undo(directory: str, before: str, restore_others: Callable[[], None] = lambd
             advice = "" if recovered == undone else "Run this command again: it only finishes this undo."
             raise error.amended(Effect.APPLIED, detail=state, advice=advice) from None
     _unmark(undone, mark)
+    _log.info("undid the recovery of %s; the recovered directory is now %s", directory, undone)
     return undone
 
 
@@ -263,6 +270,7 @@ def exchange(path: str, other: str) -> None:
         _exchange_in_steps(path, other)
     elif code:
         raise OSError(code, os.strerror(code), path)
+    _log.info("exchanged %s and %s", path, other)
     sync_directory(os.path.dirname(path))
 
 

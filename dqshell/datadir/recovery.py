@@ -18,6 +18,7 @@ from ..storage.configuration import StoredMember
 from ..storage.description import DataDirectory
 from ..storage.recovery import recover_log
 from ..system.atomic_file import explained
+from ..system.log import Logger
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
 from ..wording import plural
@@ -30,6 +31,8 @@ from .diagnosis import ODD_ENTRY, WRONG_PAGES
 from .inspect import age, check_format, find_odd_entries, own_member, read_and_check
 from .losses import describe_losses
 from .recover_directory import UNREPORTED, mark_of
+
+_log = Logger(__name__)
 
 
 @dataclass
@@ -145,6 +148,14 @@ def read_home(place: DataPlace, progress: ReportProgress = str) -> Home:
     if os.path.basename(shown) in (".", ".."):  # the directory is replaced, so "." would mean the old one afterwards
         shown = os.path.realpath(place.path)
     by_id = {member.id: names[member.address] for member in directory.members if member.address in names}
+    _log.debug(
+        "read %s: node %x, last entry %d of term %d, damage: %s",
+        shown,
+        id,
+        directory.last.index,
+        directory.last.term,
+        [finding.kind for finding in directory.damage],
+    )
     return Home(place.path, shown, directory, owner, id, by_id, tables)
 
 
@@ -306,6 +317,8 @@ def carry_out(recovery: Recovery) -> str:
 
     The new directory has the mark UNREPORTED, with the index of its last entry. Remove it after the next steps.
     """
+    members = [member.address for member in recovery.after]
+    _log.info("recovering %s from %s, with the members %s", recovery.target.shown, recovery.source.shown, members)
     with explained("read", recovery.source.shown, sudo=True):
         log = recover_log(recovery.source.directory, recovery.after)
     target = recovery.target
@@ -313,6 +326,7 @@ def carry_out(recovery: Recovery) -> str:
     before = recover_directory.replace(target.path, recovery.source.directory.files, log, texts)
     with suppress(OSError):  # then the next steps say how to do it
         recovery.corrected = recovery.product.correct_files(recovery.for_the_product, mark_of(before))
+        _log.info("corrected the application's files: %s", recovery.corrected)
     return before
 
 

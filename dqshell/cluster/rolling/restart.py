@@ -9,10 +9,13 @@ from time import monotonic, time
 from ...driver import Listener, Network
 from ...errors import Error, Refused, TimedOut
 from ...system.interrupts import sleep
+from ...system.log import Logger
 from ..drain_marker import DrainMarker
 from .command import may_have_worked, process_identity, running_pid, start_command
 from .state import Phase, RunState, Turn
 from .watch import RestartWatch, Sighting
+
+_log = Logger(__name__)
 
 _POLL = 0.1  # seconds between two looks at the node
 _AFTER_FAILURE = 10.0  # seconds for which a node may still go down after its command has plainly failed
@@ -96,6 +99,7 @@ class Restart:
         if code is None:
             return self._process.pid
         self._process = None
+        _log.info("the command for %s has ended with exit code %d", turn.address, code)
         turn.process = ""
         turn.command_exit = code
         if not may_have_worked(code):

@@ -9,6 +9,7 @@ from time import monotonic
 
 from ...errors import Cancelled, Error, PartlyDone, Refused, TimedOut
 from ...system.interrupts import sleep
+from ...system.log import Logger
 from ...wording import joined
 from .. import drains
 from ..administrator import Administrator, still_present
@@ -27,6 +28,8 @@ from .resume import resume
 from .schedule import transfer_to_best
 from .state import Phase, Turn
 from .watch import stays_up
+
+_log = Logger(__name__)
 
 _REPLANS = 3  # for each node
 _REBALANCE = 2.0  # seconds for a product to finish its own changes of the roles
@@ -87,12 +90,14 @@ class RollingRestart:
     def run(self) -> None:
         """Restart the nodes. Stops at the first error, which then tells what was done."""
         state = self._state
+        _log.info("rolling restart of %s; done earlier: %s", list(state.order), list(state.restarted))
         try:
             if state.turn is not None and state.turn.phase is not Phase.DRAINING:
                 self._finish_turn(state.turn)
             while state.order:
                 self._take_turn(*self.planner.next_drain())
         except (Error, Cancelled) as error:
+            _log.info("the rolling restart stops: %s", type(error).__name__)
             self._keep_state()
             raise stopped_by(error, state) from None
         if self.options.checks and (self._has_moved_leadership or self.schedule.last_transfer):
@@ -276,5 +281,6 @@ class RollingRestart:
             state.save()
 
     def _announce(self, report: NodeReport, what: str) -> None:
+        _log.info("%s: %s", report.node.address, what)
         place = list(self.reports).index(report.node.address) + 1
         self._admin.listener.notice(f"[{place}/{len(self.reports)}] {report.name or report.node.address}: {what}")
