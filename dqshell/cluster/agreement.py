@@ -37,7 +37,7 @@ def several_clusters(view: View) -> str:
     leading = leaders(view)
     if len(leading) < 2:
         return ""
-    return f"{' and '.join(node.address for node in leading)} lead a cluster each"
+    return f"{' and '.join(node.address for node in leading)} each lead a separate cluster"
 
 
 def disagreements(view: View) -> list[str]:
@@ -79,7 +79,7 @@ def outdated(members: Sequence[ServerInfo], listed: Mapping[int, str]) -> list[s
         elif address in ids:
             found.append(f"cluster.yaml says that {address} has the id {id:x}, the cluster {ids[address]:x}")
         else:
-            found.append(f"cluster.yaml lists node {id:x} at {address}, which is no member of the cluster")
+            found.append(f"cluster.yaml lists node {id:x} at {address}, which is not a member of the cluster")
     return found
 
 
@@ -91,10 +91,10 @@ def _has_a_new_address(node: Node, old: str) -> str:
     text = f"is listed under its old address {old}"
     if len(node.members) == 1:
         recover = shell_command("dqshell", "recover", "DIR", "--keep", old, "--move", f"{old}={node.address}")
-        return f"{text}. Stop it; `{recover}`; start it"
+        return f"{text}. Stop it, run `{recover}`, and start it again"
     remove = shell_command("dqshell", "remove", old)
     add = shell_command("dqshell", "add", node.address, "--id", hex(node.id or 0))
-    return f"{text}: `{remove}`, then `{add}`"
+    return f"{text}. Run `{remove}`, then `{add}`"
 
 
 def _why_it_is_no_member(node: Node, authority: Node, view: View) -> str:
@@ -111,7 +111,7 @@ def _why_it_is_no_member(node: Node, authority: Node, view: View) -> str:
     if view.product is None or not view.product.takes_in_again:
         return "thinks it is a member, but was removed: stop it, and delete its data"
     remove = view.product.remove_command(view.names().get(node.address, ""), node.address, is_lost=False)
-    return f"was removed, but {view.product.title} takes it in again. For good, run: {remove}"
+    return f"was removed, but {view.product.title} will add it again. To remove it permanently, run: {remove}"
 
 
 def _is_not_listed(node: Node, view: View) -> str:
@@ -127,7 +127,7 @@ def _is_not_listed(node: Node, view: View) -> str:
     steps = f"`{shell_command('dqshell', 'add', node.address, '--id', str(old.id))}`"
     if old.id in answers:
         steps = f"`{shell_command('dqshell', 'remove', old.address)}`, then {steps}"
-    return f"{text}. If it is {old.address} with a new address: {steps}"
+    return f"{text}. If it is {old.address} with a new address, run {steps}"
 
 
 def _has_other_members(node: Node, authority: Node) -> str:

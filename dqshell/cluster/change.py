@@ -124,9 +124,9 @@ class _StepRunner:
             if error.leader != view.leader.address:
                 raise
             raise Refused(
-                f"not done: {planned.next_leader.address} did not get the votes of the others, so nobody led for "
+                f"not done: {planned.next_leader.address} did not get enough votes, so there was no leader for "
                 f"{error.gap / 1000:.0f} s; {error.leader} leads again",
-                advice=f"{CHECK_THE_NETWORK} If they do, try again during fewer writes.",
+                advice=f"{CHECK_THE_NETWORK} If they do, try again when there are fewer writes.",
             ) from None
         if not self._force:
             self._check_that_it_is_heard(leader, view)
@@ -142,7 +142,9 @@ class _StepRunner:
         following = [node for node in view.voters if node.named_leader == leader and node.address != old]
         if not deaf or len(following) >= view.quorum:
             return
-        error = Refused(f"not done: {listed(deaf)} did not hear {leader} while it led", advice=CHECK_THE_NETWORK)
+        error = Refused(
+            f"not done: {listed(deaf)} got no messages from the new leader {leader}", advice=CHECK_THE_NETWORK
+        )
         if old in self._policy.former_leaders:
             raise partly_done(error, Partial(f"move the leadership to {leader}"))
         transfer.move(transfer.plan(view, old), self._target, self._listener, anywhere=False, policy=self._policy)

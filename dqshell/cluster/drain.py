@@ -100,7 +100,7 @@ def _check_for_other_drains(admin: Administrator, plan: Plan, node: Member) -> N
     if not admin.force and (_others_drained(now) != _others_drained(plan) or has_more_dangers or tolerates_less):
         raise Refused(
             f"not done: drain {node.address}: another node was drained or undrained in the meantime, or the cluster "
-            "tolerates less",
+            "now tolerates fewer failures",
             advice="The cluster has changed since this was planned. Check the nodes, then try again.",
         )
 

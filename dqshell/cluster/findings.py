@@ -56,7 +56,9 @@ class Findings:
     def unheard(self) -> list[str]:
         """A sentence for each connection between two leaders that does not work."""
         pairs = permutations(self.heard, 2)
-        return [f"{other} did not hear {one} while that led" for one, other in pairs if other not in self.heard[one]]
+        return [
+            f"{other} got no messages from the leader {one}" for one, other in pairs if other not in self.heard[one]
+        ]
 
     def are_connected(self, group: Collection[str]) -> bool:
         """Whether each of these that has led was named by all the others."""

@@ -66,7 +66,7 @@ class TransferPlan:
 def likely_causes(voter: str) -> str:
     """Why a voter that names the leader may fail to take over, as advice."""
     return (
-        f"Likely causes: {voter} cannot connect to the other voters, although it hears them (check firewalls in both "
+        f"Likely causes: {voter} cannot connect to the other voters, although they reach it (check firewalls in both "
         "directions); or it lags behind (check its link and its disk)."
     )
 
@@ -182,7 +182,7 @@ def _did_not_arrive(plan: TransferPlan, view: View, wait: float, refusal: Outcom
     if refusal is None:
         silent = [node.address for node in view.voters if node.named_leader != wanted]
         return TimedOut(
-            f"after {wait:g} s these do not say that {wanted} leads: {', '.join(silent)}",
+            f"after {wait:g} s these voters have not confirmed that {wanted} leads: {', '.join(silent)}",
             advice=f"The request was sent. Check the nodes to see which one leads. {CHECK_THE_NETWORK}",
         )
     did_not = "did not" if isinstance(refusal, AdministrationFailed) else "did not say that it would"

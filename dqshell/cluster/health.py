@@ -132,7 +132,7 @@ def _numbers(view: View, standing: Standing) -> str:
     if view.unreached_leader is not None:
         return f"{standing.counts}: this machine cannot reach the leader"
     if _lacks_tunnels(view):
-        return f"{standing.counts}: the others have no tunnel"
+        return f"{standing.counts}: there is no tunnel to the other nodes"
     if view.leader is None and view.majority_answers:
         return f"{standing.counts}: a majority answers, but there is no leader"
     if view.authority is None:
@@ -223,7 +223,7 @@ def nobody_leads(view: View, seconds: float) -> str:
     """Say that there is no leader, why, and what would help. `seconds`: for how long at least."""
     standing = answering(view)
     if not standing.works:
-        return f"there is no leader, for lack of a majority: {for_a_majority(view)}"
+        return f"there is no leader, because too few voters are online: {for_a_majority(view)}"
     if seconds < ELECTION:
         return "there is no leader: an election may be in progress"
     lists = {node.address: node.members for node in view.voters if node.is_online}
@@ -239,7 +239,7 @@ def for_a_majority(view: View) -> str:
     if sum(node.is_online for node in view.voters) + len(down) >= view.quorum:
         return f"start {' and '.join(down)}. {if_lost(down)}"
     recover = shell_command("dqshell", "recover")
-    return f"too many voters have lost their data, and `{recover}` makes a cluster of the others"
+    return f"run `{recover}` to form a new cluster, because too many voters have lost their data"
 
 
 def about_expiry(days: float) -> str:
@@ -256,7 +256,7 @@ def _warnings(view: View, listed: Mapping[int, str]) -> Iterator[Remark]:
     yield from _about_drained_members(members)
     roles = {member.role for member in members}
     if VOTER in roles and len(roles) > 1 and STANDBY not in roles:
-        yield Remark("there is no stand-by, which could take over a vote immediately")
+        yield Remark("there is no stand-by that could replace a voter immediately")
     cut_off = [about(node, node.said) for node in view.cut_off]  # these are problems
     yield from (remark for remark in contradictions(view) if remark not in cut_off)
     if view.authority is not None:
@@ -280,7 +280,7 @@ def _about_the_number_of_voters(members: Sequence[Member]) -> Iterator[Remark]:
 def _about_failure_domains(voters: Sequence[Node]) -> Iterator[Remark]:
     domains = {voter.domain for voter in voters}  # None for a voter that does not answer, unless the product tells
     if len(voters) > 1 and len(domains) == 1 and None not in domains:
-        yield Remark(f"all voters are in the failure domain {voters[0].domain_name}")
+        yield Remark(f"all voters are in the same failure domain, {voters[0].domain_name}")
 
 
 def _about_drained_members(members: Sequence[Member]) -> Iterator[Remark]:

@@ -74,7 +74,7 @@ class LeadershipRound:
             # A node needs another try only if somebody moves the leadership away before we have seen it lead.
             if next_leader in tried and monotonic() > deadline:
                 findings.failed[next_leader] = Error(
-                    f"for {self._target.wait:g} s, somebody else has moved it away again",
+                    f"for {self._target.wait:g} s, somebody else has kept moving the leadership away from it",
                     advice="Find out which program or person transfers the leadership.",
                 )
                 continue
@@ -175,7 +175,7 @@ class LeadershipRound:
                 self.findings.failed[first] = Error(reason)
         _log.info("quorum check: %s took %.0f ms to hand over, which is too long", first, delay)
         del self.findings.heard[first]
-        self._listener.notice(f"{first} did not hand over promptly, so it counts only if it leads again")
+        self._listener.notice(f"{first} did not hand over promptly, so it passes the check only if it leads again")
 
     def _delay_of_last_transfer(self) -> float:
         """The milliseconds that the leader took to hand over, less the time on the network."""

@@ -186,7 +186,7 @@ class MemberChange:
         if not self._is_refusal(error, leader):
             if isinstance(error, OutcomeUnknown):
                 self._doubt = error
-                self._listener.notice(f"{leader.address}: {error.message}; looking at the members for the outcome")
+                self._listener.notice(f"{leader.address}: {error.message}; checking whether the change took effect")
             return
         if self._is_applied(self._look()):
             return  # an earlier request, or somebody else, has done it
@@ -210,7 +210,7 @@ class MemberChange:
             advice += f" {_TRANSFER}"
         if self._outdated:
             nodes = shell_command("dqshell", "nodes")
-            advice = f"If `{nodes}` goes on saying so: transfer the leadership to another voter. {advice}"
+            advice = f"If `{nodes}` keeps showing different lists, transfer the leadership to another voter. {advice}"
         if self._doubt:
             return type(self._doubt)(message, advice=advice)
         return TimedOut(message, advice=advice)
@@ -227,7 +227,7 @@ class MemberChange:
         except Error:
             return text
         if may_refuse:
-            text += " With dqlite 1.18.7 or later, it refuses more than 500 MiB."
+            text += " With dqlite 1.18.7 or later, a node refuses more than 500 MiB of data."
         return text
 
     def _unknown(self, why: str, advice: str = "Check the nodes.") -> OutcomeUnknown:

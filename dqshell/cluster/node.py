@@ -241,13 +241,13 @@ class View:
         word = wanted.lower().removeprefix("0x")
         similar = found or named_by(wanted, self.nodes, self.names, lenient=True)
         if len(similar) > 1:
-            raise InterfaceError(f"{word!r} fits more than one node: {self._described(similar)}")
+            raise InterfaceError(f"{word!r} matches more than one node: {self._described(similar)}")
         advice = None
         if similar:
             advice = "This command changes something, so it needs a node's whole address, host, name or id."
         members = [node for node in self.nodes if node.id is not None]
         known = self._described(members or self.nodes)
-        raise InterfaceError(f"{word!r} is no node of this cluster: {known}", advice=advice)
+        raise InterfaceError(f"{word!r} is not a node of this cluster: {known}", advice=advice)
 
     def _described(self, nodes: Sequence[Node]) -> str:
         """These nodes, each with its address, name and id."""

@@ -72,7 +72,7 @@ class AssignStep:
             found.append(f"{self.address} does not answer, so it cannot catch up")
         down = [member.absence for member in members if member.role == VOTER and not member.online]
         if down:
-            found.append(f"{', '.join(down)}: a voter is not added while another one is down")
+            found.append(f"{', '.join(down)}: no voter can be added while another one is down")
         return found
 
 
@@ -327,5 +327,5 @@ def _while_down(members: Members, leaves: int | None = None) -> str:
     if drained and leaves is None:
         return f"while {names}, {verb} down"
     if drained:
-        return f"while it is down, and so {verb} {names}"
+        return f"while it is down together with {names}"
     return "" if leaves is None else "while it is down"

@@ -51,7 +51,7 @@ class Policy:
         for setting, names in ("preferred_leaders", self.preferred), ("never_lead", self.never):
             for name in names:
                 if not self._address(name, view):
-                    listener.notice(f"the setting {setting} has {name!r}, which is not exactly one of the members")
+                    listener.notice(f"the setting {setting} has {name!r}, which does not match exactly one member")
 
     def _why_avoided(self, node: Node, view: View) -> str:
         if node.address in self.former_leaders:

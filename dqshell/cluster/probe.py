@@ -331,7 +331,7 @@ class Poller:
                 return view
             if not self.keep_waiting("no leader"):
                 raise view.out_of_reach() or NoLeader(
-                    f"no leader within {self._target.wait:g} s that a majority of the voters names", view.report()
+                    f"no leader within {self._target.wait:g} s that a majority of the voters confirms", view.report()
                 )
 
 

@@ -63,7 +63,7 @@ def judge(view: View, membership: Membership) -> ProductFindings:
     """Hold the product's list of members against the cluster."""
     found = ProductFindings()
     if membership.unchecked:
-        found.unchecked.append(f"the product's members and versions: {membership.unchecked}")
+        found.unchecked.append(f"the application's members and versions: {membership.unchecked}")
     elif membership.product is not None and membership.product.member_tables:
         found.product, found.members = membership.product, membership.members
         found.named += [member.name for member in found.members]
@@ -123,7 +123,7 @@ def _compare_with_this_machine(found: ProductFindings, product: Product, view: V
     for address, member in local.items():
         if address not in in_dqlite and address not in in_table:
             found.mismatched.add(address)
-            found.problems.append(f"{what} lists {_named(member).strip()}, which is no member. {cure}")
+            found.problems.append(f"{what} lists {_named(member).strip()}, which is not a member. {cure}")
             if member.name:
                 found.named.append(member.name)
 
@@ -159,7 +159,7 @@ def _check_certificates(found: ProductFindings, product: Product) -> None:
     for member in found.members:
         if not member.certificate:
             continue
-        what = f"the own certificate of {_named(member)}"
+        what = f"the member certificate of {_named(member)}"
         try:
             if not certificate.is_pem(member.certificate):  # it would be taken for a path
                 raise ConfigurationError("not PEM")
@@ -208,7 +208,7 @@ def _why_offline(members: Sequence[Listed], view: View) -> str:
         )
     direction = "behind" if offset > 0 else "ahead of"
     return (
-        f"{they_answer}, so a wrong clock is a likely cause: that of the leader {view.leader.address} is "
+        f"{they_answer}, so a wrong clock is a likely cause: the clock of the leader {view.leader.address} is "
         f"{_duration(abs(offset))} {direction} that of this machine"
     )
 

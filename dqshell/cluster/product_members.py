@@ -61,7 +61,7 @@ def read(connection: Connection, database: str, assumed: Product | None) -> Memb
     tables = tables_of(connection.query(sql).fetchall())
     product = products.by_tables(tables, assumed)
     if product is None:
-        whose = f"{assumed.title}, as dqshell knows them" if assumed else "any product that dqshell knows"
+        whose = f"{assumed.title}, as dqshell knows them" if assumed else "any application that dqshell knows"
         return Membership(None, tables, unchecked=f"{database} does not have the tables of {whose}")
     found = Membership(product, tables)
     if not product.member_tables:

@@ -72,7 +72,7 @@ class QuorumCheckStep(TransferStep):
 
     def __str__(self) -> str:
         names = listed([one.address for one in self.candidates[: self.needed]])
-        text = f"prove that {names} can commit without {self.node.address}"
+        text = f"check that {names} can commit without {self.node.address}"
         if not self.next_leaders:
             return f"{text}: they have led in earlier steps"
         return f"{text}: move the leadership to {', then to '.join(self.next_leaders)}"
@@ -135,8 +135,8 @@ def why_impossible(members: Members, node: Member) -> str:
     others = [one for one in members if one.role == VOTER and one.id != node.id and not one.leads]
     avoided = [f"{one.address} {one.avoided}" for one in others if one.avoided]
     if avoided:
-        return f"the check moves the leadership through them, but {listed(avoided)}"
-    return "too few of them are online, not drained, and in no need of a restart"
+        return f"the check makes the other voters lead in turn, but {listed(avoided)}"
+    return "too many voters are offline, drained, or in need of a restart"
 
 
 def _loses_vote(plan: Plan, node: Member) -> int:
@@ -183,16 +183,20 @@ def check_without(step: QuorumCheckStep, target: Target, listener: Listener, pol
         _log.info("the quorum check without %s has passed", step.node.address)
         for address in findings.failed:
             listener.notice(f"{findings.failure(address)}. {findings.advice(address)}")
-        return f"proven: {listed(_best_group(step))} can commit without {step.node.address}; {findings.leader} leads"
+        group = listed(_best_group(step))
+        return f"quorum check passed: {group} can commit without {step.node.address}; {findings.leader} leads"
     _log.info("the quorum check without %s has failed", step.node.address)
     # Moving back shows nothing new, and must not hide what was found.
     problems = _problems(step)
     if not leadership.is_given_up:
         leadership.end_on_best(findings.heard)
-    step.failure = f"it is not proven that the other voters can commit without {step.node.address}: {problems}"
+    step.failure = (
+        f"it is not proven that the other voters can commit without {step.node.address}; "
+        f"the quorum check failed: {problems}"
+    )
     error = Refused(
         f"not done: {step.failure}",
-        advice=f"{_advice(findings)} Keep {step.node.address} running until that is mended. --force does it anyway.",
+        advice=f"{_advice(findings)} Keep {step.node.address} running until that is fixed. --force does it anyway.",
     )
     if findings.leader != findings.leaders[0]:
         raise error.amended(detail=f"the leadership has moved to {findings.leader}")
@@ -227,7 +231,7 @@ def _problems(step: QuorumCheckStep) -> str:
     able = [one.address for one in step.candidates if one.address not in findings.failed]
     for leader in able:
         if leader in findings.heard:
-            found += [f"{one} does not hear {leader}" for one in able if one not in findings.heard[leader]]
+            found += [f"{one} gets no messages from {leader}" for one in able if one not in findings.heard[leader]]
     return joined(*found) or "somebody else moved the leadership"
 
 

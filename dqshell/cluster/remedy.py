@@ -42,7 +42,7 @@ def _undrained(member: Member) -> Member:
 _CURES = (
     _Cure("start {}", _is_down, lambda one: one.changed(online=True)),
     _Cure(
-        "mend the network between the leader and {}",
+        "fix the network between the leader and {}",
         lambda one: one.cut_off,
         lambda one: one.changed(online=True, cut_off=False),
     ),

@@ -237,7 +237,7 @@ class _Move:
         what = problem.message
         if problem.node and isinstance(problem, _OVERTAKEN):
             what = f"{problem.node}: {what}"
-        next_step = f"trying {next_leader.address}" if self._anywhere else "once more"
+        next_step = f"trying {next_leader.address}" if self._anywhere else "trying again"
         self._listener.notice(f"{what}; {next_step}")
 
     def _move_on_from(self, stuck: str) -> str:
@@ -247,7 +247,7 @@ class _Move:
             f"as the leader, {stuck} served no client",
             advice=f"Restart {stuck}; it may need kill -9. A client has probably died in the middle of a result there.",
         )
-        self._listener.warning(f"{problem.message}, so the leadership moves on. {problem.advice}")
+        self._listener.warning(f"{problem.message}, so another voter takes over. {problem.advice}")
         view = self._look()
         best = best_leader(self._policy.members(view), later=[self._plan.leader.id or 0])  # the first one wants to go
         if best is None:

@@ -142,7 +142,7 @@ def wait_until_caught_up(address: str, database: str, target: Target, listener: 
     ):
         while True:
             begun = monotonic()
-            said = f"its copy of {database!r} does not show yet what was written last"
+            said = f"its copy of {database!r} does not have the test write yet"
             try:
                 if not is_ours and _crashes_on_dump(address, target.network, target.network.timeout):
                     raise Refused(f"{address} has come back with a newer dqlite", advice="Run it again.")
@@ -157,10 +157,10 @@ def wait_until_caught_up(address: str, database: str, target: Target, listener: 
                 said = error.message
             _log.debug("%s does not show the test table yet", address)
             took = monotonic() - begun
-            if not clock.keep_waiting(f"{address} catches up"):
+            if not clock.keep_waiting(f"waiting for {address} to catch up"):
                 raise TimedOut(
                     f"after {target.wait:g} s {address} has not caught up: {said}",
-                    advice="It goes on by itself; --wait allows more time.",
+                    advice="The node keeps catching up by itself; --wait allows more time.",
                 )
             sleep(max(min(_REST * took, clock.left), 0.0))
 
@@ -195,7 +195,7 @@ def temporary_table(session: Session, clock: Poller, listener: Listener, is_ours
                 may_be_there = may_be_there or error.outcome is not Outcome.NOT_APPLIED
                 if not _is_passing(error):
                     raise
-                if not clock.keep_waiting(f"{error.message}; once more"):
+                if not clock.keep_waiting(f"{error.message}; trying again"):
                     raise TimedOut(f"no test table could be created in {session.database!r}: {error.message}") from None
         _log.info("created the test table %s in %r", name, session.database)
         yield name

@@ -107,7 +107,7 @@ def _check_info(node: _Node, directory: DataDirectory, member: StoredMember | No
         finding = Finding(JOIN, "contradiction", "it says that the node has yet to join, but it is a member")
         yield Diagnosis(finding, "The program does not start, or never gets ready.", "Delete this file.")
     if directory.members and not listed and JOIN not in directory.foreign:
-        finding = Finding(INFO, "contradiction", f"its ID {node.id} is no member's")
+        finding = Finding(INFO, "contradiction", f"no member has its ID {node.id}")
         means = "The node never votes or leads: it was removed from the cluster, or the file is wrong."
         yield Diagnosis(finding, means, *_info_remedy(member))
     elif listed and listed.address != node.address:

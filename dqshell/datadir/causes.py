@@ -118,7 +118,7 @@ def _address_faults(inspection: Inspection, product: Product, view: View, addres
         yield f"is set up to listen at {configured} instead. Write {address} into the settings of {product.title}."
     elif not is_of_this_machine(address):
         move = _move_advice(inspection, product, view, address)
-        yield f"has an address that this machine does not have. Give it back. {move}"
+        yield f"has an address that this machine does not have. Give the machine that address again. {move}"
 
 
 def _move_advice(inspection: Inspection, product: Product, view: View, address: str) -> str:
@@ -143,9 +143,9 @@ def _process_advice(inspection: Inspection, product: Product, address: str) -> s
     service = product.service(inspection.place.path)
     if inspection.running:
         restart = _ending_with(service.restart)
-        return f"runs ({inspection.reason}), and no fault was found in its files. See its log, or restart it{restart}"
+        return f"is running ({inspection.reason}), and its files show no fault. See its log, or restart it{restart}"
     if taken := why_running(inspection.place.path, [address]):
-        return f"may be kept from its port: {taken}. Look with: ss -ltnp"
+        return f"may be unable to use its port: {taken}. To see which program has it, run: ss -ltnp"
     return f"is stopped, and no fault was found in its files. Start it{_ending_with(service.start)}"
 
 

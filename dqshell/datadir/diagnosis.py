@@ -98,7 +98,7 @@ class Diagnostician:
     def _give_up(self, finding: Finding, means: str = "") -> Diagnosis:
         """The diagnosis for damage that has no remedy in this directory."""
         if self._directory.has_all_pages and self._directory.members:
-            goal = "go on with all that can be read"
+            goal = "continue with all that can be read"
             address = self._member.address if self._member else "ADDRESS"
             command = shell_command("dqshell", "recover", self._shown, "--keep", address)
         else:  # recover would refuse
@@ -109,7 +109,7 @@ class Diagnostician:
         else:
             remedy = (
                 "Do not start this node. If the others have a leader, remove it from the cluster, delete its data, and "
-                f"add it as a new one. If not, {goal}:"
+                f"add it as a new one. If not, run this to {goal}:"
             )
         return Diagnosis(finding, means or self._verdict, remedy, [command], is_loss=True)
 
@@ -176,7 +176,7 @@ class Diagnostician:
         if finding.kind != "behind" and knows_term:
             advice = f"Move {finding.file} away: the other one has what the node needs."
             return Diagnosis(finding, self._verdict, advice, moves=[finding.file])
-        means = f"{self._verdict} It forgot its term, and may vote twice in one."
+        means = f"{self._verdict} It has lost the record of its last vote, and may vote twice in one election."
         if self._is_needed:
             return self._give_up(finding, means)
         if finding.kind == "behind":
@@ -196,7 +196,7 @@ class Diagnostician:
         if directory.snapshot:
             older = directory.snapshots[: directory.snapshots.index(directory.snapshot)]
             if any(snapshot.file == file for snapshot in older):
-                return _harmless(finding, "a newer snapshot is sound")
+                return _harmless(finding, "a newer snapshot is intact")
         if directory.last.index < newest.index:  # only the damaged snapshot has the last entries
             return self._give_up(finding)
         others = "the log has" if directory.is_whole else "an older snapshot and the log have"
@@ -224,7 +224,7 @@ class Diagnostician:
         if finding.kind == "cut-off":
             extend = shell_command("truncate", "-s", "+8M", finding.file)
             missing = f"{entries(finding.first, finding.last).capitalize()} and all that follows are missing."
-            advice = "Copy it again from the stopped node; or give these entries up:"
+            advice = "Copy it again from the stopped node. Or, to continue without these entries:"
             return Diagnosis(finding, f"{self._verdict} {missing}", advice, [extend], extends=True)
         # Only damage to the very last entry can come from a write that was cut short.
         if finding.first < finding.last or finding.at == 0:

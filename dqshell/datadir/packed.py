@@ -67,7 +67,7 @@ class PackedFolder(Folder):
                 opening = shell_command("dqshell", "sql", "DATABASE", "--directory", self.path, "--at", str(first - 1))
                 advice += f" `{opening}` has what was before the gap."
             raise Error(
-                f"{self.path} has a gap: without {entries(first, last)}, no later moment can be rebuilt",
+                f"{self.path} has a gap: without {entries(first, last)}, no later point in time can be restored",
                 advice=advice,
             )
 

@@ -207,7 +207,7 @@ def _claimed(directory: str) -> Iterator[None]:
     Refused."""
     if os.path.ismount(directory):
         raise Refused(
-            f"{directory} is where a disk is mounted, so it cannot be replaced",
+            f"{directory} is a mount point, so it cannot be replaced",
             advice="Copy it to a neighbouring directory, recover the copy, and copy the files back.",
         )
     with ExitStack() as stack:

@@ -125,7 +125,11 @@ class Recovery:
             lines.append(f"{INFO} gets: ID {self.after[0].id}, address {self.after[0].address}")
         if JOIN in texts:
             lines.append(f"the file {JOIN} is removed, because the node is a member")
-        return lines + self.losses + [f"the node may abort even so: {obstacle}" for obstacle in self.obstacles]
+        return (
+            lines
+            + self.losses
+            + [f"the node may abort even after the recovery: {obstacle}" for obstacle in self.obstacles]
+        )
 
     def texts(self) -> dict[str, str | None]:
         """The files of go-dqlite's app that change."""
@@ -217,7 +221,7 @@ def _choose_source(homes: Sequence[Home]) -> Home:
     # Sound data comes before new data: no node starts from a damaged snapshot, and wrong pages would spread to all.
     source = max(homes, key=lambda home: (home.directory.has_all_pages, home.has_sound_databases, age(home.directory)))
     if not source.directory.last.index:
-        raise Error(f"{source.shown} has no entry and no snapshot: it is not a node's data, or a new node's")
+        raise Error(f"{source.shown} has no entry and no snapshot: it is not a data directory, or its node is new")
     if not source.directory.has_all_pages:
         raise Error(
             f"the snapshot in {source.shown} is damaged, and no node can start with it",
@@ -289,7 +293,7 @@ def _dangers(recovery: Recovery) -> list[str]:
         dangers.append(objection)
     if recovery.source.directory.damage:
         dangers.append(f"{recovery.source.shown} is damaged")
-    return dangers + [f"a node runs: {reason}" for reason in recovery.running]
+    return dangers + [f"a node is running: {reason}" for reason in recovery.running]
 
 
 def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[str]:
@@ -354,7 +358,7 @@ def next_steps(recovery: Recovery) -> Iterator[str]:
                 yield f"Write '{address_line(moved.address)}' into {INFO} of {named(moved)}."
     if others:
         yield from product.steps_for_others(recovered)
-        yield f"Start {named(*others)}, with the data as it is."
+        yield f"Start {named(*others)}, without changing any data there."
     if lost := recovery.lost:
         yield f"Delete the data of {named(*lost)} before {plural(len(lost), 'it starts', 'they start')} again."
     yield from product.steps_for_lost(recovered)
@@ -364,7 +368,7 @@ def next_steps(recovery: Recovery) -> Iterator[str]:
             yield f"When it has caught up, run: {shell_command(*here, 'assign', member.address, 'voter')}"
         yield f"Add new nodes: {shell_command(*here, 'add', 'ADDRESS', '--id', 'ID', '--role', 'voter')}"
     else:
-        how_to_add = ", as the program does it"
+        how_to_add = " in the application's usual way"
         if command := product.add_command():
             how_to_add = f": {command}"
-        yield f"Add new nodes{how_to_add}. The product makes voters of them."
+        yield f"Add new nodes{how_to_add}. The application makes them voters."

@@ -103,7 +103,7 @@ def _check_our_certificates(context: Context, view: View, findings: ProductFindi
     if chosen["pin"] is not None and not findings.days:
         # Another member has its own files, so of our options only the product's name applies there.
         health = exact_command("dqshell", "health", *(("-C", chosen.name) if chosen.name else ()))
-        cures["cert"] = f"The others refuse this member. Run `{health}` on one of them for the cure."
+        cures["cert"] = f"The others refuse this member. Run `{health}` on one of them to see how to fix it."
     for key, cure in cures.items():
         path = chosen.text(key)
         if path and chosen.origin(key).startswith("profile "):

@@ -111,7 +111,7 @@ def _look_for_a_leader(console: Console, target: Target) -> tuple[View, float]:
     poller = Poller(target, console)
     view = poller.settled(look_at_all(console, target))
     while view.leader is None and (view.majority_answers or view.unreached_leader):
-        reason = "the leader does not answer" if view.unreached_leader else "nobody leads"
+        reason = "the leader does not answer" if view.unreached_leader else "there is no leader"
         if not poller.keep_waiting(reason):
             break
         view = poller.settled(poller.look())
@@ -145,7 +145,9 @@ def show_in_words(console: Console, checked: Checked) -> None:
     for text in checked.unchecked:
         console.line(f"not checked: {text}")
     if checked.proof is not None and len(checked.proof.heard) > 1:
-        console.line(f"{len(checked.proof.heard)} voters have led in turn; {health.leader or 'none'} leads now")
+        console.line(
+            f"quorum check: {len(checked.proof.heard)} voters have led in turn; {health.leader or 'none'} leads now"
+        )
     if checked.write_time is not None:
         console.line(f"a write to {checked.request.write_to} took {checked.write_time:.0f} ms")
 

@@ -145,7 +145,7 @@ def _database_sizes(context: Context, view: View) -> Samples:
         except Error as error:
             # A name that was found earlier may be that of a database in which nothing was ever created.
             if name == context.database or not isinstance(error, Refused):
-                context.console.notice(f"no size of {name!r}: {error.message}")
+                context.console.notice(f"cannot get the size of {name!r}: {error.message}")
         else:
             samples.append(({"database": name}, pages * page_size))
     return samples
@@ -160,7 +160,7 @@ def _last_election(context: Context, directory: str | None) -> Samples:
         with find_data(directories) as places:
             terms_and_times = [election for place in places for election in elections(place.files).items()]
     except Error as error:
-        context.console.notice(f"no time of the last election: {error.message}")
+        context.console.notice(f"cannot get the time of the last election: {error.message}")
         return []
     if not terms_and_times:
         return []

@@ -119,7 +119,7 @@ class Report:
         yield f"- dqshell {__version__}, Python {platform.python_version()}, {platform.system()} {platform.release()}"
         version = installed_version()
         if version:
-            yield f"- libdqlite on this machine calls itself {version}"
+            yield f"- libdqlite on this machine reports version {version}"
         else:
             yield "- no libdqlite on this machine"
 
@@ -225,7 +225,9 @@ class Report:
         if self._directory is not None:
             return [self._directory]
         if self._context.product is None:
-            raise ConfigurationError("no directory was given; use --directory, or -C with a product on this machine")
+            raise ConfigurationError(
+                "no directory was given; use --directory, or -C with an application on this machine"
+            )
         return self._context.data_directories()
 
     def _data_directory(self) -> Lines:

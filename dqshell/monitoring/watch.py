@@ -123,7 +123,7 @@ class ClusterScreen:
     def lines(self, width: int, height: int, now: float) -> list[str]:
         """The screen as lines, within these limits."""
         clock = strftime("%H:%M:%S", localtime(now))
-        rows = [(f"{self._title}   {clock}   q leaves", _BOLD), (self._state, _PLAIN), ("", _PLAIN)]
+        rows = [(f"{self._title}   {clock}   q quits", _BOLD), (self._state, _PLAIN), ("", _PLAIN)]
         rows += [*self._table(width), ("", _PLAIN), *((event, _PLAIN) for event in self._log)]
         return [self._fit_line(text, colour, width) for text, colour in rows[:height]]
 

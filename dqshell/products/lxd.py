@@ -205,7 +205,7 @@ class _Family(Product):
     def steps_for_lost(self, recovery: Recovered) -> Iterator[str]:
         for member in recovery.lost:
             remove = self.remove_command(recovery.name(member), member.address, is_lost=True)
-            yield f"Run at once, before it is listed again: {remove}"
+            yield f"Run this at once, before {self.title} adds the lost member again: {remove}"
 
 
 class _Lxd(_Family):

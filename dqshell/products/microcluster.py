@@ -127,7 +127,7 @@ class Microcluster(Product):
 
     def recovery_objection(self) -> str:
         if not self.name:
-            return "Name the product: -C microcloud, k8sd, microovn or microceph."
+            return "Name the application: -C microcloud, k8sd, microovn or microceph."
         return f"{self.title} has no command for this. --force recovers its list of members, but none of its services."
 
     def move_objection(self, tables: Collection[str]) -> tuple[str, str]:
@@ -302,7 +302,7 @@ def _state_directories(snap: str) -> tuple[str]:
     return (f"/var/snap/{snap}/common/state",)
 
 
-MICROCLUSTER = Microcluster("", "the product", "PRODUCT")
+MICROCLUSTER = Microcluster("", "the application", "PRODUCT")
 """Stands for a product of this family if nothing tells which."""
 
 MICROCLOUD = _MicroCloud("microcloud", "MicroCloud", "microcloud", _state_directories("microcloud"))

@@ -204,7 +204,7 @@ def test_a_transfer_waits_for_an_election_that_is_under_way(fresh_cluster: Clust
 def test_transfer_to_a_stranger_is_bad_usage(cluster: Sandbox) -> None:
     done = within("-s", cluster.addresses[0], "transfer", "--yes", "gone.invalid:1")
     assert done.code == 2
-    assert done.first == Facts("error: 'gone.invalid:1' is no node")
+    assert done.first == Facts("error: 'gone.invalid:1' is not a node")
 
 
 def test_the_dot_commands_do_the_same_as_the_commands(cluster: Sandbox, database: str) -> None:

@@ -78,13 +78,13 @@ def test_servers_of_two_clusters_are_a_problem_and_are_not_changed(
     servers = ",".join([*cluster.addresses, other])
     done = within("-s", servers, "health", "-q", "--require-leader")
     assert (done.stdout, done.code) == (
-        f"{WELL.replace('green', 'degraded')}; {leader} and {other} lead a cluster each\n",
+        f"{WELL.replace('green', 'degraded')}; {leader} and {other} each lead a separate cluster\n",
         6,
     )
     for words in ["transfer"], ["drain", leader], ["undrain", leader], ["remove", other]:
         done = within("-s", servers, *words, "--yes")
         assert (done.stdout, done.code) == ("", 7)
-        assert f"not done: {leader} and {other} lead a cluster each" in done.stderr
+        assert f"not done: {leader} and {other} each lead a separate cluster" in done.stderr
 
 
 def test_failures_are_told_one_after_the_other(fresh_cluster: ClusterFactory) -> None:

@@ -63,7 +63,7 @@ def test_the_vote_and_the_leadership_go_and_the_vote_comes_back(fresh_cluster: C
         f"while it is down: {THREE}",
     ]
     assert shown.stdout.splitlines()[-2].startswith(f"transactions that are open on {node} ")
-    assert shown.stdout.splitlines()[-1] == Facts("these steps prove", node)
+    assert shown.stdout.splitlines()[-1] == Facts("these steps show", node)
     assert list(state.rglob("*.json")) == []
 
     drained = run(cluster, "drain", "--yes", node)
@@ -108,7 +108,9 @@ def test_a_node_is_waited_for_also_where_it_is_what_the_quorum_lacks(fresh_clust
     back = run(cluster, "undrain", "--wait", "60", node)
     starting.join()
     assert back.code == 0, back
-    assert re.fullmatch(f"{node} is a voter and (follows|has caught up); {TWO_OF_THREE}\n", back.stdout), "it may lead"
+    assert re.fullmatch(f"{node} is a voter and (follows the leader|has caught up); {TWO_OF_THREE}\n", back.stdout), (
+        "it may lead"
+    )
 
 
 def test_a_node_that_is_removed_is_drained_no_more(fresh_cluster: ClusterFactory, state: Path) -> None:
@@ -131,7 +133,9 @@ def test_what_somebody_changed_after_the_drain_stays_as_it_is(fresh_cluster: Clu
     shown = run(cluster, "plan", "drain", cluster.addresses[leader_of(cluster, [1, 2, 3]) - 1])
     assert shown.stdout.startswith(f"1. make {substitute} a voter\n")
     done = run(cluster, "undrain", node)
-    assert (done.code, done.stdout) == (0, f"{node} is a voter and follows; {THREE}\n"), "nothing is to be asked"
+    assert (done.code, done.stdout) == (0, f"{node} is a voter and follows the leader; {THREE}\n"), (
+        "nothing is to be asked"
+    )
     assert done.stderr.splitlines() == [Facts(f"notice: {substitute} stays a stand-by"), Facts("has not restarted")]
     assert list(state.rglob("*.json")) == []
 
@@ -152,14 +156,14 @@ def test_where_nobody_can_take_the_vote_that_is_said(fresh_cluster: ClusterFacto
     done = run(cluster, "drain", "--yes", node)
     assert (done.code, done.stdout) == (0, Facts(f"{node} is drained", "can go down", THREE))
     assert f"notice: while it is down: {TWO_OF_THREE}\n" in done.stderr
-    assert done.stderr == Facts("no stand-by", node, "0 instead of 1 failures")
+    assert done.stderr == Facts("no other node can become a voter", node, "0 instead of 1 failures")
     leader = cluster.addresses[leader_of(cluster) - 1]
     both = run(cluster, "drain", "--yes", leader)
     assert both.code == 7
     assert both.stderr == Facts(node, "drained", "quorum is lost")
     back = run(cluster, "undrain", node)
-    assert (back.code, back.stdout) == (0, f"{node} is a voter and follows; {THREE}\n")
-    assert f"{node} kept its vote. Cannot tell whether it has caught up" in back.stderr
+    assert (back.code, back.stdout) == (0, f"{node} is a voter and follows the leader; {THREE}\n")
+    assert f"{node} stayed a voter. Cannot tell whether it has caught up" in back.stderr
     leading = leader_of(cluster)
     cluster.kill(leading % 3 + 1)
     refused = run(cluster, "drain", "--yes", cluster.addresses[leading - 1])

@@ -106,7 +106,7 @@ def test_what_would_lose_the_quorum_is_refused_and_force_is_not_yes(fresh_cluste
         assert refused.code == 7
         assert refused.stderr == Facts("error: not done", "would be lost: 2 voters, 1 online, quorum 2: NO QUORUM")
     grown = run(cluster, "assign", "--yes", cluster.addresses[3], "voter")
-    assert (grown.code, f"{dead} does not answer: a voter is not added" in grown.stderr) == (7, True)
+    assert (grown.code, f"{dead} does not answer: no voter can be added" in grown.stderr) == (7, True)
     assert list(roles(cluster).values()) == ["voter", "voter", "voter", "spare"], "nothing was done"
 
     assert run(cluster, "assign", cluster.addresses[3], "voter", "--force").code == 7, "--force is not --yes"
@@ -173,9 +173,9 @@ def test_a_member_that_never_catches_up_is_removed_after_a_transfer_as_the_hint_
 @pytest.mark.parametrize(
     ("words", "message"),
     [
-        (["assign", "gone.invalid:1", "voter"], Facts("'gone.invalid:1' is no node")),
+        (["assign", "gone.invalid:1", "voter"], Facts("'gone.invalid:1' is not a node")),
         (["plan", "nodes"], Facts("plan needs", "commands")),
-        (["weight", "127", "1"], Facts("'127' fits more than one")),
+        (["weight", "127", "1"], Facts("'127' matches more than one")),
         (["add", "host"], Facts("'host' is not an address", "host:port")),
         (["add", "host.invalid:9001", "--role", "king"], Facts("'king' is not a role", "voter, standby, spare")),
     ],
@@ -209,7 +209,7 @@ def test_the_stock_shell_s_commands_work_in_its_own_form(fresh_cluster: ClusterF
                 assert ours == stock, command
     done = dqshell("-s", ",".join(cluster.addresses), "-y", database, f".remove {removed}", ".plan remove 127")
     assert (done.code, done.stdout) == (1, Facts(f"{removed} is no longer", "member", TWO))
-    assert "'127' fits more than one" in done.stderr
+    assert "'127' matches more than one" in done.stderr
     wait_until(lambda: len(roles(cluster)) == 3, "the removed node is shown, too")
 
 

@@ -142,7 +142,7 @@ def test_it_refuses_while_a_node_runs(fresh_cluster: ClusterFactory) -> None:
     address, home = cluster.addresses[0], cluster.nodes[0].home
     done = within("recover", home, "--keep", address, "--yes")
     assert done.code == 7
-    assert done.stderr == Facts("not done", "a node runs")
+    assert done.stderr == Facts("not done", "a node is running")
     assert [path.name for path in Path(cluster.directory).glob("node1*")] == ["node1"]
 
 
@@ -172,7 +172,7 @@ def test_a_node_keeps_its_data_under_a_new_address_and_gets_the_old_one_back(fre
     [
         (["nowhere", "--keep", "1"], 1, "cannot read nowhere: no such file"),
         (["DIR"], 2, "--keep"),
-        (["DIR", "--keep", "9"], 2, "'9' is no node"),
+        (["DIR", "--keep", "9"], 2, "'9' is not a node"),
         (["DIR", "--keep", "1", "--move", "1"], 2, "NODE=ADDRESS"),
         (["--undo", "DIR"], 2, "was not recovered here"),
         (["EMPTY", "--keep", "1"], 1, "contains no dqlite data"),

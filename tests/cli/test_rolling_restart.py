@@ -175,7 +175,7 @@ def test_a_machine_that_is_slow_to_go_down_is_waited_for_and_not_told_again(site
     words = "--exec", site.command.replace("exit 255", "exit 0"), "-f", "json"
     done = site.roll(*words, "--wait", "1")
     assert (done.code, states(done)) == (124, ["not restarted", "pending", "pending"]), done
-    assert done.stderr == Facts("error", f"{site.asked[0]} has not restarted", "again to go on")
+    assert done.stderr == Facts("error", f"{site.asked[0]} has not restarted", "again to continue")
     other = site.run("drain", "--yes", json.loads(done.stdout)[1]["node"])
     assert (other.code, other.stderr) == (7, Facts("rolling restart", "Wait")), other
 
@@ -201,7 +201,7 @@ def test_a_command_that_has_failed_runs_again_with_a_warning(site: Site) -> None
     done = site.roll(node, "--exec", "no-such-program")
     assert (done.code, done.stderr) == (1, Facts("failed with exit code 127", "has not restarted")), done
     done = site.roll(node, "-q")
-    assert (done.code, done.stderr, site.asked) == (0, Facts("warning", node, "tried again"), [node]), done
+    assert (done.code, done.stderr, site.asked) == (0, Facts("warning", node, "trying again"), [node]), done
 
 
 @pytest.mark.parametrize("ending", [signal.SIGKILL, pytest.param(signal.SIGINT, marks=slow)])
@@ -280,7 +280,7 @@ def test_a_node_that_was_undrained_by_hand_does_not_count_as_restarted(site: Sit
     assert site.run("undrain", "--yes", site.asked[0]).code == 0
     site.work_again()
     done = site.roll("--no-proof")
-    assert (done.code, done.stderr, sorted(site.asked[1:])) == (0, Facts("tried again"), site.cluster.addresses), done
+    assert (done.code, done.stderr, sorted(site.asked[1:])) == (0, Facts("trying again"), site.cluster.addresses), done
 
 
 @slow

@@ -142,7 +142,7 @@ def test_an_answer_that_was_lost_is_looked_for_in_the_cluster_and_found(fresh_cl
     notices = Notices()
     carry_out(plan, target_of(cluster, Sabotage(cut_off)), notices)
     assert roles(cluster)[3] == "stand-by"
-    assert notices.heard[0] == Facts("lost the leadership", "looking at")
+    assert notices.heard[0] == Facts("lost the leadership", "checking whether")
     assert notices.heard[1] == f"it took effect: make {cluster.addresses[3]} a stand-by"
 
 
@@ -172,7 +172,7 @@ def test_a_change_that_was_lost_for_good_is_found_missing_and_ordered_again(fres
     carry_out(plan, target_of(cluster, Sabotage(cut_off)), notices)
     assert restarted.is_set()
     assert roles(cluster)[3] == "stand-by"
-    assert "looking at" in notices.heard[0]
+    assert "checking whether" in notices.heard[0]
     assert notices.heard[1] == Facts("no effect", "retrying")
 
 
@@ -414,7 +414,7 @@ def test_nothing_is_changed_where_nodes_of_two_clusters_are_named(
     leader = cluster.addresses[leader_of(cluster) - 1]
     with pytest.raises(Refused) as caught:
         survey(Target([*cluster.addresses, *other.addresses], Network(STEP)), Notices())
-    assert caught.value.message == Facts("not done", leader, other.addresses[0], "a cluster each")
+    assert caught.value.message == Facts("not done", leader, other.addresses[0], "a separate cluster")
     assert caught.value.advice == Facts(f"-s {leader} or -s {other.addresses[0]}")
 
 

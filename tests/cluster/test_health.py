@@ -12,7 +12,7 @@ from tests.facts import Facts
 
 from .views import Cluster, voters
 
-NO_STANDBY = "there is no stand-by, which could take over a vote immediately"
+NO_STANDBY = "there is no stand-by that could replace a voter immediately"
 
 
 def judge(cluster: Cluster, listed: dict[int, str] | None = None, max_latency: float | None = None) -> Health:
@@ -110,7 +110,7 @@ def test_where_voters_are_missing_they_are_to_be_started() -> None:
     cluster.kill(2)
     cluster.kill(3)
     cluster.nodes[0].named_leader, cluster.nodes[0].is_leader = "", False
-    assert judge(cluster).problems[0] == Facts("no leader", "majority", "start n2.invalid:1 and n3.invalid:1")
+    assert judge(cluster).problems[0] == Facts("no leader", "too few voters", "start n2.invalid:1 and n3.invalid:1")
 
 
 def test_a_leader_that_does_not_vote_is_a_problem() -> None:
@@ -165,13 +165,13 @@ def test_voters_that_would_go_down_together_are_a_warning() -> None:
     cluster = voters(3)
     for node in cluster.nodes:
         node.failure_domain = 4
-    assert judge(cluster).warnings == [Facts("all voters", "failure domain 4")]
+    assert judge(cluster).warnings == [Facts("all voters", "failure domain, 4")]
 
 
 def test_an_address_that_a_file_has_otherwise_is_a_warning() -> None:
     warnings = judge(voters(3), listed={1: "n1.invalid:1", 2: "old.invalid:1", 9: "gone.invalid:1"}).warnings
     assert Facts("node 2 is at old.invalid:1", "the cluster n2.invalid:1") in warnings
-    assert Facts("node 9 at gone.invalid:1, which is no member") in warnings
+    assert Facts("node 9 at gone.invalid:1, which is not a member") in warnings
 
 
 def test_certificates_that_end_soon_are_a_warning_and_expired_ones_a_problem() -> None:
@@ -197,8 +197,11 @@ def test_a_second_cluster_is_a_problem_and_told_once() -> None:
     cluster = voters(3)
     cluster.recover_alone(3)
     health = judge(cluster)
-    assert (health.state, health.problems) == ("degraded", ["n1.invalid:1 and n3.invalid:1 lead a cluster each"])
-    assert "n1.invalid:1 and n3.invalid:1 lead a cluster each" not in health.warnings
+    assert (health.state, health.problems) == (
+        "degraded",
+        ["n1.invalid:1 and n3.invalid:1 each lead a separate cluster"],
+    )
+    assert "n1.invalid:1 and n3.invalid:1 each lead a separate cluster" not in health.warnings
 
 
 def test_two_voters_are_not_well() -> None:

@@ -73,7 +73,7 @@ def test_whole_names_and_the_beginning_of_a_generated_id_are_accepted(word: str,
     ],
 )
 def test_what_only_begins_like_another_node_is_refused(word: str) -> None:
-    with pytest.raises(InterfaceError, match=r"is no node|more than one"):
+    with pytest.raises(InterfaceError, match=r"is not a node|more than one"):
         view_of({**MEMBERS}).find(word)
 
 
@@ -97,7 +97,7 @@ def sandbox(*numbers: int) -> View:
 def test_the_nodes_of_a_sandbox_keep_their_numbers() -> None:
     assert sandbox(1, 3, 4).find("3").id == GENERATED + 3
     for view, removed in (sandbox(1, 3, 4), "2"), (sandbox(2, 3, 4), "1"):
-        with pytest.raises(InterfaceError, match=r"is no node|more than one"):
+        with pytest.raises(InterfaceError, match=r"is not a node|more than one"):
             view.find(removed)
 
 
@@ -108,7 +108,7 @@ def test_a_second_remove_takes_no_other_node(fresh_cluster: ClusterFactory, free
     assert within(*servers, "remove", "--yes", "127.0.0.2").code == 0
     for words in ("remove", "--yes", "127.0.0.2"), ("remove", "--yes", "4"), ("weight", "127.0.0.2", "5"):
         done = within(*servers, *words)
-        assert (done.code, done.stderr) == (2, Facts("is no node"))
+        assert (done.code, done.stderr) == (2, Facts("is not a node"))
     assert "127.0.0.21:" in within(*servers, "nodes").stdout
 
 

@@ -99,6 +99,6 @@ def test_a_voter_with_a_new_address_is_removed_and_added(
         remove, add = f"dqshell remove {old} -s {servers}", f"dqshell add {new} --id {node.id} -s {servers}"
         assert told == Facts(f"warning: {new}", "is not listed", f"`{remove}`, then `{add}`")
         assert within("-s", servers, "remove", "--yes", old).code == 0
-        assert f"If it is {old} with a new address: `{add}`\n" in within("-s", servers, "health").stdout
+        assert f"If it is {old} with a new address, run `{add}`\n" in within("-s", servers, "health").stdout
         done = within("-s", servers, "add", "--yes", "--role", "voter", "--id", str(node.id), new)
         assert (done.code, "3 voters, 3 online" in done.stdout) == (0, True), done

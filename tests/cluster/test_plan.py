@@ -249,7 +249,7 @@ ONE_OF_THREE = "3 voters, 1 online, quorum 2: NO QUORUM, 1 more must come back"
         (remove(three(dead=3), three()[1]), [Facts("quorum", "lost", ONE_OF_TWO)]),
         (
             assign(three(dead=3, spares=1), three(spares=1)[3], VOTER),
-            [Facts("n3.invalid:1 does not answer", "not added")],
+            [Facts("n3.invalid:1 does not answer", "no voter can be added")],
         ),
         (
             remove(three()[:1], three()[0]),

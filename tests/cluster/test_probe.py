@@ -197,8 +197,8 @@ def test_a_node_is_found_by_address_by_id_or_by_the_beginning_of_either(wanted: 
     ("wanted", "message"),
     [
         ("n", Facts("more than one", "n2.invalid:9001")),
-        ("n3.invalid:9001", Facts("is no node", "n1.invalid:9001 (id 1)")),
-        ("", Facts("'' is no node")),
+        ("n3.invalid:9001", Facts("is not a node", "n1.invalid:9001 (id 1)")),
+        ("", Facts("'' is not a node")),
     ],
 )
 def test_a_name_that_fits_no_node_or_several_is_refused(wanted: str, message: str) -> None:
@@ -209,7 +209,7 @@ def test_a_name_that_fits_no_node_or_several_is_refused(wanted: str, message: st
 
 
 def test_where_nobody_has_a_list_of_members_the_addresses_that_were_asked_are_named() -> None:
-    with pytest.raises(InterfaceError, match=r"'x' is no node .*: elsewhere\.invalid:1$"):
+    with pytest.raises(InterfaceError, match=r"'x' is not a node .*: elsewhere\.invalid:1$"):
         View([Node("elsewhere.invalid:1")]).find("x")
 
 

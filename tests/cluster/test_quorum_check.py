@@ -60,7 +60,7 @@ def test_the_proof_comes_before_the_vote_goes_and_leaves_out_drained_voters() ->
     proven = with_check(remove(members, members[0]), members[0])
     assert proven is not None
     assert [str(step) for step in proven.steps] == [
-        "prove that n5.invalid:1, n4.invalid:1 and n3.invalid:1 can commit without n1.invalid:1: "
+        "check that n5.invalid:1, n4.invalid:1 and n3.invalid:1 can commit without n1.invalid:1: "
         "move the leadership to n5.invalid:1, then to n4.invalid:1, then to n3.invalid:1",
         "remove n1.invalid:1 from the cluster",
     ]
@@ -69,7 +69,7 @@ def test_the_proof_comes_before_the_vote_goes_and_leaves_out_drained_voters() ->
 def test_voters_fit_only_if_each_has_heard_each() -> None:
     proof = Findings(heard={"a": {"a", "b", "c"}, "b": {"a", "b", "c"}, "c": {"b", "c"}})
     assert (proof.are_connected("ab"), proof.are_connected("bc"), proof.are_connected("abc")) == (True, True, False)
-    assert proof.problems == [Facts("a did not hear c")]
+    assert proof.problems == [Facts("a got no messages from the leader c")]
 
 
 @pytest.mark.parametrize("named", ["", "n2.invalid:1"])
@@ -122,7 +122,7 @@ def test_a_sound_cluster_passes_both_proofs(
     done = within(*servers, "health", "--prove", "--yes")
     assert (done.code, done.stdout, "--prove" in done.stdout) == (0, Facts("green", "3 voters have led"), False), done
     node = cluster.addresses[leader_of(cluster) % 3]
-    assert within(*servers, "plan", "drain", node).stdout == Facts("1. prove that", f"without {node}")
+    assert within(*servers, "plan", "drain", node).stdout == Facts("1. check that", f"without {node}")
     [result] = json.loads(within(*servers, "drain", "--yes", node, "-f", "json").stdout)
     assert result == {"node": node, "proven": True, "voters": 3, "online": 3, "quorum": 2, "tolerates": 1}
     drained = within(*servers, "health", "--prove", "--yes")

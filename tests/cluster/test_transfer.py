@@ -163,7 +163,7 @@ def test_only_a_voter_can_be_the_target(fresh_cluster: ClusterFactory) -> None:
 def test_a_node_that_is_no_member_is_refused(cluster: Sandbox) -> None:
     with pytest.raises(InterfaceError) as caught:
         plan(look(cluster.addresses), "gone.invalid:9001")
-    assert caught.value.message == Facts("'gone.invalid:9001' is no node")
+    assert caught.value.message == Facts("'gone.invalid:9001' is not a node")
     with pytest.raises(Refused) as refused:
         plan(look([*cluster.addresses, NOBODY]), NOBODY)
     assert refused.value.message == Facts(f"{NOBODY} is not a member", "only a voter")
@@ -365,7 +365,7 @@ def test_it_is_moved_on_to_the_node_that_was_asked_for_and_else_is_left_where_it
     planned = misled(cluster)
     carry_out_there(planned, target, heard)
     assert leads(planned.next_leader.address)
-    assert [line.rpartition("; ")[2] for line in heard.heard] == ["once more"]
+    assert [line.rpartition("; ")[2] for line in heard.heard] == ["trying again"]
 
 
 @pytest.mark.parametrize("carry", [carry_out_somewhere, carry_out_there])
@@ -394,7 +394,7 @@ def test_where_the_leader_dies_before_the_order_it_is_named_and_nobody_counts_th
     planned, heard = plan(look(cluster.addresses), None), Notices()
     cluster.kill(leader_of(cluster))
     assert carry_out_there(planned, Target(cluster.addresses, Network()), heard) == (planned.next_leader.address, None)
-    assert heard.heard[0] == f"{planned.leader.address}: cannot connect: connection refused; once more"
+    assert heard.heard[0] == f"{planned.leader.address}: cannot connect: connection refused; trying again"
 
 
 def test_a_leader_that_freezes_with_the_order_does_not_keep_the_leadership_from_its_target(

@@ -25,7 +25,7 @@ def test_a_sound_installation_is_all_ok(tmp_path: Path) -> None:
     found, stderr, code = findings(XDG_STATE_HOME=str(tmp_path))
     assert {state for state, _ in found.values()} == {"ok"}
     assert (stderr, code) == ("", 0)
-    assert found["libdqlite"][1].startswith("calls itself 1.")
+    assert found["libdqlite"][1].startswith("reports version 1.")
 
 
 def test_a_missing_library_is_a_warning_that_says_what_to_install(tmp_path: Path) -> None:

@@ -282,7 +282,7 @@ def test_a_full_disk_changes_nothing(tmp_path: Path) -> None:
         assert failed.value.outcome is Outcome.NOT_APPLIED
         assert read_directory(str(home)).last.index == 5
         assert os.listdir(mounted) == ["data"]
-        with pytest.raises(Refused, match="where a disk is mounted"):
+        with pytest.raises(Refused, match="is a mount point"):
             recover(mounted)
     finally:
         subprocess.run(["umount", mounted], check=True)

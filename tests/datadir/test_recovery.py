@@ -46,7 +46,7 @@ def app_files(directory: Path) -> None:
             "\n4. Run: microk8s remove-node n3.invalid --force\n5. Add new nodes: microk8s add-node",
         ),
         ("/var/snap/k8s/common/var/lib/k8s-dqlite", "snap start k8s", "run: dqshell -C k8sd inspect\n2. Start"),
-        ("/srv/program", "", "as the program does"),
+        ("/srv/program", "", "in the application's usual way"),
     ],
 )
 def test_programs_with_go_dqlite(path: str, starts: str, also: str, tmp_path: Path) -> None:
@@ -98,7 +98,7 @@ def test_lxd_has_its_own_names_and_no_new_addresses(tmp_path: Path) -> None:
     assert "lxd cluster edit" in moved.stderr
     done = within(*words, "--yes")
     assert "1. Start n1.invalid:9 (one): systemctl start lxd. " in done.stdout
-    assert "listed again: lxc cluster remove --force --yes two\n" in done.stdout
+    assert "adds the lost member again: lxc cluster remove --force --yes two\n" in done.stdout
 
 
 @pytest.mark.parametrize(

@@ -76,7 +76,7 @@ def test_a_deaf_voter_counts_nowhere(site: Site) -> None:
     assert metrics == Facts("dqlite_voters_online 2", "dqlite_failures_tolerated 0")
     for words in ["drain", b.address], ["drain", leader.address], ["remove", b.address], ["assign", b.address, "spare"]:
         done = run(site, *words, "--yes", "--wait", "0.1")
-        assert (done.code, done.stderr) == (7, Facts("quorum", "lost", "Mend the network", c.address)), done
+        assert (done.code, done.stderr) == (7, Facts("quorum", "lost", "Fix the network", c.address)), done
         assert "Start" not in done.stderr
     assert run(site, "transfer", "--yes", "--wait", "0.1", c.address).code == 7
     check_that_it_can_go(site, c)
@@ -116,7 +116,7 @@ def test_the_leader_stays_if_the_others_cannot_reach_each_other(site: Site) -> N
     site.deafen(b, c)
     assert run(site, "health").code == 0
     done = run(site, "drain", "--yes", leader.address)
-    assert (done.code, done.stdout, done.stderr) == (7, "", Facts("not proven", "does not hear")), done
+    assert (done.code, done.stdout, done.stderr) == (7, "", Facts("not proven", "gets no messages from")), done
     check_that_all_hear_the_leader(site, done)
     assert site.can_write()
 
@@ -128,7 +128,7 @@ def test_the_leadership_returns_if_a_follower_cannot_hear_the_next_leader(new_si
     leader, b, c, _ = site.by_role()
     site.deafen(b, c)
     done = run(site, "drain", "--yes", leader.address)
-    assert (done.code in (1, 7), done.stdout, done.stderr) == (True, "", Facts("did not hear", "network")), done
+    assert (done.code in (1, 7), done.stdout, done.stderr) == (True, "", Facts("got no messages from", "network")), done
     check_that_all_hear_the_leader(site, done)
     assert roles(site) == ["voter", "voter", "voter", "spare"]
 
@@ -144,7 +144,7 @@ def test_a_drain_stops_after_one_lost_election(new_site: Callable[..., Site], vo
     done = run(site, "drain", "--yes", leader.address)
     # Old servers may need longer than --wait to elect the leader again.
     assert (done.code in (3, 7, 124), done.stderr) == (True, Facts("Check the network")), done
-    assert ("trying" in done.stderr, "once more" in done.stderr) == (False, False), done
+    assert "trying" not in done.stderr, done
     assert done.stderr.count("could not take") <= 1
     if done.code == 7:
         assert site.by_role()[0] is leader

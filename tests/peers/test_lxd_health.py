@@ -108,7 +108,7 @@ def test_each_problem_is_mended_by_its_command(members, free_port):
 def test_health_agrees_with_lxd_about_the_states_of_members(members):
     first = members.running[1]
     assert {member["failure_domain"] for member in members.listed().values()} == {"default"}
-    assert "all voters are in the failure domain default" in members.dqshell("health").stdout
+    assert "all voters are in the same failure domain, default" in members.dqshell("health").stdout
     for name, member in members.listed().items():
         first.lxc("cluster", "edit", name, input=json.dumps({**member, "failure_domain": f"rack-{name}"}))
     assert len({member["failure_domain"] for member in members.listed().values()}) == 3

@@ -124,7 +124,7 @@ def test_an_unknown_schema_is_not_guessed_at(microcluster, change):
     microcluster.run(change)
     found = microcluster.health()
     assert found["state"] == "green"
-    assert any("product's members" in text for text in found["unchecked"])
+    assert any("application's members" in text for text in found["unchecked"])
     assert "dqlite_product_members" not in microcluster.metrics()
 
 

@@ -17,7 +17,7 @@ from tests.conftest import ROOT
         ("nodes nodes_roles", None, "LXD"),
         ("nodes nodes_roles", "incus", "Incus"),
         ("nodes nodes_roles networks_integrations", "lxd", "Incus"),
-        ("core_cluster_members", None, "the product"),
+        ("core_cluster_members", None, "the application"),
         ("internal_cluster_members", "microovn", "MicroOVN"),
         ("core_cluster_members disks", None, "MicroCeph"),
         ("kine", "k8s", "Canonical Kubernetes"),

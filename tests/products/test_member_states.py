@@ -132,6 +132,6 @@ def test_an_evacuated_member_is_a_warning(lxd):
 
 def test_failure_domains_are_those_of_the_table(lxd):
     lxd.run("UPDATE nodes SET failure_domain_id = 2")
-    assert lxd.health()["warnings"] == ["all voters are in the failure domain rack2"]
+    assert lxd.health()["warnings"] == ["all voters are in the same failure domain, rack2"]
     lxd.run("UPDATE nodes SET failure_domain_id = id")
     assert lxd.health()["warnings"] == []

@@ -148,7 +148,9 @@ class Planner:
         state.leader = leader.address
         if expected in ("", leader.address):
             return
-        self._admin.listener.notice(f"{leader.address} leads now instead of {expected}, so the rest is planned anew")
+        self._admin.listener.notice(
+            f"{leader.address} leads now instead of {expected}, so the remaining restarts are planned again"
+        )
         if expected in self.lead_once:
             state.former_leaders.add(expected)
         self._forget_checks()

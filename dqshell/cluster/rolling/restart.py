@@ -107,7 +107,9 @@ class Restart:
             self._failed_at = monotonic()
         self._state.save()
         if code != 0:
-            self._listener.notice(f"the command has ended with {code}; what counts is whether {turn.address} restarts")
+            self._listener.notice(
+                f"the command has exited with {code}; checking whether {turn.address} restarts anyway"
+            )
         return None
 
     def _give_up_if_failed(self) -> None:
@@ -120,7 +122,7 @@ class Restart:
         turn = self._turn
         return Error(
             f"the command has failed with exit code {turn.command_exit}, and {turn.address} has not restarted",
-            advice="Mend the command; the next run starts it again.",
+            advice="Fix the command; the next run starts it again.",
         )
 
     def _timed_out(self, seconds: float, pid: int | None) -> Error:
@@ -129,7 +131,7 @@ class Restart:
         if pid is not None:
             return TimedOut(
                 f"{after} {self.sighting.value}, and its command has not ended",
-                advice=f"It goes on as process {pid}; end it if it hangs. --wait allows more time.",
+                advice=f"The command is still running as process {pid}; end it if it hangs. --wait allows more time.",
             )
         if self.sighting is Sighting.SILENT:
             return TimedOut(

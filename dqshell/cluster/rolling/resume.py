@@ -68,7 +68,7 @@ def resume(members: Members, named: Sequence[str], command: str, start_over: boo
 
 
 def _report_going_on(restarted: Sequence[str], age: float, listener: Listener) -> None:
-    text = f"going on with the rolling restart that stopped {ago(age)}"
+    text = f"resuming the rolling restart that stopped {ago(age)}"
     if restarted:
         text += f", which has restarted {listed(restarted)}; --start-over restarts all again"
     listener.notice(text)
@@ -95,8 +95,8 @@ def _resume_turn(
         return None
     if turn.started:
         listener.warning(
-            f"the restart of {turn.address} was already tried {ago(time() - turn.started)}, but was not seen to "
-            "happen; it is tried again"
+            f"the restart of {turn.address} was already tried {ago(time() - turn.started)}, but no restart was "
+            "seen; trying again"
         )
     turn.counts = True
     return turn

@@ -168,7 +168,7 @@ class RollingRestart:
             self._announce(report, "running the command")
             restart.run_command(report.name, options.variables, options.has_terminal)
         else:
-            self._ask(f"Restart {report.called} now. This goes on by itself when the node is back.")
+            self._ask(f"Restart {report.called} now. dqshell continues when the node is back.")
 
     def _undrain(self, turn: Turn, report: NodeReport) -> None:
         state = self._state

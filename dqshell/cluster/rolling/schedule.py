@@ -98,7 +98,7 @@ def plan_drain(
     checked = quorum_check.with_check(plan, node, earlier=heard, order=[*restarted, *untouched, *reversed(order)])
     if checked is None:
         raise Refused(
-            f"not done: it cannot be proven that the other voters can commit without {node.address}: "
+            f"not done: cannot check that the other voters can commit without {node.address}: "
             + quorum_check.why_impossible(members, node),
             advice="--no-proof restarts the nodes without the quorum checks.",
         )

@@ -181,7 +181,7 @@ def _try_to_lock(descriptor: int) -> bool:
 
 
 def _cannot_keep(error: Error) -> ConfigurationError:
-    return ConfigurationError(f"{error}; a rolling restart needs this to go on after an interruption")
+    return ConfigurationError(f"{error}; a rolling restart needs this to resume after an interruption")
 
 
 def _addresses(members: Sequence[Member]) -> dict[int, str]:

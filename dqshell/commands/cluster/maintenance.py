@@ -37,14 +37,16 @@ _OLD = 86400.0  # seconds after which a record may belong to an earlier drain
 @no_proof_option
 @format_option
 def drain(call: Call, wanted: str, *, no_proof: bool, format: str | None) -> None:
-    """Prepare NODE for being down: move the leadership away, and give its vote to a stand-by or spare, if there is one.
+    """Prepare NODE for maintenance. The leadership moves to another node, and a stand-by or spare becomes a voter in
+    its place, if there is one.
 
-    Says "can go down" only after a quorum check has proven that the other voters can commit without NODE. If NODE keeps
-    its vote, the leadership moves through a majority of them; if that fails, the exit code is 7. With --no-proof, or in
-    a script without --yes, the result is "not proven". `-f json` has it as the key "proven".
+    The result says "can go down" only if the other voters were shown to commit without NODE. If NODE stays a voter,
+    that takes a quorum check, which makes enough of the other voters the leader in turn. If the check fails, the
+    exit code is 7. It is skipped with --no-proof, and in a script without --yes; the result then says "not proven".
+    With `-f json`, the key "proven" tells whether the node can go down.
 
-    The changes are recorded on this machine, for `undrain`. NODE also gets a drain marker in its weight, which other
-    machines see until it is restarted. To restart several nodes, use `rolling-restart`.
+    The changes are recorded on this machine, so run `undrain` here, too. Other machines see that NODE is drained until
+    it restarts. To restart several nodes, use `rolling-restart`.
 
     Examples:
       dqshell drain 10.0.0.1:9001
@@ -79,11 +81,13 @@ def _show_drain(operator: Operator, plan: Plan, node: Member, no_proof: bool) ->
     if no_proof:
         declined = "--no-proof"
     elif not (plan.steps or operator.dry_run or operator.console.can_confirm):
-        declined = "the quorum check needs --yes"  # a drain without steps asks nothing in a script
+        declined = "it needs --yes"  # a drain without steps asks nothing in a script
     plan = operator.with_quorum_check(plan, node, declined)
     operator.show(plan)
     if node.role == VOTER and operator.is_proven and not needs_check:
-        operator.tell(f"these steps prove that the other voters can commit without {node.address}")
+        operator.tell(
+            f"no separate quorum check is needed: these steps show that the others can commit without {node.address}"
+        )
     _report_lost_tolerance(operator, plan, node)
     return plan
 
@@ -94,7 +98,7 @@ def _report_lost_tolerance(operator: Operator, plan: Plan, node: Member) -> None
     has_substitute = any(isinstance(step, AssignStep) and step.role == VOTER for step in plan.steps)
     if node.role != VOTER or meanwhile.tolerates >= before.tolerates or has_substitute:
         return
-    text = f"no stand-by or spare answers that could take the vote of {node.address}"
+    text = f"no other node can become a voter in place of {node.address}"
     skipped = [one.address for one in plan.before if one.role != VOTER and one.online and one.drained]
     if skipped:
         text += f" ({listed(skipped)}, which was drained, is skipped)"
@@ -132,14 +136,15 @@ def _verdict(result: draining.Drained, uncertain: Sequence[str]) -> str:
 @click.argument("database", type=Kind("DATABASE"), required=False)
 @change_options
 def undrain(call: Call, wanted: str, database: str | None = None) -> None:
-    """Wait until NODE is back, restore the roles that `drain` has changed, and wait until it has caught up. Run it on
-    the machine where `drain` was run.
+    """Take NODE back into service after maintenance. This waits until the node is back, restores the roles that `drain`
+    has changed, and waits until the node has caught up. Run it on the machine where you ran `drain`.
 
-    If NODE has not restarted since it was drained, a warning says so: its machine may still be shutting down.
+    It does not wait for a restart. If NODE has not restarted since it was drained, you get a warning, because its
+    machine may still be shutting down.
 
-    If NODE kept its vote, only a database shows whether it has caught up: an empty table dqshell_undrain_... is created
-    in DATABASE (by default the configured one), looked for in copies that NODE makes, and dropped. Without a database,
-    this check is skipped, with a notice. From dqlite 1.18.3 on, the table gets a database of its own for that time.
+    If NODE stayed a voter, only a test write can show that it has caught up. dqshell creates an empty table
+    dqshell_undrain_... in DATABASE (by default the configured one), waits until NODE has it, and drops it. From dqlite
+    1.18.3 on, the table goes into a temporary database instead. Without DATABASE, the test is skipped, with a notice.
 
     Examples:
       dqshell undrain --yes --wait 600 10.0.0.1:9001
@@ -161,7 +166,7 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> None:
         _report_what_is_unknown(operator, back.record, back)
     result = f"{back.node.address} is a {ROLE_NAMES[back.role]}"
     if back.role != SPARE:
-        result += " and has caught up" if back.has_caught_up else " and follows"
+        result += " and has caught up" if back.has_caught_up else " and follows the leader"
     operator.conclude(result)
 
 
@@ -220,8 +225,8 @@ def _describe_test_write(operator: Operator, back: Undrain, database: str) -> st
         raise Error(f"the cluster has no database {database!r}, or nothing in it")
     where = "a database of its own" if needs_own_database(node.address, operator.target) else repr(database)
     return (
-        f"to see that {node.address} has caught up, an empty table {TABLE}... is created in {where}, looked for "
-        "in copies that the node makes, and dropped"
+        f"test write: an empty table {TABLE}... is created in {where}, and dropped when it has arrived on "
+        f"{node.address}"
     )
 
 
@@ -243,7 +248,7 @@ def _report_what_is_unknown(operator: Operator, record: DrainRecord, back: Undra
     before = record.roles.get(node.id)  # None in a record of an earlier version, if the node kept its role
     if role == VOTER and before in (None, (VOTER, VOTER)) and not back.has_caught_up:
         operator.console.notice(
-            f"{node.address} kept its vote. Cannot tell whether it has caught up: to check, name a database after it"
+            f"{node.address} stayed a voter. Cannot tell whether it has caught up: to check, also name a database"
         )
     # After a long time, another machine may have drained it, too.
     if role != VOTER and (before is None or time() - record.when > _OLD):

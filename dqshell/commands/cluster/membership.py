@@ -53,9 +53,10 @@ def identity(text: str) -> int:
 @change_options
 @no_proof_option
 def assign(call: Call, node: str, role: str, *, no_proof: bool) -> None:
-    """Make NODE a voter, a standby or a spare. If it leads and will not vote, the leadership moves first.
+    """Make NODE a voter, a standby or a spare. If NODE is the leader and stops being a voter, the leadership moves to
+    another node first.
 
-    Before a voter loses its vote, a quorum check shows that the others can commit, as for `drain`.
+    Before a voter is demoted, a quorum check may move the leadership, to check that the remaining voters can commit.
 
     Examples:
       dqshell assign 10.0.0.3:9001 standby
@@ -80,8 +81,8 @@ def _assign(operator: Operator, members: Sequence[Member], node: Member, new: in
 
 @click.command(cls=Command, changes=True)
 @click.argument("address", type=Kind("ADDRESS"))
-@click.option("--id", type=Kind("ID"), help="the id that the new node has (info.yaml)")
-@click.option("--role", type=Kind("voter|standby|spare"), help="what it becomes: a spare, unless this says otherwise")
+@click.option("--id", type=Kind("ID"), help="the id of the new node; go-dqlite keeps it in info.yaml")
+@click.option("--role", type=Kind("voter|standby|spare"), help="the role of the new node  [default: spare]")
 @change_options
 def add(call: Call, address: str, *, id: str | None, role: str | None) -> None:
     """Add the node that runs at ADDRESS to the cluster, as a spare unless `--role` says otherwise.
@@ -135,7 +136,7 @@ def _known_identity(newcomer: Node, view: View) -> int:
     raise InterfaceError(
         f"cannot tell the id of {newcomer.address}: it was in no cluster before",
         advice="Use --id ID. Programs made with go-dqlite keep it in info.yaml in their data directory (ID: ...); "
-        "others gave it to dqlite_node_create. LXD, MicroK8s and the like take nodes in by commands of their own.",
+        "others gave it to dqlite_node_create. LXD, MicroK8s and the like have their own commands to add nodes.",
     )
 
 
@@ -163,9 +164,9 @@ def _check_that_it_is_free(newcomer: Node, view: View) -> None:
 @change_options
 @no_proof_option
 def remove(call: Call, node: str, *, no_proof: bool) -> None:
-    """Remove NODE from the cluster. If it leads, the leadership moves first.
+    """Remove NODE from the cluster. If NODE is the leader, the leadership moves to another node first.
 
-    Before a voter is removed, a quorum check shows that the others can commit, as for `drain`.
+    Before a voter is removed, a quorum check may move the leadership, to check that the remaining voters can commit.
 
     Examples:
       dqshell remove 10.0.0.3:9001
@@ -178,7 +179,7 @@ def remove(call: Call, node: str, *, no_proof: bool) -> None:
         return
     leaving = member(view, members, node)
     operator.check("remove", leaving.address)
-    question = f"Remove {leaving.address} (a {ROLE_NAMES[leaving.role]}) for good"
+    question = f"Remove {leaving.address} (a {ROLE_NAMES[leaving.role]}) permanently"
     plan = operator.with_quorum_check(plans.remove(members, leaving), leaving, "--no-proof" if no_proof else "")
     if operator.carry_out(plan, question):
         _forget_drain(operator, leaving)
@@ -198,9 +199,11 @@ def _forget_drain(operator: Operator, node: Member) -> None:
 @dry_run_option
 @connection_options
 def weight(call: Call, node: str, n: str, *, dry_run: bool) -> None:
-    """Set the weight of NODE to N. Lighter nodes are preferred when a vote must move. The node keeps it only in memory.
+    """Set the weight of NODE to N. When a new voter is needed, nodes with a lower weight are preferred. A node forgets
+    its weight when it restarts.
 
-    This also removes the mark of a node that must be restarted, which `health` reports.
+    dqshell also uses the weight to note that a node is drained, or must be restarted. Setting the weight erases that
+    note.
 
     Examples:
       dqshell weight 10.0.0.4:9001 10
@@ -211,7 +214,7 @@ def weight(call: Call, node: str, n: str, *, dry_run: bool) -> None:
     found = _answering(call, node)
     number = int(n)
     if found.restart_reason:
-        console.notice(f"this also removes the mark that {found.address} must be restarted: {found.restart_reason}")
+        console.notice(f"this also clears the warning that {found.address} must be restarted: {found.restart_reason}")
     if found.weight == number and not found.restart_reason:
         console.line(f"{found.address} already has the weight {number}")
     elif dry_run:
@@ -256,8 +259,8 @@ def _answering(call: Call, wanted: str, lenient: bool = False) -> Node:
 @click.argument("argument", type=Kind("ARGUMENT"), nargs=-1)
 @connection_options
 def plan(call: Call, *words: str) -> None:
-    """Show what a command would do, step by step and with the numbers, without doing it. Exits with 7 if the command
-    would be refused.
+    """Show the steps that a command would take, and how many failures the cluster tolerates before and after. Nothing
+    is changed. Exits with 7 if the command would be refused.
 
     Examples:
       dqshell plan drain 10.0.0.1:9001
@@ -274,11 +277,14 @@ def plan(call: Call, *words: str) -> None:
 @dry_run_option
 @connection_options
 def transfer(call: Call, voter: str | None = None, *, expect_leader: str | None, away_from: str | None) -> None:
-    """Move the leadership to VOTER (an address, a host, a name, an id or its beginning), or to the best voter: one
-    that answers, preferably in another failure domain, and quickly. If that fails, the next one is tried. The settings
-    preferred_leaders and never_lead go before that.
+    """Move the leadership to VOTER, which you name by its address, host, name, id or the beginning of its id.
 
-    Waits until the new leader and a majority of the voters confirm it, at most `--wait` seconds.
+    Without VOTER, dqshell chooses one. It follows the settings preferred_leaders and never_lead, and otherwise prefers
+    a voter that answers quickly and is in another failure domain. If that voter cannot take over, it tries the next
+    one.
+
+    The command waits until the new leader and a majority of the voters confirm the transfer, for at most `--wait`
+    seconds.
 
     Examples:
       dqshell transfer
@@ -298,6 +304,10 @@ def transfer(call: Call, voter: str | None = None, *, expect_leader: str | None,
         return
     console.confirm(text)
     leader, gap = moving.move(plan, target, console, anywhere=voter is None, policy=operator.policy)
-    what = f"no leader for {gap:.0f} ms" if gap is not None else "not only because of this request"
+    what = (
+        f"no leader for {gap:.0f} ms"
+        if gap is not None
+        else "though not by this request alone, so the time without a leader is unknown"
+    )
     console.line(f"{plan.leader.address} -> {leader}, {what}")
     call.leadership_moved()

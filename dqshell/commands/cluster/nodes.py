@@ -27,14 +27,14 @@ _PROMETHEUS = "prometheus"
 @click.option("--exec", type=Kind("COMMAND"), help="with --watch: run this shell command once for each event")
 @show_options
 def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
-    """Show every node of the cluster, and its own answer. A dead node is a row with its error.
+    """Ask every node of the cluster for its state, and show one row for each. A node that does not answer is shown with
+    its error. If nodes disagree about the leader or the members, that is reported below the table.
 
-    Contradictions between nodes about the leader or the members are listed below. With --watch, a terminal shows
-    latencies, leaders and events live; otherwise, every change is a line of JSON.
+    With --watch, a terminal shows latencies, leaders and events live. In a pipe, each change is a line of JSON.
 
-    With --exec, the command gets the facts of its event in the environment: EVENT (node_lost, node_back, node_joined,
-    node_left, role_changed or leader_changed), EVENT_TEXT, a sentence, and EVENT_NODE, EVENT_BEFORE, EVENT_AFTER and
-    EVENT_TIME. Commands run side by side.
+    With --exec, a shell command runs for each event; several may run at once. The variable EVENT is node_lost,
+    node_back, node_joined, node_left, role_changed or leader_changed. EVENT_TEXT describes the event in a sentence, and
+    EVENT_NODE, EVENT_BEFORE, EVENT_AFTER and EVENT_TIME have the details.
 
     Examples:
       dqshell nodes
@@ -63,10 +63,10 @@ def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
 @click.option("--fresh", is_flag=True, help="exit with 3 if no majority of the voters confirms it within --wait")
 @connection_options
 def leader(call: Call, *, id: bool, fresh: bool, wait: float | None) -> None:
-    """Print only the address of the leader. Exits with 3 if there is none. A leader that has just lost the majority
-    does not know it yet; then a notice says so.
+    """Print only the address of the leader. Exits with 3 if there is none.
 
-    With `--wait`, also waits for nodes that do not answer yet.
+    A leader that has just lost its majority still claims to lead for some seconds. In that case, a notice follows the
+    address. With `--wait`, the command also waits for nodes that do not answer yet.
 
     Examples:
       dqshell leader
@@ -95,14 +95,18 @@ def leader(call: Call, *, id: bool, fresh: bool, wait: float | None) -> None:
 @click.command(cls=Command)
 @click.argument("database", type=Kind("DATABASE"), required=False)
 @click.option(
-    "--write", is_flag=True, help="also test a write, which changes nothing, in DATABASE or the configured one"
+    "--write", is_flag=True, help="also make a test write, which changes nothing, in DATABASE or the configured one"
 )
-@click.option("--prove", is_flag=True, help="prove that each voter can commit, by moving the leadership to each")
+@click.option("--prove", is_flag=True, help="also run a quorum check, which makes each voter the leader in turn")
 @yes_option
-@click.option("--require-leader", is_flag=True, help="also exit with 3 if no majority of the voters names the leader")
-@click.option("--max-latency", type=Kind("MS", MILLISECONDS.parse), help="milliseconds that a voter may take to answer")
 @click.option(
-    "--directory", type=Kind("DIR"), help="the data of this machine's node: why it is down, and when it voted last"
+    "--require-leader", is_flag=True, help="also exit with 3 if no majority of the voters confirms the leader"
+)
+@click.option(
+    "--max-latency", type=Kind("MS", MILLISECONDS.parse), help="report a voter that takes longer than this to answer"
+)
+@click.option(
+    "--directory", type=Kind("DIR"), help="the local node's data directory, to tell why it is down and when it voted"
 )
 @click.option(
     "--cluster-label", type=Kind("NAME"), help="with -f prometheus: the label `cluster`  [default: the name after -C]"
@@ -121,20 +125,23 @@ def health(
     format: str | None,
     quiet: bool,
 ) -> ExitCode:
-    """Say whether the cluster is green, degraded or without a quorum, with the numbers and the problems.
+    """Check whether the cluster is green, degraded or without a quorum, and list its problems.
 
-    Exits with 0 if the cluster is healthy (there may be warnings), with 3 if there is no leader or it cannot be
-    reached, and with 6 otherwise. If there is no leader, waits for an election, at most `--wait` seconds. For probes,
-    `-q` prints a single line; for programs, there is `-f json`. `-f prometheus` writes metrics for the textfile
-    collector of node_exporter; with -C, it finds the data directory of a product on this machine.
+    The exit code is 0 if the cluster is healthy, even with warnings. It is 3 if there is no leader or it cannot be
+    reached, and 6 for any other problem. If there is no leader, the command waits up to `--wait` seconds for an
+    election.
 
-    A voter counts only if it names the leader. One that lags behind, or cannot connect to the others, looks sound from
-    outside; only `--prove` finds it. That pauses writes briefly, rolls back open transactions, and leaves the
-    leadership with the last voter.
+    For monitoring, `-q` prints a single line, `-f json` an object, and `-f prometheus` metrics for the textfile
+    collector of node_exporter.
 
-    With -C, or with the DATABASE of a product, also reads the product's tables: its own list of members, those that
-    are offline or evacuated, upgrades that are half done, and the members' certificates; for Kubernetes, a stalled
-    watch and a compaction that is behind. If the node of this machine is down, its directory tells why.
+    A voter counts as online if it follows the leader. It may still lag behind, or be unable to connect to the other
+    voters. Only the quorum check of `--prove` finds that. The check pauses writes briefly, rolls back open
+    transactions, and may leave another voter as the leader.
+
+    With -C, or with the DATABASE of an application such as LXD, the application's own tables are checked, too: its list
+    of members, members that are offline or evacuated, unfinished upgrades, and certificates. For Kubernetes, it finds a
+    stalled watch and an overdue compaction. If the node on this machine is down, its data directory is read to find the
+    cause.
 
     Examples:
       dqshell health

@@ -13,18 +13,18 @@ from ..framework.parsing import Command, Kind
 
 
 @click.command(cls=Command)
-@click.option("--directory", type=Kind("DIR"), help="a node's data, which tells the last elections and any damage")
+@click.option("--directory", type=Kind("DIR"), help="a node's data directory, to report damage and the last elections")
 @click.option("--anonymous", is_flag=True, help="replace the addresses of nodes, and paths of directories")
 @connection_options
 def report(call: Call, *, directory: str | None, anonymous: bool) -> None:
-    """Print a page in Markdown: versions, health, nodes, their lists of members, sizes of databases and tables, damage,
-    the last elections, and settings.
+    """Describe the cluster on one page of Markdown, to attach to a ticket: versions, health, nodes and their lists of
+    members, sizes of databases and tables, damage, the last elections, and settings.
 
-    It contains no key, and of all rows only a product's list of members. It has addresses and names of members, unless
-    --anonymous is given, and names of databases and tables.
-    It also works when nodes are down: a part that cannot be had says why.
+    The page contains no private key, and no rows except the application's list of members. It does contain the names of
+    databases and tables, and without --anonymous the addresses and names of the members.
 
-    With -C, elections and damage come from the data of a product on this machine, which is only read.
+    It also works when nodes are down; a section that is not available gives the reason. With -C, damage and elections
+    are read from the application's data directory on this machine.
 
     Examples:
       dqshell report > ticket.md

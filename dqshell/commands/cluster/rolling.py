@@ -44,25 +44,27 @@ def _command(text: str) -> str:
     type=Kind("SECONDS", SECONDS.parse),
     help=f"how long a node must stay up after its restart  [default: {_STABLE:g}]",
 )
-@click.option("--start-over", is_flag=True, help="also restart the nodes that an interrupted run has restarted")
+@click.option("--start-over", is_flag=True, help="restart all nodes, instead of resuming an interrupted run")
 @no_proof_option
 @yes_option
-@click.option("--force", is_flag=True, help="leave out nodes that are down or drained; the quorum is never given up")
+@click.option("--force", is_flag=True, help="skip nodes that are down or drained, as long as the quorum holds")
 @dry_run_option
 @format_option
 @connection_options
 def rolling_restart(call: Call, *wanted: str, no_proof: bool, format: str | None) -> None:
     """Restart all nodes, or those named, one at a time, with as few elections as possible.
 
-    Each node is drained. Then the command of --exec runs, with NODE, NODE_HOST and NODE_NAME in its environment;
-    without --exec, you are asked to restart the node. When it has really restarted, has stayed up for a moment and has
-    caught up, it is undrained. The exit code of the command alone decides nothing. Each node has 900 seconds to
-    restart, unless --wait is given.
+    Each node is drained first. Then the command of --exec runs, with NODE, NODE_HOST and NODE_NAME in its environment.
+    Without --exec, you are asked to restart the node. Once the node has restarted, has stayed up for a moment and has
+    caught up, it is undrained.
 
-    It stops at the first problem, and shows the state of each node. Run it again to go on from there, also after Ctrl-C
-    or a reboot of this machine.
+    dqshell watches the node itself, and does not rely on the exit code of the command. Each node has 900 seconds to
+    restart; --wait changes that.
 
-    If the database is known, write transactions get up to 5 seconds to end before the leadership moves.
+    The run stops at the first problem, and shows the state of each node. Run it again to continue from there, also
+    after Ctrl-C or a reboot of this machine.
+
+    If you name the database, write transactions get up to 5 seconds to finish before the leadership moves.
 
     Examples:
       dqshell -C lxd rolling-restart --exec 'ssh "$NODE_HOST" sudo reboot'
@@ -165,7 +167,7 @@ def _in_short(step: object) -> str:
     if not isinstance(step, quorum_check.QuorumCheckStep):
         return str(step)
     if not step.next_leaders:
-        return "quorum check: the earlier ones suffice"
+        return "quorum check: covered by the earlier ones"
     return f"quorum check: move the leadership to {', then to '.join(step.next_leaders)}"
 
 
@@ -188,11 +190,11 @@ def _about_the_limits(operator: Operator, rolling: RollingRestart) -> Iterator[s
     drains = rolling.schedule.drains
     nodes = [rolling.reports[address].node for address in drains]
     if not rolling.options.checks and any(quorum_check.is_needed(drains[one.address], one) for one in nodes):
-        yield "not proven: that the other voters can commit while a node is down (--no-proof)"
+        yield "no quorum checks (--no-proof), so it is not proven that the others can commit while a node is down"
     may_lag = [one for one in nodes if one.role != SPARE and not drains[one.address].takes_vote_of(one)]
     if may_lag and not needs_own_database(may_lag[0].address, operator.target):
         if operator.policy.database:
-            yield f"to see that a node has caught up, an empty table {TABLE}... is created and dropped"
+            yield f"test write: an empty table {TABLE}... is created and dropped, to see that a node has caught up"
         else:
             yield "not checked: whether a node has caught up; that needs --database"
     if rolling.planner.own in drains:

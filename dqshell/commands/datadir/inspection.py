@@ -35,12 +35,14 @@ _SNAPSHOT_KEYS = ("file", "index", "size", "compressed", "wal", "sound")
 @output_options
 @data_options
 def inspect(call: Call, *directories: str, format: str | None) -> ExitCode:
-    """Read the data directories of nodes, copies of them, or .tar.gz archives, without changing anything.
+    """Check a node's data directory for damage, without changing anything. DIR may also be a copy, or a .tar.gz
+    archive. With -C, dqshell finds the directory of an application on this machine.
 
-    A node may run: it is neither asked nor slowed. Shows the owner of the data, the last entry, the members, the
-    databases, and any damage: whether the node starts, what is lost, and what to do. For several directories, it says
-    which is the newest, and whether others contain something that it lacks. With -C, it finds the directory of a
-    product on this machine. Exits with 1 if anything is damaged.
+    The output shows which node the data belongs to, its last entry, the members and the databases. For any damage, it
+    says whether the node starts, what is lost, and what to do; the exit code is then 1.
+
+    With several directories, it also says which is the newest, and whether the others contain something that it lacks.
+    The node may be running: only its files are read.
 
     Examples:
       dqshell inspect /var/lib/app/data
@@ -194,7 +196,7 @@ def _snapshot_rows(inspection: Inspection) -> list[tuple[str, str, str]]:
     """The rows for the snapshots, newest first. Nodes keep two."""
     rows = []
     for snapshot in reversed(inspection.directory.snapshots[-_MOST_FILES:]):
-        flaw = "not for dqlite 1.18.3 and 1.18.4" if snapshot.wal else ""
+        flaw = "dqlite 1.18.3 and 1.18.4 cannot load it" if snapshot.wal else ""
         rows.append((f"up to entry {snapshot.index}", readable_size(snapshot.size), flaw))
     return rows
 
@@ -207,7 +209,7 @@ def _describe_node(inspection: Inspection) -> str:
     if inspection.running:
         return f"{known}; RUNNING: {inspection.reason}"
     if inspection.running is None:
-        return f"{known}; it runs, unless this is a copy: {inspection.reason}"
+        return f"{known}; the node is running, unless this is a copy: {inspection.reason}"
     return f"{known}; stopped"
 
 

@@ -44,12 +44,14 @@ from ..framework.parsing import Command, Kind
 def recover(
     call: Call, *directories: str, keep: list[str], move: list[str], undo: bool, force: bool, dry_run: bool
 ) -> None:
-    """Form a new cluster from the remaining nodes, if a majority of the voters is lost for good.
+    """Form a new cluster from the remaining nodes, if a majority of the voters is permanently lost.
 
-    Stop all nodes first. DIR is the data directory of a remaining node, or a .tar.gz of it; with -C, that of a product
-    on this machine. Name all that exist, because the newest data wins. One directory is replaced in a single step, and
-    its old content is kept beside it. The other nodes only need to be started. With --move, a node keeps its data under
-    a new address.
+    Stop all nodes first. DIR is the data directory of a remaining node, or a .tar.gz of it. With -C, dqshell finds the
+    directory of an application on this machine. Name all directories that you still have, so that the newest data is
+    used.
+
+    Only one directory is replaced, in a single step, and its old content is kept beside it. The command then prints the
+    next steps; the other nodes only need to be started. With --move, a node keeps its data under a new address.
 
     Examples:
       dqshell recover /var/lib/app --keep 10.0.0.1:9001,10.0.0.2:9001
@@ -141,14 +143,16 @@ def _read_settled_home(console: Console, place: DataPlace, dry_run: bool) -> Hom
 def _carry_out(console: Console, recovery: Recovery, force: bool) -> None:
     """Ask for confirmation, write the new directory, and say what is left to do."""
     shown = recovery.target.shown
-    console.confirm(f"Write this to {shown}")
+    console.confirm(f"Write the recovered data to {shown}")
     # The question may have waited for a long time, so look again.
     if not force and (reasons := running(recovery.homes)):
-        raise Refused(f"not done: a node was started in the meantime: {reasons[0]}", advice="Stop it, and start again.")
-    console.progress("writing, and reading again")
+        raise Refused(
+            f"not done: a node was started in the meantime: {reasons[0]}", advice="Stop it, and run this command again."
+        )
+    console.progress("writing and verifying the new directory")
     before = carry_out(recovery)
     show_steps(console, f"recovered: {shown}", list(next_steps(recovery)))
-    console.notice(f"the directory as it was before: {_as_named(shown, before)}")
+    console.notice(f"the old directory is kept as {_as_named(shown, before)}")
     if recovery.corrected:
         console.notice(f"the members were also corrected in {', '.join(recovery.corrected)}")
     _warn_shell(console, before)
@@ -170,17 +174,17 @@ def _undo(console: Console, directory: str, dry_run: bool) -> None:
     if recovered:
         console.line("an earlier undo was interrupted after it had put the old directory back; this one finishes it")
     else:
-        console.line(f"then: {shown}, {_read_home(console, DataPlace(other, shown)).position}")
+        console.line(f"after the undo: {shown}, {_read_home(console, DataPlace(other, shown)).position}")
     if reasons := running([now]):
-        raise Refused(f"not done: a node runs: {reasons[0]}", advice="Stop it first.")
+        raise Refused(f"not done: a node is running: {reasons[0]}", advice="Stop it first.")
     if dry_run:
         return
     if not recovered:
-        console.notice("it lacks all later changes")
+        console.notice("the old directory lacks all changes since the recovery")
         console.confirm(f"Put {shown} back")
     undone = _put_old_back(console, now, other)
     console.line(f"{directory} is in the state before the recovery")
-    console.notice(f"the directory as it was until the undo: {_as_named(directory, undone)}")
+    console.notice(f"the recovered directory is kept as {_as_named(directory, undone)}")
     _warn_shell(console, undone)
 
 
@@ -203,7 +207,7 @@ def _put_old_back(console: Console, now: Home, before: str) -> str:
         try:
             now.owner.family.restore_files(now.path, recover_directory.mark_of(before))
         except OSError as error:
-            console.notice(f"the members in the product's files beside it could not be restored: {reason_of(error)}")
+            console.notice(f"the members in the application's own files could not be restored: {reason_of(error)}")
 
     return recover_directory.undo(now.path, before, restore_product_files)
 
@@ -244,7 +248,7 @@ def _check_product(homes: Sequence[Home], cluster: str | None, force: bool) -> N
     """Raise Refused for a product that keeps its members elsewhere, too."""
     newest = max(homes, key=lambda home: age(home.directory))
     product = product_of(newest.owner, newest.directory, newest.shown, cluster)
-    problem = f"{newest.shown} belongs to a product that keeps its members elsewhere, too"
+    problem = f"{newest.shown} belongs to an application that also keeps its own list of members"
     if command := product.recover_command(newest.path):
         raise Refused(problem, advice=f"Use its own command, on the machine with the newest data: {command}")
     if not force and (advice := product.recovery_objection()):

@@ -71,7 +71,7 @@ class Operator(Administrator):
                 return checked
         self.is_proven = False
         why = declined or quorum_check.why_impossible(plan.before, node)
-        self.tell(f"not proven: that the other voters can commit without {node.address} ({why})")
+        self.tell(f"no quorum check ({why}), so it is not proven that the others can commit without {node.address}")
         return plan
 
     def show(self, plan: Plan) -> None:

@@ -79,7 +79,8 @@ def check(call: Call) -> ExitCode:
 @click.command(cls=Command)
 @output_options
 def profiles(call: Call) -> None:
-    """Show the clusters of other products on this machine, for -C NAME, and why others were not found.
+    """Show which applications, such as MicroK8s or LXD, have a cluster on this machine, and why others were not found.
+    Choose one with -C NAME.
 
     Examples:
       sudo dqshell profiles

@@ -103,7 +103,7 @@ def _check_encoding(call: Call) -> Finding:
 
 def _check_library(call: Call) -> Finding:
     try:
-        return Finding(OK, f"calls itself {library_version()}")
+        return Finding(OK, f"reports version {library_version()} (some releases report an older number)")
     except NodeError as error:
         advice = "Only the sandbox needs it. On Debian and Ubuntu: apt-get install libdqlite0."
         return Finding(WARNING, str(error), advice)
@@ -113,7 +113,7 @@ def _check_compiled(call: Call) -> Finding:
     """Whether the module that writes long results was built (see packages/hatch_build.py)."""
     if are_compiled():
         return Finding(OK, "compiled")
-    return Finding(OK, "plain Python, slower: the compiled module is not installed")
+    return Finding(OK, "slower than they could be: the compiled module is not installed")
 
 
 def _check_state_directory(call: Call) -> Finding:
@@ -122,7 +122,7 @@ def _check_state_directory(call: Call) -> Finding:
     # The directory is made on first use, so its nearest existing parent decides until then.
     nearest = next(parent for parent in (path, *path.parents) if parent.exists())
     if not os.access(nearest, os.W_OK):
-        return Finding(BAD, str(path), f"{nearest} cannot be written to: there is no history.")
+        return Finding(BAD, str(path), f"{nearest} cannot be written to, so the prompt keeps no history.")
     if path.exists() and path.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH):
         return Finding(WARNING, str(path), f"Others may write to it: chmod 700 {path}")
     return Finding(OK, str(path))

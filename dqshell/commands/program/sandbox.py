@@ -24,7 +24,12 @@ LATENCY = 100  # ms; a new leader is found within about 2 s, instead of up to 10
 
 _nodes_options = together(
     click.option("--nodes", type=Kind("N", number(1, 9, int).parse), default=3, help="how many voters"),
-    click.option("--spares", type=Kind("N", number(0, 9, int).parse), default=0, help="how many spares besides"),
+    click.option(
+        "--spares",
+        type=Kind("N", number(0, 9, int).parse),
+        default=0,
+        help="how many spares, in addition to the voters",
+    ),
     click.option(
         "--port", type=Kind("PORT", number(1, 65535, int).parse), help="the first node's port; the others follow"
     ),
@@ -68,7 +73,7 @@ def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool)
             "they end with this shell. Try .nodes, .kill N, .help"
         )
         if tls:
-            console.notice(f"from elsewhere: {_words_that_connect(cluster)}")
+            console.notice(f"to connect from another terminal: {_words_that_connect(cluster)}")
         return sql.feed(interpreter, sql_call, [])
 
 
