@@ -32,10 +32,9 @@ pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parent.parent
 README = ROOT / "README.md"
-PAGES = [
-    f"docs/{page}.md"
-    for page in ("tutorial", "scripts", "formats", "operations", "recovery", "history", "archive", "monitoring")
-]
+GUIDES = ("tutorial", "scripts", "formats", "operations", "recovery", "history", "archive", "monitoring")
+PAGES = ["README.md", *(f"docs/{guide}.md" for guide in GUIDES)]
+COLUMNS = {"README.md": 80, "docs/tutorial.md": 100}  # as a newcomer has it; the other pages do not break lines
 PORTS = ("9001", "9002", "9003", "9004")
 PROMPT = re.compile(r"(?P<prompt>\$ |\w+@\S+> | *\.\.\.> |.*\[y/N\] )(?P<typed>.*)")
 
@@ -96,7 +95,8 @@ VARYING = (
 def _levelled(text: str) -> str:
     for pattern, same in VARYING:
         text = pattern.sub(same, text)
-    return text
+    # Either follower may win an election, so their rows in a table of nodes may come in any order.
+    return re.sub(r"(?m)(?:^\| ID \| 127\..*\n)+", lambda rows: "".join(sorted(rows[0].splitlines(True))), text)
 
 
 def play(screen: Screen, page: str, block: Block, ports: Ports) -> None:
@@ -140,7 +140,7 @@ esac
 @pytest.fixture
 def shell(tmp_path: Path, free_port: int, page: str) -> Iterator[Screen]:
     """A shell in an empty home; what it leaves running is ended."""
-    columns = 100 if page == "docs/tutorial.md" else 240  # as a newcomer has it; the others do not break lines
+    columns = COLUMNS.get(page, 240)
     variables = with_dqshell(tmp_path, ON_PORT.format(free_port), PS1="$ ", DQSHELL_CREATE="")
     try:
         with Screen(["bash", "--norc", "--noprofile", "--noediting"], variables, tmp_path, columns=columns) as screen:
@@ -154,7 +154,7 @@ def shell(tmp_path: Path, free_port: int, page: str) -> Iterator[Screen]:
     "page",
     [
         # Where 1.18.2 keeps transactions open although the leadership moved, dqshell warns, and doubts reads.
-        pytest.param(page, marks=[pytest.mark.servers(before="1.18.2", since="1.18.3")] * (page in PAGES[:2]))
+        pytest.param(page, marks=[pytest.mark.servers(before="1.18.2", since="1.18.3")] * (page in PAGES[:3]))
         for page in PAGES
     ],
 )

@@ -1,4 +1,4 @@
-"""The README shows what `health` says about a broken MicroK8s: here, real nodes with TLS and the files of one."""
+"""The manual shows what `health` says about a broken MicroK8s: here, real nodes with TLS and the files of one."""
 
 import re
 from pathlib import Path
@@ -7,12 +7,12 @@ from tests.cli.program import within
 from tests.config.machines import MICROK8S, cluster_yaml, write
 from tests.conftest import LATENCY_MS, running_sandbox
 
-README = Path(__file__).parents[2] / "README.md"
+PAGE = Path(__file__).parents[2] / "docs" / "applications.md"
 COMMAND = "$ sudo dqshell -C microk8s health\n"
 
 
-def test_the_readme_shows_the_health_of_a_broken_microk8s(launcher, tmp_path):
-    shown = README.read_text("utf-8").partition(COMMAND)[2].partition("```")[0]
+def test_the_manual_shows_the_health_of_a_broken_microk8s(launcher, tmp_path):
+    shown = PAGE.read_text("utf-8").partition(COMMAND)[2].partition("```")[0]
     with running_sandbox(3, LATENCY_MS, launcher, tls=True) as sandbox:
         here = sandbox.nodes[0]
         backend = tmp_path / MICROK8S.lstrip("/")
