@@ -18,6 +18,7 @@ from ..storage.configuration import StoredMember
 from ..storage.description import DataDirectory
 from ..storage.recovery import recover_log
 from ..system.atomic_file import explained
+from ..system.log import Logger
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
 from ..wording import plural
@@ -30,6 +31,8 @@ from .diagnosis import ODD_ENTRY, WRONG_PAGES
 from .inspect import age, check_format, find_odd_entries, own_member, read_and_check
 from .losses import describe_losses
 from .recover_directory import UNREPORTED, mark_of
+
+_log = Logger(__name__)
 
 
 @dataclass
@@ -122,7 +125,11 @@ class Recovery:
             lines.append(f"{INFO} gets: ID {self.after[0].id}, address {self.after[0].address}")
         if JOIN in texts:
             lines.append(f"the file {JOIN} is removed, because the node is a member")
-        return lines + self.losses + [f"the node may abort even so: {obstacle}" for obstacle in self.obstacles]
+        return (
+            lines
+            + self.losses
+            + [f"the node may abort even after the recovery: {obstacle}" for obstacle in self.obstacles]
+        )
 
     def texts(self) -> dict[str, str | None]:
         """The files of go-dqlite's app that change."""
@@ -145,6 +152,14 @@ def read_home(place: DataPlace, progress: ReportProgress = str) -> Home:
     if os.path.basename(shown) in (".", ".."):  # the directory is replaced, so "." would mean the old one afterwards
         shown = os.path.realpath(place.path)
     by_id = {member.id: names[member.address] for member in directory.members if member.address in names}
+    _log.debug(
+        "read %s: node %x, last entry %d of term %d, damage: %s",
+        shown,
+        id,
+        directory.last.index,
+        directory.last.term,
+        [finding.kind for finding in directory.damage],
+    )
     return Home(place.path, shown, directory, owner, id, by_id, tables)
 
 
@@ -206,7 +221,7 @@ def _choose_source(homes: Sequence[Home]) -> Home:
     # Sound data comes before new data: no node starts from a damaged snapshot, and wrong pages would spread to all.
     source = max(homes, key=lambda home: (home.directory.has_all_pages, home.has_sound_databases, age(home.directory)))
     if not source.directory.last.index:
-        raise Error(f"{source.shown} has no entry and no snapshot: it is not a node's data, or a new node's")
+        raise Error(f"{source.shown} has no entry and no snapshot: it is not a data directory, or its node is new")
     if not source.directory.has_all_pages:
         raise Error(
             f"the snapshot in {source.shown} is damaged, and no node can start with it",
@@ -278,7 +293,7 @@ def _dangers(recovery: Recovery) -> list[str]:
         dangers.append(objection)
     if recovery.source.directory.damage:
         dangers.append(f"{recovery.source.shown} is damaged")
-    return dangers + [f"a node runs: {reason}" for reason in recovery.running]
+    return dangers + [f"a node is running: {reason}" for reason in recovery.running]
 
 
 def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[str]:
@@ -306,6 +321,8 @@ def carry_out(recovery: Recovery) -> str:
 
     The new directory has the mark UNREPORTED, with the index of its last entry. Remove it after the next steps.
     """
+    members = [member.address for member in recovery.after]
+    _log.info("recovering %s from %s, with the members %s", recovery.target.shown, recovery.source.shown, members)
     with explained("read", recovery.source.shown, sudo=True):
         log = recover_log(recovery.source.directory, recovery.after)
     target = recovery.target
@@ -313,6 +330,7 @@ def carry_out(recovery: Recovery) -> str:
     before = recover_directory.replace(target.path, recovery.source.directory.files, log, texts)
     with suppress(OSError):  # then the next steps say how to do it
         recovery.corrected = recovery.product.correct_files(recovery.for_the_product, mark_of(before))
+        _log.info("corrected the application's files: %s", recovery.corrected)
     return before
 
 
@@ -340,7 +358,7 @@ def next_steps(recovery: Recovery) -> Iterator[str]:
                 yield f"Write '{address_line(moved.address)}' into {INFO} of {named(moved)}."
     if others:
         yield from product.steps_for_others(recovered)
-        yield f"Start {named(*others)}, with the data as it is."
+        yield f"Start {named(*others)}, without changing any data there."
     if lost := recovery.lost:
         yield f"Delete the data of {named(*lost)} before {plural(len(lost), 'it starts', 'they start')} again."
     yield from product.steps_for_lost(recovered)
@@ -350,7 +368,7 @@ def next_steps(recovery: Recovery) -> Iterator[str]:
             yield f"When it has caught up, run: {shell_command(*here, 'assign', member.address, 'voter')}"
         yield f"Add new nodes: {shell_command(*here, 'add', 'ADDRESS', '--id', 'ID', '--role', 'voter')}"
     else:
-        how_to_add = ", as the program does it"
+        how_to_add = " in the application's usual way"
         if command := product.add_command():
             how_to_add = f": {command}"
-        yield f"Add new nodes{how_to_add}. The product makes voters of them."
+        yield f"Add new nodes{how_to_add}. The application makes them voters."
