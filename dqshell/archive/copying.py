@@ -28,8 +28,11 @@ from ..storage.segments import Entry
 from ..storage.source import ByteSource
 from ..storage.start import FIRST_IDS
 from ..system.atomic_file import explained
+from ..system.log import Logger
 from ..system.shell_command import shell_command
 from .store import Store
+
+_log = Logger(__name__)
 
 _Entries = dict[int, Fingerprint]  # by index
 
@@ -59,6 +62,7 @@ def copy_new(directory: DataPlace, store: Store, copied: ArchiveRun, oldest: flo
         try:
             _Copier(directory.shown, files, store, copied, oldest).run()
         except _Diverged:
+            _log.info("the node's log does not continue the archive; comparing them entry by entry")
             if _take_back(directory.shown, files, store, copied):
                 _Copier(directory.shown, files, store, copied, oldest, is_compared=True).run()
 
@@ -97,6 +101,7 @@ class _Copier:
         self.reader.read()
         self.flush()
         last = max(self.reader.next - 1, self.chain.covered)
+        _log.debug("the node ends with entry %d; the archive ended with %d", last, self.mark.entry if self.mark else 0)
         if not last:
             raise Error(f"{self.shown} has no entries: the node is new, or was wiped")
         if self.mark and last < self.mark.entry:
@@ -157,6 +162,7 @@ class _Copier:
         with self.files.source(name) as source:
             with suppress(Damaged):  # that is rare, so the entry is looked for only afterwards
                 self.store.write_entries(source, new, time, self.first_mark(new, time))
+                _log.debug("copied entries %d to %d", new[0].index, new[-1].index)
                 return
             for position, entry in enumerate(new):
                 try:
@@ -233,6 +239,7 @@ class _Copier:
                 reason = "was removed before it was copied: run it more often"
             else:
                 reason = "were removed before they were copied: run it more often"
+            _log.info("the archive gets a gap from entry %d to %d", first, last)
             self.copied.gap = first
             self.copied.lacks.append(f"{entries(first, last)} {reason}")
         if terms := elections(self.files):
@@ -305,6 +312,7 @@ class _Copier:
                 except Damaged as error:
                     raise self.damaged(name, error.what) from None
                 self.store.write(name, source.size, source.pieces(0, source.size), [mark])
+        _log.debug("copied the snapshot at entry %d", snapshot.index)
         if self.store.last is None or self.store.last.entry < mark.entry:
             self.store.last = mark
 
@@ -333,6 +341,7 @@ def _take_back(shown: str, files: Folder, store: Store, copied: ArchiveRun) -> b
     except Damaged as error:
         verify = shell_command("dqshell", "archive", "--verify", "--", store.path)
         raise Error(f"{store.path} is damaged: {error.what}", advice=f"Run: {verify}") from None
+    _log.info("removed the uncommitted entries %d to %d from the archive", agreed + 1, last)
     copied.notes.append(f"taken back, because no majority had confirmed it: {entries(agreed + 1, last)}")
     return True
 

@@ -5,8 +5,11 @@ from __future__ import annotations
 from ..past.reach import duration, reach_of, shown_time
 from ..storage.damage import entries
 from ..storage.files import Folder
+from ..system.log import Logger
 from .store import Store
 from .survey import survey
+
+_log = Logger(__name__)
 
 _MOST_KEPT = 8192  # entries that a node keeps, unless its program sets fewer
 _MEASURABLE = 1024  # entries from which on their rate means something
@@ -46,6 +49,7 @@ def remove_old(store: Store, oldest: float, keep: float) -> list[str]:
         return []
     parts = survey(store.files).parts
     first = parts[0].base or parts[0].first
+    _log.info("removed the entries before %d from the archive", first)
     since = parts[0].since
     gone = entries(min(before.base or before.first, first - 1), first - 1)
     return [

@@ -29,6 +29,7 @@ from ..storage.source import PIECE
 from ..system import small_files
 from ..system.atomic_file import AtomicFile, MachineError, close, explained
 from ..system.interrupts import look
+from ..system.log import Logger
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
 from .dump import fetch, no_database
@@ -37,6 +38,8 @@ from .followers import Followers
 if TYPE_CHECKING:
     from ..datadir.data_places import DataPlace
     from ..storage.description import DataDirectory
+
+_log = Logger(__name__)
 
 Notice = Callable[[str], object]
 """Tells the user one line about what was not checked."""
@@ -75,6 +78,7 @@ def publish(
     manifest_file.sync()  # a full disk must show before the backup has its name
     main.publish()
     manifest_file.publish()
+    _log.debug("wrote the backup of %s and its manifest: %d bytes", database, size)
     return manifest
 
 
@@ -89,6 +93,7 @@ def check_copy(main: AtomicFile, database: str, check: Callable[[], Verdict], no
         notice(f"{main.path} was not checked: {error.message}")
         notice(f"to check it later, run: {shell_command('dqshell', 'backup', '--verify', '--', main.path)}")
         return
+    _log.debug("checked the copy of %s: %d flaws", database, len(verdict.flaws))
     if verdict.flaws:
         main.publish()  # what is left of the database may be all that the user has
         salvage = shell_command("sqlite3", "--", main.path, ".recover")
@@ -119,6 +124,7 @@ def back_up(
     for log in (path + "-wal", path + "-journal"):
         if os.path.lexists(log):  # SQLite would use it for the new file, and damage that
             raise Refused(f"{log} is in the way", advice="Choose another name for the backup, or remove that.")
+    _log.debug("backing up %s from %s (%s)", database, connection.address, role)
     begun = time()
     with AtomicFile(path) as main, AtomicFile(path + ".json") as manifest_file:
         # SQLite finds a WAL by this name.
@@ -206,6 +212,7 @@ def extract(
     from ..datadir.inspect import own_member
     from ..storage.directory import read_directory
 
+    _log.debug("backing up %s from a data directory", database)
     begun = time()
     with AtomicFile(path) as main, AtomicFile(path + ".json") as manifest_file:
         pages = _Extraction(database, main.file)

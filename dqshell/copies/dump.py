@@ -46,12 +46,15 @@ from ..errors import (
 from ..storage.header import MAGIC
 from ..system.atomic_file import AtomicFile, cannot, explained
 from ..system.interrupts import sleep
+from ..system.log import Logger
 from ..system.progress import PREPARING, ReportProgress
 from ..system.shell_command import shell_command
 from ..wire.messages import Failure, QuerySql
 from ..wording import readable_size
 from .by_sql import copy_pages, copy_rows, sends_pages
 from .followers import Followers
+
+_log = Logger(__name__)
 
 _TELL = 0.1  # seconds between two progress messages
 _PAUSE = 0.1  # seconds before the voters are asked again
@@ -130,6 +133,7 @@ def fetch(
         if error.code != _NO_DATABASE:
             raise
         raise no_database(connection, database) from None
+    _log.debug("received %d bytes of the main file and %d of the WAL from %s", *sizes, connection.address)
     if not any(sizes):
         raise no_database(connection, database)
     main.seek(0)
@@ -243,6 +247,7 @@ class _Copy:
             may_confuse = releases.may(COMPARES_BEGINNINGS) and not leads and not has_it
             if may_confuse and found_by(database, connection.address, self._network) != database:
                 raise no_database(connection, database)
+            _log.debug("copying %s from %s with a DUMP request", database, connection.address)
             return self._copy_by_dump()
         except OSError as error:
             raise cannot("write", str(self._files[0].name), error) from None
@@ -331,8 +336,10 @@ class _Copy:
             if shape.is_large and shape.was_never_vacuumed:
                 return None
             if sends_pages(leader):
+                _log.debug("copying the pages of %s with SQL instead of DUMP", self._database)
                 copy_pages(leader, frozen, main, self._pages_are_ready, self._tell)
             elif shape.danger and rows_to:
+                _log.debug("copying the rows of %s with SQL, because DUMP may crash the node", self._database)
                 copy_rows(leader, frozen, rows_to, self._progress)
             else:
                 self._refuse_if_unsafe(shape)

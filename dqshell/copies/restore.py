@@ -36,6 +36,7 @@ from ..errors import (
 from ..sqltext.definition import Definition
 from ..sqltext.quoting import quoted
 from ..sqltext.schema import SchemaObject, SchemaReader
+from ..system.log import Logger
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
 from ..wording import counted, listed, plural
@@ -46,6 +47,8 @@ from .obstacles import UNFINISHED
 from .restoring_session import RestoringSession
 from .sqlite_file import SqliteFile, StoredTable
 from .trial import not_made, try_schema
+
+_log = Logger(__name__)
 
 LARGEST = 16 << 20
 """The largest size in bytes that is restored in one transaction."""
@@ -166,6 +169,8 @@ class Restore:
 
         Raises Error. For a single transaction, its outcome is that of the whole restore.
         """
+        manner = "in batches" if self.in_batches else "in one transaction"
+        _log.info("restoring %d rows into %s %s", self._filling.total, self.database, manner)
         self._session.progress = progress
         if self._plain.is_new():
             self._plain.creation.create()
@@ -176,6 +181,7 @@ class Restore:
             self._restore_in_batches()
         else:
             self._restore_at_once()
+        _log.info("restored %d rows into %s", self._filling.read, self.database)
         return self._filling.read
 
     def _restore_at_once(self) -> None:
@@ -198,6 +204,7 @@ class Restore:
         try:
             self._session.commit(self._begin_batches, again=True)
             begun = True
+            _log.info("committed the empty tables; %s is marked as unfinished", self.database)
             self._fill()
             for rows, sql in self.source.indexes:
                 if rows <= _QUICK_TO_INDEX:
@@ -270,6 +277,7 @@ class Restore:
                 f"the tables of {self.database} have changed in the meantime",
                 advice="Look at them, then try again.",
             )
+        _log.info("dropping %d tables and views", len(self.replaces))
         # Some builds of SQLite overwrite each freed page, which would make the commit as large as the old data.
         self._session.value("PRAGMA secure_delete=FAST")
         # A virtual table cannot be dropped after its shadow tables, or after the table that it indexes.
@@ -302,8 +310,9 @@ class Restore:
                 raise not_made(error, sql, self.source.path, self.database) from None
 
     def _fill(self) -> None:
-        for table in self.source.tables:
+        for number, table in enumerate(self.source.tables, 1):
             if not table.is_virtual:
+                _log.debug("filling table %d of %d with %d rows", number, len(self.source.tables), table.count)
                 self._filling.copy(table.name, table.columns)
         if self.source.has_statistics:
             change_schema(self._plain, "ANALYZE sqlite_schema")  # creates the table
@@ -314,6 +323,7 @@ class Restore:
 
     def _finish(self) -> None:
         """Check the number of rows in each table, and then restore the triggers and settings."""
+        _log.debug("checking the row counts, then creating %d triggers", len(self.source.triggers))
         self.changed = []
         for table in self.source.tables:
             if not table.is_virtual:

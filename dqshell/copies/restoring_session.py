@@ -10,7 +10,10 @@ from ..driver.sessions.schema_changes import keeping_copies_safe
 from ..driver.sessions.transaction import Transaction
 from ..errors import ReadCutOff, TransactionLost
 from ..sqltext.statement import Statement
+from ..system.log import Logger
 from ..system.progress import ReportProgress
+
+_log = Logger(__name__)
 
 
 class RestoringSession:
@@ -63,6 +66,7 @@ class RestoringSession:
                 if not again:
                     raise
                 again = False
+                _log.info("a transaction of the restore was lost, and is repeated")
                 if self.transaction.is_lost:
                     self.run("ROLLBACK")
                 self.progress(f"once more, from the beginning: {error.message}")

@@ -497,3 +497,17 @@ def test_a_damaged_snapshot_is_named_with_the_way_around_it(node: RecordedNode, 
         assert (done.code > 0, done.stderr) == (True, Facts(name, "out of the archive")), words
     (to / f"{name}.packed").unlink()
     check(node, to, first=40, count=1)
+
+
+def test_the_log_names_the_copied_entries_and_a_gap(
+    node: RecordedNode, to: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    node.fill(20)
+    node.save()
+    with caplog.at_level("DEBUG", "dqshell.archive"):
+        copy(node, to)
+        node.fill(40)
+        node.save(31)
+        copy(node, to)
+    assert Facts("copied", 22) in caplog.messages
+    assert Facts("gap", 23, 30) in caplog.messages

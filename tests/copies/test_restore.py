@@ -460,3 +460,17 @@ def test_of_two_at_once_one_is_refused(cluster: Sandbox, database: str, tmp_path
     assert 5_003 in outcomes
     assert len(outcomes) == 2
     assert fetch(cluster, database, "SELECT count(*) FROM t") == [(5_000,)]
+
+
+def test_the_log_has_the_steps_of_restore_and_backup_and_no_value(
+    cluster: Sandbox, database: str, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    source, servers = str(tmp_path / "source.db"), ",".join(cluster.addresses)
+    with closing(sqlite3.connect(source)) as connection:
+        connection.executescript("CREATE TABLE t(v); INSERT INTO t VALUES ('private-1'), ('private-2')")
+    with caplog.at_level("DEBUG", "dqshell.copies"):
+        assert within("restore", "-s", servers, "--yes", source, database).code == 0
+        assert within("backup", "-s", servers, database, str(tmp_path / "backup.db")).code == 0
+    assert Facts("restored", "2 rows", database) in caplog.messages
+    assert Facts("checked", database, "0 flaws") in caplog.messages
+    assert "private" not in caplog.text

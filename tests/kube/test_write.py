@@ -20,6 +20,7 @@ from dqshell.output.console import Console
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import within
 from tests.conftest import STEADY_LATENCY_MS, ClusterFactory
+from tests.facts import Facts
 from tests.kube.conftest import File, Running
 from tests.kube.table import BEGUN, ENCRYPTED, NEW_INDEX, OLD_PAIR, encode, key_of, lease, owned_by, terminating, thing
 
@@ -288,3 +289,12 @@ def test_a_statement_that_was_applied_before_an_interrupt_is_not_called_undone(l
     done = live.kube("restore", file.path, "-y", code=130)
     assert "those of one more statement" in done.first
     assert "not done" not in done.first
+
+
+def test_the_log_counts_the_writes_and_names_no_object(live: Running, caplog: pytest.LogCaptureFixture) -> None:
+    live.put(SHOP, _map("shop/private-name", v="private-value"))
+    with caplog.at_level("DEBUG", "dqshell.kube"):
+        live.kube("delete", "cm", "private-name", "-n", "shop", "-y")
+    assert Facts("1 steps", "written", "0 were skipped") in caplog.messages
+    assert "private" not in caplog.text
+    assert "shop" not in caplog.text

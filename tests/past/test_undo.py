@@ -411,3 +411,15 @@ def test_the_record_of_what_was_applied_exactly_once_stays(tmp_path: Path) -> No
     tables = "CREATE TABLE t(a)", "CREATE TABLE dqshell_sessions(n)"
     _, dump = taken_back(tmp_path, tables, ("INSERT INTO t VALUES (1)", "INSERT INTO dqshell_sessions VALUES (1)"))
     assert values(dump) == ["dqshell_sessions(1)"]
+
+
+def test_the_log_counts_the_rows_and_has_no_value(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    (tmp_path / "home").mkdir()
+    home = Home(tmp_path / "home")
+    database = Recorded(tmp_path / "library")
+    statements = "CREATE TABLE t(k TEXT PRIMARY KEY)", "INSERT INTO t VALUES ('private-1'), ('private-2')"
+    home.write(1, [database.run(statement) or b"" for statement in statements])
+    with open_log(DataPlace(str(home), "home")) as log, caplog.at_level("DEBUG", "dqshell.past"):
+        script(log, log.last)
+    assert Facts("2 rows") in caplog.messages
+    assert "private" not in caplog.text

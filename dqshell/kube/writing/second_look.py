@@ -5,12 +5,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
+from ...system.log import Logger
 from ..kine import Kine
 from ..values import dig
 from .declared import CLAIMS, ObjectState
 from .references import volume_of
 from .statements import Done
 from .steps import RETAIN, Action, Step, policy_of
+
+_log = Logger(__name__)
 
 # k8s-dqlite looks for new rows once a second, and controllers act within another.
 SECONDS = 3.0
@@ -44,6 +47,7 @@ def second_look(kine: Kine, done: Sequence[Done]) -> SecondLook:
         look.standing.append(one.step)
         if present and (remark := _remark(kine, one, present)):
             look.remarks.append(f"{one.step.key} {remark}")
+    _log.info("%d steps are still in effect, and Kubernetes has undone %d", len(look.standing), len(look.undone))
     return look
 
 

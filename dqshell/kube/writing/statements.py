@@ -15,11 +15,14 @@ from typing import NamedTuple
 from ...driver import Value
 from ...errors import Cancelled, Error, Interrupted, Outcome, Partial, PartlyDone, interrupted
 from ...system.interrupts import sleep
+from ...system.log import Logger
 from ..kine import Kine
 from .declared import ObjectState
 from .order import Group
 from .references import stem_of
 from .steps import Action, Conflict, NewRow, Step
+
+_log = Logger(__name__)
 
 # Kubernetes' writes fail after 0.6 s without the lock. Statements grow while they are quick, and shrink when slow.
 _QUICK, _SLOW = 0.015, 0.04  # seconds
@@ -76,6 +79,7 @@ class _Ready(NamedTuple):
 def write(kine: Kine, groups: Sequence[Group], written: Written, progress: Callable[[str], None]) -> None:
     """Write the steps in their order, and note them in `written`. Raises an Error that says how many were written."""
     total = len(written.done) + sum(step.is_shown for group in groups for step, _ in group)
+    _log.info("writing a plan of %d steps in %d groups", sum(map(len, groups)), len(groups))
     waiting = deque(groups)
     missing: set[str] = set()  # keys that are not as the plan wants them
     limit = _LEAST * 2
@@ -95,6 +99,12 @@ def write(kine: Kine, groups: Sequence[Group], written: Written, progress: Calla
     except Error as error:
         raise _error_for_plan(error, written, total) from None
     finally:
+        _log.info(
+            "%d steps are known to be written, %d were skipped, and %d held back",
+            len(written.done),
+            len(written.skipped),
+            len(written.held_back),
+        )
         progress("")
 
 
@@ -172,7 +182,9 @@ def _insert(kine: Kine, ready: Sequence[_Ready], written: Written) -> bool:
             params += [step.name, value]
     result = kine.session.run(_INSERT.format(", ".join(rows)), params)
     if not result.rows_affected:
+        _log.info("an object changed after it was read, so a statement of %d steps wrote nothing", len(ready))
         return False
+    _log.debug("wrote %d steps with one statement", len(ready))
     for step, _, _, fingerprint in ready:
         written.done.append(Done(step, result.last_insert_id or 0, fingerprint))
         written.skipped.pop(step.name, None)  # by an earlier plan

@@ -19,6 +19,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ...system.log import Logger
 from ..log import Log, open_rest
 from ..selection import product_of
 from .checks import Checks
@@ -32,13 +33,27 @@ from .script import UndoScript
 
 __all__ = ["Span", "Undone", "read_undone", "undo"]
 
+_log = Logger(__name__)
+
 
 def undo(log: Log, undone: Undone, *, partial: bool = False) -> Sequence[str]:
     """The lines of the script. `partial`: take back the rows that allow it, and name the others. Raises Error."""
+    _log.debug(
+        "undoing %d entries, which changed %d rows and %d definitions",
+        len(undone.entries),
+        len(undone.rows),
+        len(undone.definitions),
+    )
     with open_rest(log, undone.entries[0]) as rest, open_copy(rest, undone.database, rest.last) as copy:
         present = Present(copy.connection)
         identity = Identity(Later(rest, undone, present), present)
         plan = make_plan(undone, present, identity, partial=partial)
+        _log.debug(
+            "read the log up to entry %d; the plan changes %d tables, and has %d conflicts",
+            plan.log_end,
+            len(plan.changed),
+            len(plan.conflicts),
+        )
         parents = Parents(identity, present, product_of(undone.tables))
         checks = Checks(plan, present, identity, parents, partial=partial)
         return list(UndoScript(plan, present, checks, partial=partial).lines())
