@@ -98,7 +98,7 @@ def _check_files(files: PackedFolder, run: Sequence[ClosedSegment], base: int) -
                 yield f"{segment.file}{SUFFIX}: {str(error).rpartition(f'{SUFFIX}: ')[2]}"
             continue
         if not _marks_fit(ends, segment):
-            yield f"{segment.file}{SUFFIX}: it is damaged: its first lines name other entries"
+            yield f"{segment.file}{SUFFIX}: it is damaged: its header names other entries"
 
 
 def _marks_fit(ends: list[int], segment: ClosedSegment) -> bool:

@@ -236,9 +236,9 @@ class _Copier:
             if any(snapshot.index == last for snapshot in self.snapshots):
                 reason = "never reached this node, which received a snapshot instead: archive another node, too"
             elif first == last:
-                reason = "was removed before it was copied: run it more often"
+                reason = "was removed before it was copied: archive more often"
             else:
-                reason = "were removed before they were copied: run it more often"
+                reason = "were removed before they were copied: archive more often"
             _log.info("the archive gets a gap from entry %d to %d", first, last)
             self.copied.gap = first
             self.copied.lacks.append(f"{entries(first, last)} {reason}")
@@ -259,7 +259,7 @@ class _Copier:
         """Check a node with fewer entries than the archive."""
         if _last_agreed(*_fingerprints(self.files, self.store)) < last:
             raise _Diverged
-        self.copied.notes.append(f"{self.shown} ends with entry {last}, before the archive")
+        self.copied.notes.append(f"{self.shown} lags behind the archive: it ends with entry {last}")
 
     def check_cluster(self) -> None:
         """Check that a node belongs to the same cluster, if no entry tells."""
@@ -342,7 +342,7 @@ def _take_back(shown: str, files: Folder, store: Store, copied: ArchiveRun) -> b
         verify = shell_command("dqshell", "archive", "--verify", "--", store.path)
         raise Error(f"{store.path} is damaged: {error.what}", advice=f"Run: {verify}") from None
     _log.info("removed the uncommitted entries %d to %d from the archive", agreed + 1, last)
-    copied.notes.append(f"taken back, because no majority had confirmed it: {entries(agreed + 1, last)}")
+    copied.notes.append(f"removed {entries(agreed + 1, last)} from the archive: never committed by the cluster")
     return True
 
 

@@ -33,9 +33,9 @@ def why_too_seldom(node: Folder, every: int | None, last: int, before: int | Non
             seconds *= _MOST_KEPT / count
             count = _MOST_KEPT
     if every is not None and 2 * every > seconds:
-        return f"--every {every} is too seldom: the node keeps its entries for about {duration(seconds)}"
+        return f"--every {every} is too long an interval: the node keeps entries for about {duration(seconds)}"
     if before is not None and 2 * (last - before) > count:
-        return f"run it more often: {last - before} entries were new, and the node keeps about {count}"
+        return f"archive more often: {last - before} entries were new, and the node keeps about {count}"
     return ""
 
 

@@ -123,7 +123,10 @@ def back_up(
     """
     for log in (path + "-wal", path + "-journal"):
         if os.path.lexists(log):  # SQLite would use it for the new file, and damage that
-            raise Refused(f"{log} is in the way", advice="Choose another name for the backup, or remove that.")
+            raise Refused(
+                f"{log} exists, and SQLite would apply it to the backup",
+                advice="Choose another name for the backup, or remove that file.",
+            )
     _log.debug("backing up %s from %s (%s)", database, connection.address, role)
     begun = time()
     with AtomicFile(path) as main, AtomicFile(path + ".json") as manifest_file:
@@ -174,7 +177,7 @@ def _merge_wal(path: str, progress: ReportProgress) -> None:
     except sqlite3.Error as error:
         if is_machine_failure(error):
             raise MachineError(f"cannot write {path}: {error}") from None
-        raise Error(f"the copy cannot be used: {error}", advice="`dump` takes the files as they are.") from None
+        raise Error(f"the copy cannot be used: {error}", advice="`dump` copies the files as they are.") from None
 
 
 class _Extraction(SizeCollector):
@@ -270,7 +273,7 @@ def verify(path: str, progress: ReportProgress, notice: Notice = str) -> Manifes
         raise Error(
             f"{path} is not the original backup: {problem}",
             advice="It was changed since, or damaged. If you have changed it yourself, for example with VACUUM, remove "
-            f"its description, and restore it again:\n{forget}",
+            f"its manifest, and restore it again:\n{forget}",
         )
     verdict = check_file(path, progress)
     verdict.refuse_damage(path)

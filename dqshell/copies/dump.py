@@ -61,7 +61,7 @@ _PAUSE = 0.1  # seconds before the voters are asked again
 _BUSY = 5  # SQLite's code
 _NO_DATABASE = 1002  # dqlite's code
 _NEEDS_MEMORY = "A node needs as much free memory as the database has."
-_OTHER_WAYS = "On its machine, backup --directory DIR copies it without asking the node. dump --unsafe takes the risk."
+_OTHER_WAYS = "On its machine, backup --directory DIR copies it without asking the node. dump --unsafe risks the crash."
 
 
 def dump(
@@ -300,7 +300,7 @@ class _Copy:
             if not may_ask_another(error):
                 raise
             detail = f" ({error.message})"
-        reason = f"only a leader that this node follows can tell whether it has{detail}"
+        reason = f"this node follows no leader that could rule that out{detail}"
         raise self._refusal(reason, _OTHER_WAYS, NotSafeNow)
 
     def _check_with(self, leader: Connection) -> None:
@@ -317,7 +317,7 @@ class _Copy:
         if followers is None or not identify(leader).may(CRASHES_ON_DUMP):
             raise self._refusal("nothing shows that this node has caught up", _OTHER_WAYS, NeedsMark)
         if followers.readonly:
-            reason = "only a write shows that this node has caught up, which a read-only session does not make"
+            reason = "a read-only session cannot make the test write that shows that this node has caught up"
             raise self._refusal(reason, f"Run it in a session that may write. {_OTHER_WAYS}", NeedsMark)
         try:
             followers.wait_for(address, leader.address, self._database, shape.schema_version)

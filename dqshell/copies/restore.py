@@ -74,7 +74,7 @@ def plan(
         look = shell_command("dqshell", "--directory", source.path)
         raise Refused(
             f"database {session.database!r} is not empty: it has {listed(present, _NAMED)}",
-            advice=f"--force replaces all that is there. To only look into the file, run:\n  {look}",
+            advice=f"--force replaces its whole content. To look into the file without restoring it, run:\n  {look}",
         )
     return Restore(source, Contents(source, is_backup, progress), session, present)
 
@@ -113,9 +113,9 @@ class Restore:
         total = self._filling.total
         content = f"{counted(len(tables), 'table')}, {total} {plural(total, 'row')}"
         manner = "in batches" if self.in_batches else "in one transaction"
-        text = f"{self.source.path} ({content}) is restored into {self.database}, {manner}"
+        text = f"{self.source.path} ({content}) will be restored into {self.database}, {manner}"
         if self.replaces:
-            text += f"; all that {self.database} has now is dropped: {listed(self.replaces, _NAMED)}"
+            text += f"; everything in {self.database} will be dropped: {listed(self.replaces, _NAMED)}"
         return text
 
     def warnings(self) -> Iterator[str]:
@@ -194,8 +194,8 @@ class Restore:
             if self._session.exactly_once:
                 raise  # its own advice says how to settle the transaction
             advice = (
-                f"All of it was applied, or nothing. Look at the tables of {self.database}, once a write to it has "
-                "succeeded, before you run it again."
+                f"Either the whole file was restored, or nothing was. Wait until another write to {self.database} has "
+                "succeeded, and then check its tables before you run the restore again."
             )
             raise error.amended(advice=advice) from None
 
@@ -232,12 +232,12 @@ class Restore:
         filling = self._filling
         if filling.doubtful:
             unknown = f"the next {counted(filling.doubtful, 'row')}"
-        detail = f"{self.database} may hold a part of it, and then a table {UNFINISHED}"
+        detail = f"{self.database} may be partly restored, in which case it has a table {UNFINISHED}"
         if self.replaces:
             dropped = "was dropped" if begun else "may have been dropped"
-            detail += f"; all that it had before {dropped}: {listed(self.replaces, _NAMED)}"
+            detail += f"; its old content {dropped}: {listed(self.replaces, _NAMED)}"
         again = shell_command("dqshell", "restore", "--force", "--", self.source.path, self.database)
-        advice = f"Keep programs from using it. To begin again, run:\n  {again}"
+        advice = f"Do not let programs use it. To start again, run:\n  {again}"
         error = Error(cause.reason, advice=advice).amended(context=cause.context)
         return error.amended(
             context="the restore stopped",
@@ -303,7 +303,7 @@ class Restore:
 
     def _make(self, statements: Sequence[str]) -> None:
         for sql in statements:
-            self._session.progress(f"making {' '.join(sql.split())[:60]}")
+            self._session.progress(f"creating {' '.join(sql.split())[:60]}")
             try:
                 self._session.run(sql)
             except ProgrammingError as error:

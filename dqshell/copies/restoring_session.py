@@ -69,7 +69,7 @@ class RestoringSession:
                 _log.info("a transaction of the restore was lost, and is repeated")
                 if self.transaction.is_lost:
                     self.run("ROLLBACK")
-                self.progress(f"once more, from the beginning: {error.message}")
+                self.progress(f"starting the transaction again: {error.message}")
             else:
                 return
 

@@ -64,7 +64,7 @@ class SqliteFile:
             self._read_schema()
             if not self.tables and _lacks_wal(path):
                 raise Error(
-                    f"{path} is empty, and {path}-wal is not there, to which SQLite writes first",
+                    f"{path} is empty; its data may be in {path}-wal, which is missing",
                     advice="Copy both files, or close the program that has it open, and copy it again.",
                 )
         except BaseException:
@@ -139,7 +139,7 @@ def _lacks_wal(path: str) -> bool:
 def _open(path: str) -> sqlite3.Connection:
     """Open an SQLite file for reading, without creating any file beside it if it has no log. Raises Error."""
     if sqlite3.sqlite_version_info < _OLDEST:
-        raise Error(f"Python's SQLite is {sqlite3.sqlite_version}, and this takes 3.37 or newer")
+        raise Error(f"Python's SQLite is {sqlite3.sqlite_version}, and this needs 3.37 or newer")
     with explained("read", path), open(path, "rb") as file:
         if file.read(len(MAGIC)) != MAGIC:
             raise Error(f"{path} is not an SQLite database")

@@ -28,7 +28,7 @@ def _as_temporary(sql: str) -> str:
     """Turn a CREATE statement into one for a temporary object. Raises ProgrammingError."""
     target = target_of(sql, "CREATE")
     if target is None:
-        raise ProgrammingError("its definition is no CREATE statement", statement=sql)
+        raise ProgrammingError("its definition is not a CREATE statement", statement=sql)
     # SQLite stores the statement without the name of its schema, so "temp." can be put before the name.
     return f"{sql[: target.begin]}temp.{sql[target.begin :]}"
 
@@ -42,6 +42,6 @@ def not_made(error: Error, sql: str, path: str, database: str) -> Error:
     if Definition(sql).is_virtual:
         dump = shell_command("sqlite3", "--", path, ".dump")
         load = shell_command("dqshell", "sql", "--", database)
-        advice = f"This loads all data, and the table as one that the server cannot use:\n  {dump} | {load}"
+        advice = f"This loads all data, but the server will not be able to use that table:\n  {dump} | {load}"
     name = sql[target.begin : target.end]
-    return error.amended(context=f"the server cannot make the {target.kind} {name} of {path}", advice=advice)
+    return error.amended(context=f"the server cannot create the {target.kind} {name} of {path}", advice=advice)

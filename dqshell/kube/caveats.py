@@ -21,8 +21,8 @@ _DELETE = '{"spec":{"persistentVolumeReclaimPolicy":"Delete"}}'
 
 # Each is followed by the objects that it concerns.
 _KEPT_ADDRESS = (
-    "these Services keep their addresses, so the new cluster must have the same range for Services, and must not "
-    "have them with other addresses"
+    "these Services keep their addresses, so the new cluster needs the same Service CIDR, and must not "
+    "already have them with other addresses"
 )
 _NEW_ADDRESS = "these Services get new cluster addresses"
 _BALANCED = "the addresses that a load balancer gave to these Services are not kept"
@@ -30,8 +30,8 @@ _HAS_OLD_ADDRESS = "these objects contain the old address of a Service that gets
 _VOLUMES = "the data in these volumes are not copied, so the new nodes must reach the same storage"
 _RETAINED = "these volumes get the policy Retain, so that the new cluster never erases their data"
 _NO_VOLUME = "the volumes of these claims are not exported, so the claims will stay Pending"
-_UNFINISHED = "these had not finished, and will run again from the beginning"
-_FINISHED = "these had finished, but their status is not exported, so their operators may run them again"
+_UNFINISHED = "these objects had not finished, and will run again from the beginning"
+_FINISHED = "these objects had finished, but their status is not exported, so their operators may run them again"
 _WARNINGS = (_BALANCED, _HAS_OLD_ADDRESS, _NO_VOLUME, _UNFINISHED, _FINISHED)
 
 

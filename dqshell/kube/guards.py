@@ -55,7 +55,7 @@ UNDOES = Danger(
     ("kube undelete RESOURCE NAME", "kube restore DIR --at ENTRY"),
 )
 LOCKS = Danger(
-    "this is Kubernetes' database. While a write transaction is open, its writes fail after 0.6 s",
+    "this is Kubernetes' database. While a write transaction is open, Kubernetes' writes fail after 0.6 s",
     "{}, {} and {} hold the lock only for a moment.",
     _WRITERS,
 )

@@ -72,15 +72,15 @@ def why_left_out(key: ObjectKey, obj: Object, selecting: set[tuple[str, str]]) -
     if key.path in FLEETING:
         return "leases and events"
     if key.path in OF_MACHINES or key.path == "minions":
-        return "about the old nodes and addresses"
+        return "objects that describe the old nodes and addresses"
     if is_being_deleted(obj):
-        return "being deleted"
+        return "objects that are being deleted"
     if is_kept_by_control_plane(key, obj) or is_default(key, obj):
-        return "built into Kubernetes"
+        return "objects that are built into Kubernetes"
     if is_controlled and key.path not in _WITH_DATA:
-        return "made by their owners"
+        return "objects that a controller creates, such as the pods of a Deployment"
     if key.path == "services/endpoints" and (key.namespace, key.name) in selecting:
-        return "made by their owners"
+        return "objects that a controller creates, such as the pods of a Deployment"
     if key.path == "jobs" and _has_finished(obj):
         return "finished jobs, which would run again"
     if key.path == "pods" and dig(obj, "status", "phase") in ("Succeeded", "Failed"):
@@ -204,6 +204,6 @@ def _write(
                 file.write(f"---\n{text}")
                 exported.written += 1
                 exported.has_large |= len(text) > _TOO_LARGE
-        progress(f"written {exported.written:,} objects")
+        progress(f"wrote {exported.written:,} objects")
     progress("")
     return exported

@@ -52,7 +52,7 @@ class Verdict:
     @property
     def findings(self) -> list[Cause]:
         """The causes, or else a sentence that there are none."""
-        return self.causes or [Cause(f"Nothing stands out in what was checked: {listed(self.checked)}.")]
+        return self.causes or [Cause(f"No problems were found in these checks: {listed(self.checked)}.")]
 
 
 def judge(kine: Kine, usage: Usage, contents: Contents, is_running: bool) -> Verdict:
@@ -124,12 +124,12 @@ def _stuck(stuck: Stuck) -> Iterator[Cause]:
 
 def _unavailable_api(stuck: Stuck) -> Cause:
     apis, namespaces = stuck.apis, stuck.undiscovered
-    finding = "An APIService was unavailable at the last attempt"
+    finding = "An APIService was unavailable when Kubernetes last tried it"
     if apis:
         finding = f"The {plural(len(apis), 'APIService')} {listed(apis, NAMED)} {plural(len(apis), 'is', 'are')} "
         finding += "unavailable"
     if namespaces:
-        finding += f", so the {plural(len(namespaces), 'namespace')} {listed(namespaces, NAMED)} cannot end. "
+        finding += f", so the {plural(len(namespaces), 'namespace')} {listed(namespaces, NAMED)} cannot be deleted. "
         finding += "Kubernetes must ask every API for objects before it removes a namespace."
     else:
         finding += ", so a namespace that is deleted would stay Terminating."
@@ -141,7 +141,7 @@ def _unavailable_api(stuck: Stuck) -> Cause:
 
 
 def _clear_text(contents: Contents) -> Iterator[Cause]:
-    elsewhere = "Free pages, the raft log, snapshots and backups may keep it longer, so replace what must stay secret."
+    elsewhere = "Free pages, the raft log, snapshots and backups may keep it longer, so rotate these credentials."
     for name, clear in contents.clear_text.items():
         places = []
         if clear.current:
@@ -150,7 +150,7 @@ def _clear_text(contents: Contents) -> Iterator[Cause]:
             places.append(f"{clear.previous:,} in old_value, where a row keeps the value before it")
         if clear.replaced:
             places.append(f"{clear.replaced:,} in rows that wait for compaction")
-        finding = f"Encryption is on for {name}, but some can be read in clear text: {'; '.join(places)}."
+        finding = f"Encryption is on for {name}, but some can still be read in clear text: {'; '.join(places)}."
         if clear.current or clear.previous:
             # `kubectl replace`, which Kubernetes' manual advises, writes nothing if the value is encrypted already.
             annotate = ("kubectl", "annotate", name, "--all", "-A", "--overwrite")
@@ -182,7 +182,7 @@ def _crowds(usage: Usage, contents: Contents) -> Iterator[Cause]:
         mostly = f" The most frequent reason is {reason}." if reason else ""
         yield Cause(
             f"There are {events.total():,} events, {place}. They slow down lists, and each costs two writes.{mostly}",
-            "Mend what they report, or they come back. They expire after the API server's --event-ttl, which begins "
+            "Fix what they report, or they come back. They expire after the API server's --event-ttl, which begins "
             "anew whenever k8s-dqlite starts. To delete them now:",
             shell_command("kubectl", "delete", "events", "--all", *words, "--wait=false"),
         )

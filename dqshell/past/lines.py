@@ -179,7 +179,7 @@ def _describe_unknown(changes: list[Change], longest: int | None) -> str:
     keys = [shown_value(change.key, longest) for change in changes if change.key is not None]
     if not keys:
         return "rows may have been deleted"
-    return f"perhaps {listed(keys, _MOST_KEYS)}; others may have been deleted"
+    return f"perhaps {listed(keys, _MOST_KEYS)} changed; other rows may have been deleted"
 
 
 def _column_text(value: Key, longest: int | None) -> str:

@@ -88,11 +88,11 @@ class Amendment:
         if not members:
             raise Refused(f"{place.shown} does not say who the members are")
         if why := why_running(place.path, [member.address for member in members]):
-            raise Refused(f"a node runs: {why}", advice="Stop all nodes first.")
+            raise Refused(f"a node is still running: {why}", advice="Stop all nodes first.")
         if directory.damage or directory.last.index != self._log.last:
-            reason = directory.damage[0].what if directory.damage else "it was changed in the meantime"
+            reason = directory.damage[0].what if directory.damage else "its log changed in the meantime"
             advice = f"To see what can be done, run: {shell_command('dqshell', 'inspect', place.shown)}"
-            raise Refused(f"{place.shown} is not written to: {reason}", advice=advice)
+            raise Refused(f"{place.shown} was not changed: {reason}", advice=advice)
         log = recover_log(directory, members, encode_frames(self._database, self.pages))
         voters = sum(member.role == VOTER for member in members)
         return replace(place.path, place.files, log, {}), voters

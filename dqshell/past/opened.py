@@ -59,11 +59,13 @@ def write_moment(log: Log, database: str, index: int, file: BinaryIO) -> None:
             if isinstance(log.files, PackedFolder):
                 log.files.check_base()
             advice = f"Entries from {moment.known_from} on can be opened."
-            raise InterfaceError(f"{context}: the node has removed what came before it", advice=advice)
+            raise InterfaceError(f"{context}: the node no longer has the older data that this needs", advice=advice)
         pages = moment.databases.get(database)
         if pages is None or not _has_content(pages):
             known = ", ".join(log.databases()) or "none"
-            raise ProgrammingError(f"there is no database {database!r} after entry {index}", advice=f"Known: {known}.")
+            raise ProgrammingError(
+                f"there is no database {database!r} after entry {index}", advice=f"Known databases: {known}."
+            )
         pages.finish()
 
 

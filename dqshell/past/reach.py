@@ -27,7 +27,7 @@ class Reach:
 
     def __str__(self) -> str:
         span = f"~{shown_time(self.since)}, {duration(self.until - self.since)} before the last entry"
-        return f"old values are certain from entry {self.certain} on ({span})"
+        return f"the history is complete from entry {self.certain} on ({span})"
 
 
 def reach_of(files: Folder) -> Reach | None:

@@ -344,7 +344,7 @@ def _archived_range(archive: PackedFolder, since: str | None, until: str | None,
 
 def estimate_notice() -> str:
     """What to say of an entry that was chosen by a time."""
-    return f"that entry is an estimate: `{shell_command('dqshell', 'history')}` shows what came before and after it"
+    return f"times are estimates, so check that this is the right entry with `{shell_command('dqshell', 'history')}`"
 
 
 def entry_of(log: Log, text: str) -> int:

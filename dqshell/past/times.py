@@ -110,7 +110,7 @@ def _read_date(words: str, today: date) -> date:
         match = pattern.fullmatch(words)
         if match and (day := _matched_date(match.groupdict(), today)):
             return day
-    raise ValueError(f"{words!r} is not a day; write it like 2026-12-24")
+    raise ValueError(f"{words!r} is not a date; write it like 2026-12-24")
 
 
 def _is_weekday(word: str) -> bool:
@@ -125,7 +125,7 @@ def _slashed_date(match: re.Match[str]) -> date:
         return date(year, second, first)
     if second <= 12 and first != second:
         raise ValueError(
-            f"{match[0]!r} may be two days; write {year}-{first:02}-{second:02} or {year}-{second:02}-{first:02}"
+            f"{match[0]!r} is ambiguous; write {year}-{first:02}-{second:02} or {year}-{second:02}-{first:02}"
         )
     return date(year, first, second)
 

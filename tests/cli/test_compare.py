@@ -221,4 +221,4 @@ def test_stopped_nodes_are_compared_up_to_their_last_common_entry(fresh_cluster:
     done = within("compare", "--directory", cluster.directory)
     assert (done.code, done.stdout.count("has the same data")) == (0, 2), done
     one = within("compare", "--directory", cluster.nodes[0].home)
-    assert (one.code, "Name another one" in one.stderr) == (2, True)
+    assert (one.code, "a second --directory" in one.stderr) == (2, True)

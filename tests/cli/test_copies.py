@@ -184,7 +184,7 @@ def test_a_backup_is_restored_under_another_name(servers: str, database: str, tm
     assert within("-s", servers, "backup", database, path).code == 0
     again = f"{database}-again"
     done = within("-s", servers, "restore", "--dry-run", path, again)
-    assert done.stdout == f"{path} (1 table, 10 rows) is restored into {again}, in one transaction\n"
+    assert done.stdout == f"{path} (1 table, 10 rows) will be restored into {again}, in one transaction\n"
     assert within("-s", servers, again, "SELECT * FROM t").code == 1
     done = within("-s", servers, "restore", path, again)
     assert done.code == 0, done
@@ -220,7 +220,7 @@ def test_a_person_is_asked_before_a_database_is_replaced(servers: str, database:
         with Terminal(
             "-s", servers, "restore", "--force", "other.db", database, home=tmp_path, columns=200
         ) as terminal:
-            terminal.expect("all that " + database + " has now is dropped: t. Go on? [y/N]")
+            terminal.expect("everything in " + database + " will be dropped: t. Go on? [y/N]")
             terminal.type(answer + ENTER)
             assert terminal.wait_for_end() == code
         assert within("-s", servers, database, ".tables").stdout == f"{left}\n"

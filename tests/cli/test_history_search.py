@@ -87,7 +87,7 @@ def test_changes_are_selected(home: str, words: str, found: list[int]) -> None:
 
 
 def test_heartbeats_are_left_out_with_a_notice_but_not_for_programs(home: str) -> None:
-    assert history(home).stderr == Facts("heartbeats", 3, "--heartbeats")
+    assert history(home).stderr == Facts("heartbeat updates", 3, "--heartbeats")
     assert json.loads(history(home, "-f", "json").stdout)[-1]["entry"] == 10
 
 
@@ -147,7 +147,11 @@ def test_a_masked_secret_is_seen_to_change(home: str) -> None:
 
 def test_a_range_is_taken_back_without_its_heartbeats(home: str) -> None:
     done = history(home, "--undo", "6..9")
-    assert (done.stdout.count("INTO profiles"), "nodes" in done.stdout, done.stderr) == (2, False, Facts("heartbeats"))
+    assert (done.stdout.count("INTO profiles"), "nodes" in done.stdout, done.stderr) == (
+        2,
+        False,
+        Facts("heartbeat updates"),
+    )
     assert "UPDATE OR IGNORE nodes" in history(home, "--undo", "10").stdout
     for words in ("--undo", "6..x"), ("--undo", "6..99"), ("--partial",):
         assert history(home, *words).code == 2
@@ -182,7 +186,7 @@ def test_a_node_says_how_far_it_reaches_and_counts_what_it_cannot_tell(tmp_path:
     node.fill(40)
     node.save(11)
     done = history(node.path, "--table", "books", "--key", "999", "--last", "1")
-    assert (done.stdout, done.stderr) == ("", Facts("may match", "certain from entry 31"))
+    assert (done.stdout, done.stderr) == ("", Facts("may match", "complete from entry 31"))
 
 
 @pytest.mark.slow

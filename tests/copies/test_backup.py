@@ -338,7 +338,7 @@ def test_where_only_the_end_of_a_copy_has_no_room_its_file_is_named(
 def test_a_log_that_would_spoil_the_backup_is_in_the_way(cluster: Sandbox, database: str, tmp_path: Path) -> None:
     fill(cluster, database, 1)
     (tmp_path / "copy.db-wal").write_bytes(b"of another database")
-    with pytest.raises(Refused, match="-wal is in the way"):
+    with pytest.raises(Refused, match="-wal exists"):
         back_up_leader(cluster, database, tmp_path / "copy.db")
     assert os.listdir(tmp_path) == ["copy.db-wal"]
 

@@ -190,7 +190,7 @@ def test_batches_that_stop_say_what_is_gone_and_how_to_begin_again(
     with once("restoring t", interrupt) as progress, pytest.raises(Error) as caught:
         run(node, path, "library", force=True, progress=progress)
     assert caught.value.exit_code is ExitCode.INTERRUPTED
-    assert caught.value.message == Facts("all that it had before was dropped: old", UNFINISHED)
+    assert caught.value.message == Facts("its old content was dropped: old", UNFINISHED)
     [again] = commands_in(caught.value.advice)
     done = dqshell(node, "--yes", *again)
     assert done.code == 0, done
@@ -207,7 +207,7 @@ def test_batches_drop_nothing_if_a_trigger_is_rejected(node: Sandbox, monkeypatc
     )
     as_a_program(node, "CREATE TABLE old (a); INSERT INTO old VALUES (1)")
     done = dqshell(node, "restore", "--force", "--yes", "a.db", "library")
-    assert (done.code, done.stderr) == (1, Facts("cannot make the trigger i")), done
+    assert (done.code, done.stderr) == (1, Facts("cannot create the trigger i")), done
     assert fetch(node, "library", "SELECT a FROM old") == [(1,)]
 
 

@@ -323,7 +323,7 @@ def test_a_commit_without_an_answer_is_unknown(fresh_cluster: ClusterFactory, da
         run(cluster, path, database, progress=progress)
     assert caught.value.outcome is Outcome.UNKNOWN
     assert caught.value.exit_code is ExitCode.UNKNOWN
-    assert caught.value.advice.startswith("All of it was applied, or nothing")
+    assert caught.value.advice.startswith("Either the whole file was restored, or nothing was")
 
 
 @pytest.mark.parametrize(
@@ -432,7 +432,7 @@ def test_batches_that_stop_say_so_in_the_database(
 
     with once("restoring t", interrupt) as progress, pytest.raises(Error) as caught:
         run(cluster, path, database, progress=progress)
-    assert caught.value.message == Facts(database, "a part", f"table {UNFINISHED}")
+    assert caught.value.message == Facts(database, "partly restored", f"table {UNFINISHED}")
     assert UNFINISHED in tables(cluster, database)
     with pytest.raises(Refused, match=UNFINISHED):
         run(cluster, path, database)

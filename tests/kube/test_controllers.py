@@ -115,7 +115,7 @@ def test_delete_sets_a_volume_to_retain_first(live, victim, old_policy):
     first = live.rows()[begun]
     assert (first[1], decode(first[7]).object) == (key_of(volume(data)), decode(encode(volume(data, "Retain"))).object)
     assert policy(live, volume(other)) == "Delete"
-    assert ("Only if you want to erase them" in done.stdout) == (victim != "pv disk")
+    assert ("If you want to erase them" in done.stdout) == (victim != "pv disk")
 
 
 def test_the_pod_that_holds_a_terminating_claim_is_as_dangerous_as_the_claim(live):
@@ -143,7 +143,7 @@ def test_a_policy_that_is_set_while_the_user_reads_the_plan_is_noticed(live, aft
 def test_no_claim_is_deleted_if_its_volume_could_not_be_protected(live, after_the_plan):
     live.put(SHOP, claim(), volume(claim()))
     after_the_plan(lambda: live.write(key_of(volume(claim())), ENCRYPTED))
-    assert "depends on that" in live.kube("delete", "pvc", "data-db-0", "-n", "shop", code=7).stderr
+    assert "depends on a changed object" in live.kube("delete", "pvc", "data-db-0", "-n", "shop", code=7).stderr
     assert "--erase-volumes" in live.kube("delete", "pvc", "data-db-0", "-n", "shop", "-y", code=7).stderr
     assert stored(live, claim())
 
@@ -178,7 +178,7 @@ def test_a_claim_that_was_bound_since_the_backup_stays_bound(live, file):
 def test_what_was_being_deleted_in_the_backup_is_not_deleted_again(live, file):
     file.put(SHOP, terminating(claim()), volume(claim()))
     live.put(SHOP, claim(), volume(claim()))
-    assert "a deletion had begun" in live.kube("restore", file.path, "-y").stderr
+    assert "deletion had already begun" in live.kube("restore", file.path, "-y").stderr
     assert live.current()[key_of(claim())] == encode(claim())
 
 
@@ -195,7 +195,7 @@ def test_the_deletion_of_a_claim_is_cancelled(live, file, after_the_plan, comman
     words = ["pvc", "data-db-0"] if command == "undelete" else [file.path]
     done = live.kube(command, *words, "-n", "shop")
     assert "set 1 volume to Retain, cancelled the deletion of 1 object" in done.stdout
-    assert "To set Delete again when all is well" in done.stdout
+    assert "To set Delete again later" in done.stdout
     assert (live.current()[key_of(claim())], policy(live, volume(claim()))) == (encode(claim()), "Retain")
 
 
@@ -333,7 +333,9 @@ def test_a_stateful_set_does_not_come_back_without_its_claim(live, file, after_t
     file.put(SHOP, DB, claim(), volume(claim()))
     after_the_plan(lambda: live.put(claim(uid="theirs", disk="theirs")))
     done = live.kube("restore", file.path, code=1)
-    assert "depends on that: persistentvolumes disk and statefulsets shop/db" in " ".join(done.stderr.split())
+    assert "depends on a changed object: persistentvolumes disk and statefulsets shop/db" in " ".join(
+        done.stderr.split()
+    )
     assert (stored(live, DB), stored(live, volume(claim()))) == (None, None)
 
 

@@ -26,7 +26,7 @@ def _texts(table: Kubernetes) -> list[str]:
 
 
 def _is_quiet(table: Kubernetes) -> bool:
-    return _texts(table) == [Facts("Nothing stands out")]
+    return _texts(table) == [Facts("No problems were found")]
 
 
 def _ending(name: str, **messages: str) -> dict[str, Any]:
@@ -46,7 +46,7 @@ def test_a_quiet_verdict_says_what_was_checked_and_what_was_not(file: File) -> N
     file.put(lease(BEGUN), SECRET)
     file.write("/registry/configmaps/shop/a", ENCRYPTED)
     found = file.json("top")
-    assert found["verdict"] == [{"finding": Facts("Nothing stands out", *found["checked"]), "advice": None}]
+    assert found["verdict"] == [{"finding": Facts("No problems were found", *found["checked"]), "advice": None}]
     assert "the encoding of 2 values" in found["checked"]
     assert found["unchecked"] == [Facts("controller manager has no lease"), Facts("1 encrypted value")]
     assert file.kube("top").stdout.count("\nnot checked: ") == 2

@@ -46,7 +46,7 @@ def run(connection: sqlite3.Connection, lines: Sequence[str], keep_going: bool =
                 said += [row[0] for row in connection.execute(statement)]
             except sqlite3.Error as error:
                 succeeded = False
-                said += [] if "nothing was taken back: see" in str(error) else [str(error)]
+                said += [] if "nothing was undone: see" in str(error) else [str(error)]
                 if not keep_going:
                     break
             statement = ""
@@ -157,7 +157,7 @@ def test_a_row_that_a_trigger_changes_again_is_named(tmp_path: Path, partial: bo
 def test_a_value_that_a_later_type_would_convert_stays_away(tmp_path: Path, then: str, value: str, now: str) -> None:
     statements = f"CREATE TABLE t(a {then})", f"INSERT INTO t VALUES ({value})", "DELETE FROM t"
     [said], dump = taken_back(tmp_path, *statements, ("DROP TABLE t", f"CREATE TABLE t(a {now})"), later=1)
-    assert (said, values(dump)) == (Facts("t 1", "as it was"), [])
+    assert (said, values(dump)) == (Facts("t 1", "old values"), [])
 
 
 def test_a_row_of_a_very_wide_table_is_taken_back(tmp_path: Path) -> None:

@@ -103,7 +103,7 @@ class Trial:
         wait_until_none(lambda: self._problems(workload.read()), f"after exit code {code}")
         assert code == 0, f"exit code {code}, although all is well"
 
-        self._follow(r"when all is well:\s+kubectl (patch .*)")
+        self._follow(r"again later, run:\s+kubectl (patch .*)")
         time.sleep(_AFTERMATH)
         now = workload.read()
         problems = [*self._problems(now), *self._wrong_policies(now), *self._needless_work(now)]

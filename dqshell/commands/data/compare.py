@@ -30,23 +30,26 @@ _MOST_ROWS = 10  # shown for each node
     "--directory",
     type=Kind("DIR"),
     multiple=True,
-    help="compare stopped nodes: their data, or a directory that contains it; repeatable",
+    help="compare stopped nodes: a data directory, or a directory that contains several; repeatable",
 )
 @show_options
 def compare(
     call: Call, database: str | None = None, *, directory: list[str], format: str | None, quiet: bool
 ) -> ExitCode:
-    """Compare every page of DATABASE, or of all known databases, on each node with the leader's, while others write.
+    """Check that all nodes hold the same data, by comparing every page with the leader's.
 
-    Exits with 6 if a node differs, and names the first rows, with the leader's value and the node's. A node that lags
-    behind has --wait seconds to catch up; if it does not, or does not answer, the exit code is 1.
+    Compares DATABASE, or all known databases. Others may write meanwhile. If a node differs, the exit code is 6, and
+    the first rows that differ are listed with both values. A node that lags behind has --wait seconds to catch up. If
+    it does not catch up, or does not answer, the exit code is 1.
 
-    Before it calls a node different, it writes a mark that changes no row and no table, and checks that the node
-    applies it. With --readonly, a difference counts only while others write. From dqlite 1.18.3 on, a large database
-    that may have been vacuumed needs such a mark before any copy; then --readonly exits with 7.
+    Before it reports a difference, it makes a test write that changes no row and no table, and checks that the node
+    applies it. --readonly forbids the test write, so a difference then counts only while others write. From dqlite
+    1.18.3 on, a large database that may have been vacuumed needs a test write before it can be copied at all. With
+    --readonly, that gives exit code 7.
 
-    To answer, a node copies the whole database in its memory, and serves nobody meanwhile. One node after another is
-    asked, and the leader once for each, unless something seems to differ. Run it when there is little to do.
+    Run it when the cluster is quiet: each node copies the whole database in its memory, and serves no other client
+    meanwhile. The nodes are asked one after another. The leader is asked once for each of them, and more often if
+    something seems to differ.
 
     Examples:
       dqshell compare library
@@ -56,7 +59,9 @@ def compare(
     console = call.console
     with find_data(directory) as places:  # none without --directory
         if len(places) == 1:
-            raise InterfaceError(f"{directory[0]} is the data of one node", advice="Name another one, too.")
+            raise InterfaceError(
+                f"{directory[0]} is the data of one node", advice="Add another node's data with a second --directory."
+            )
         if places:
             comparisons = compare_directories(places, database, console.progress)
         else:
@@ -142,7 +147,7 @@ def _advice(results: Sequence[Compared], are_stopped: bool) -> str:
     if len(compared) > 1 and all((result.pages, result.changes) == (first.pages, first.changes) for result in compared):
         return f"the others agree with each other, so {first.other} may be the wrong one: do not copy its data to them"
     if not any(result.state == SAME for result in compared):
-        return "no two nodes agree, so dqshell cannot tell which is right: keep the data of all, and check the rows"
+        return "no two nodes agree, so dqshell cannot tell which is right: keep all nodes' data, and check the rows"
     if are_stopped:  # then `node` is a directory, not an address
         address, culprit = "ADDRESS", f"the node of {first.node}"
     else:
@@ -150,6 +155,6 @@ def _advice(results: Sequence[Compared], are_stopped: bool) -> str:
     remove = shell_command("dqshell", "remove", address)
     add = shell_command("dqshell", "add", address, "--role", "voter")
     return (
-        f"back up first. Then give {culprit} new data: `{remove}`, delete its data directory, start it as a "
-        f"new node, `{add}` (or its former role)"
+        f"back up first. Then replace {culprit}: run `{remove}`, delete its data directory, start it as a "
+        f"new node, and run `{add}` (or name its former role)"
     )

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 @click.command(cls=Command)
 @click.argument("node", type=Kind("NODE"), metavar="[NODE]")
 @click.argument("database", type=Kind("DATABASE"), required=False, metavar="DATABASE")
-@click.option("--leader", is_flag=True, help="from the present leader")
+@click.option("--leader", is_flag=True, help="copy from the current leader")
 @click.option("-o", "--output", type=Kind("DIR"), default="", help="the target directory  [default: the current one]")
 @click.option("--unsafe", is_flag=True, help="ask for the files even if that may crash the node")
 @connection_options
@@ -67,19 +67,21 @@ def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> No
 @click.argument("file", type=Kind("FILE"), required=False, metavar="FILE")
 @click.option("--node", type=Kind("NODE"), help="copy from this node, which may lag behind  [default: the leader]")
 @click.option("--directory", type=Kind("DIR"), help="copy from the data directory of a node")
-@click.option("--at", type=Kind("ENTRY|TIME"), help="with --directory: as it was after an entry, or at a time")
+@click.option("--at", type=Kind("ENTRY|TIME"), help="with --directory: the state after this log entry or at this time")
 @click.option("--verify", is_flag=True, help="check the backup FILE; needs no cluster")
 @connection_options
 def backup(
     call: Call, *words: str, node: str | None, directory: str | None, at: str | None, verify: bool
 ) -> ExitCode | None:
-    """Copy DATABASE to FILE, which sqlite3 can open, and describe the copy in FILE.json.
+    """Copy DATABASE to FILE, an SQLite database, and write its size and checksum to FILE.json.
 
-    It contains everything committed before, unless --node is given: a node that does not lead may lag behind. With
-    --verify, exits with 1 if FILE was changed or is damaged.
+    The backup contains everything that was committed when it began. With --node, it may lack the latest changes,
+    because a follower can lag behind. With --verify, an existing backup is checked instead: the exit code is 1 if FILE
+    was changed or is damaged.
 
-    With --directory, no node needs to run. If the directory is damaged, the readable part is copied, the missing part
-    is reported, and the exit code is 1.
+    With --directory, the backup is made from a node's data directory, so no node needs to run. If the directory is
+    damaged, the readable part is copied, the missing part is reported, and the exit code is 1. Add --at for
+    point-in-time recovery.
 
     Examples:
       dqshell backup library library.db
@@ -166,7 +168,7 @@ def _extract(console: Console, directory: str, database: str, path: str) -> Exit
     console.line(f"{path}: {_describe(manifest)}")
     if has_several_voters(inspection):
         console.notice(
-            f"it has all up to entry {inspection.last.index}; a majority may not have confirmed the last ones"
+            f"the backup includes the log up to entry {inspection.last.index}; its last entries may not be committed"
         )
     for line in unused_files(inspection, database):
         console.notice(line)
@@ -195,7 +197,7 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
         console.progress(f"reading {directory}")
         write_moment(log, database, index, main.file)
         check = partial(check_file, main.partial, console.progress)
-        check_copy(main, database, check, console.notice, "Try an earlier moment.")
+        check_copy(main, database, check, console.notice, "Try an earlier entry or time with --at.")
         written = log.bounds(index)[1]
         manifest = publish(main, note, console.progress, database, log.place.shown, f"entry {index}", written)
     console.line(f"{path}: {_describe(manifest)}")
@@ -220,10 +222,13 @@ def _describe(manifest: Manifest) -> str:
 @dry_run_option
 @connection_options
 def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool) -> ExitCode | None:
-    """Restore the SQLite database in FILE (a backup, or any other) into DATABASE of the running cluster.
+    """Restore the SQLite database in FILE into DATABASE of the running cluster.
 
-    FILE is checked first. A small one is restored in one transaction, which other writers wait for; a larger one in
-    batches. A database with tables is replaced only with --force. If batches stop, its old content is gone.
+    FILE may be a backup or any other SQLite file, and is checked first. A database that already has tables is replaced
+    only with --force.
+
+    A small file is restored in one transaction, and other writers wait for it. A large file is restored in batches,
+    after the old content has been dropped. If such a restore stops halfway, the old content is gone.
 
     Examples:
       dqshell restore library.db library
@@ -264,7 +269,9 @@ def restore(call: Call, file: str, database: str, *, force: bool, dry_run: bool)
         _announce(console, plan)
         if dry_run:
             if not plan.try_out():
-                console.notice("whether the server can make the tables was not tried: that would create the database")
+                console.notice(
+                    "did not check that the server accepts the tables, because that would create the database"
+                )
             if session.is_missing() and session.kind.may(MIXES_DATABASES):
                 console.notice(SEVERAL_DATABASES)
             console.line(str(plan))

@@ -73,7 +73,7 @@ def _measure_copy(session: Session, console: Console, pages: int, free: int) -> 
         try:
             [(path, _), _] = dump(leader, database, directory, console.progress)
         except NotSafe:
-            console.notice("this server can only send rows, so tables and indexes are shown as after a VACUUM")
+            console.notice("this server can only send rows, so the sizes are those that a VACUUM would leave")
             path = os.path.join(directory, "rows")
             with target.network.connect(leader.address) as again:
                 back_up(again, database, path, role="leader", progress=console.progress)

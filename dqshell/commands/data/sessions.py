@@ -35,8 +35,10 @@ _EXIT_CODES = {Fate.APPLIED: ExitCode.OK, Fate.NOT_APPLIED: ExitCode.NOT_APPLIED
 @yes_option
 @show_options
 def sessions(call: Call, database: str, *, expire: float | None, remove: str | None) -> None:
-    """Show or remove sessions that have written to DATABASE with --exactly-once and did not end normally. Each is a row
-    in the table dqshell_sessions.
+    """Show or remove the sessions that --exactly-once has left behind in DATABASE.
+
+    A session that writes with --exactly-once has a row in the table dqshell_sessions. The row stays if the session does
+    not end normally.
 
     Examples:
       dqshell sessions library
@@ -66,7 +68,7 @@ def sessions(call: Call, database: str, *, expire: float | None, remove: str | N
             raise ConfigurationError(f"{len(rows)} sessions have an id that begins with {remove!r}")
         if rows:
             console.confirm(
-                f"this removes {counted(len(rows), 'session')} from {TABLE}; a transaction in doubt cannot be settled "
+                f"this removes {counted(len(rows), 'session')} from {TABLE}; an in-doubt transaction cannot be settled "
                 "without its session"
             )
             session.run(f"DELETE FROM main.{TABLE} {where}")
@@ -86,11 +88,15 @@ def _local_time(seconds: object) -> str:
 @click.command(cls=Command, changes=True)
 @show_options
 def settle(call: Call) -> ExitCode:
-    """Find out what became of transactions in doubt that --exactly-once has recorded on this machine.
+    """Find out whether in-doubt transactions were applied.
 
-    Without a cluster, this settles those of all clusters. Each is reached as before: by its name, or with the same
-    certificate files. Keys that were not files, and --insecure, are not recorded; then the message says what to type.
-    Exits with 5 if one is still unknown, with 4 if one was not applied, and with 0 otherwise.
+    A transaction is in doubt if its outcome is unknown. --exactly-once records such transactions on this machine.
+
+    If you name no cluster, the transactions of all clusters are settled. Each cluster is reached as before: by its
+    name, or with the same certificate files. Keys that were not given as files, and --insecure, are not recorded. If
+    they are needed, a message says what to type.
+
+    Exits with 5 if an outcome is still unknown, with 4 if a transaction was not applied, and with 0 otherwise.
 
     Examples:
       dqshell settle

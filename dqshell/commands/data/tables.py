@@ -51,10 +51,13 @@ _WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a h
 @click.argument("file", type=Kind("FILE"))
 @click.option("--table", type=Kind("TABLE"), help="the target table, created if it is missing  [required]")
 @click.option(
-    "-f", "--format", type=one_of("csv|tsv|jsonl|json|xlsx"), help="the file's format  [default: by its ending, or csv]"
+    "-f",
+    "--format",
+    type=one_of("csv|tsv|jsonl|json|xlsx"),
+    help="the file's format  [default: by its extension, or csv]",
 )
 @click.option("-H", "--headers", is_flag=True, help="the first record names the columns")
-@click.option("--columns", type=Kind("NAME,NAME"), default="", help="the columns that the fields are for")
+@click.option("--columns", type=Kind("NAME,NAME"), default="", help="the table's columns, in the order of the fields")
 @click.option("--skip", type=Kind("N", number(0, of=int).parse), default=0, help="skip the first N records")
 @click.option("--skip-lines", type=Kind("N", number(0, of=int).parse), default=0, help="skip N lines above the table")
 @click.option(
@@ -73,18 +76,20 @@ _WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a h
 @click.option(
     "--types", type=one_of("detected|text|numeric"), default="detected", help="the types of a new table's columns"
 )
-@click.option("--null", type=Kind("TEXT"), help="a field that is TEXT means NULL")
-@click.option("--batch", type=Kind("N", number(1, of=int).parse), default=10000, help="rows in a transaction")
+@click.option("--null", type=Kind("TEXT"), help="read a field that equals TEXT as NULL")
+@click.option(
+    "--batch", type=Kind("N", number(1, of=int).parse), default=10000, help="the number of rows in each transaction"
+)
 @click.option(
     "--on-error",
     type=one_of("stop|skip"),
-    help="at a record that cannot be inserted  [default: skip with --reject, else stop]",
+    help="what to do at a bad record  [default: skip with --reject, else stop]",
 )
 @click.option(
     "--reject",
     type=Kind("FILE"),
     default="",
-    help="write such records to FILE, with their reasons; with --skip, append them",
+    help="write bad records to FILE, with the reasons; with --skip, append them",
 )
 @busy_timeout_option
 @connection_options
@@ -111,14 +116,17 @@ def import_(
 ) -> ExitCode:
     """Insert the records of FILE ("-" is standard input) into a table of DATABASE.
 
-    Reads csv, tsv (with the escapes of PostgreSQL's COPY and MySQL), JSON (objects by line, or in an array), and
-    spreadsheets. Compression, encoding and separators are detected and reported. A missing table is created, with
-    columns named by the first record, unless --columns names them; without -H, a warning says if it looks like a row. A
-    column is numeric if all its values in the file are numbers as SQLite writes them, otherwise TEXT, as all are if
-    FILE is a pipe. Rows are committed in batches, each exactly once, even if the leader changes. For that, the database
-    has a table dqshell_sessions during the import.
+    Reads csv, tsv (with the escapes of PostgreSQL's COPY and MySQL), JSON (one object on each line, or an array of
+    objects), and spreadsheets. Compression, encoding and separators are detected and reported.
 
-    Exits with 1 if records were rejected. If the import ends early, the message says with which --skip to resume.
+    If the table does not exist, it is created. The first record names its columns, unless --columns does. Without -H,
+    you get a warning if that record looks like data. A column is numeric if all its values in the file are numbers as
+    SQLite writes them, and TEXT otherwise. If FILE is a pipe, all columns are TEXT.
+
+    Rows are committed in batches. Each batch is applied exactly once, even if the leader changes. For that, the
+    database has a table dqshell_sessions during the import.
+
+    Exits with 1 if records were rejected. If the import ends early, the message gives the --skip that resumes it.
 
     Examples:
       dqshell import library books.csv --table books -H
@@ -173,12 +181,12 @@ def settings_for(path: str, mode: str = "") -> Settings:
     if ending in _OTHERS or is_packed_spreadsheet or (ending in _OTHER_TEXTS and not mode):
         raise InterfaceError(
             f"{path}: results cannot be written as .{ending}",
-            advice="Use .csv, .tsv, .json, .jsonl, .sql, .md, .html or .xlsx. Text can be packed, as in .csv.gz.",
+            advice="Use .csv, .tsv, .json, .jsonl, .sql, .md, .html or .xlsx. Text can be compressed, as in .csv.gz.",
         )
     settings = Settings()
     if mode and (mode == "xlsx") is not (packed == "xlsx"):
         raise InterfaceError(
-            f"{path} does not fit the format {mode}", advice="The name of a spreadsheet ends in .xlsx."
+            f"{path} does not match the format {mode}", advice="The name of a spreadsheet ends in .xlsx."
         )
     if packed == "xlsx":
         settings.mode = "xlsx"
@@ -207,11 +215,13 @@ def export(
     format: str | None,
     headers: bool,
 ) -> None:
-    """Write a table of DATABASE, or the result of a query, in the format given by -f or the file's ending.
+    """Write a table of DATABASE, or the result of a query, in the format given by -f or the file's extension.
 
-    The file is created or replaced only when it is complete; a failure leaves the old one unchanged. It shows the
-    database at one moment, even if others write. It has a header only with -H. A new file gets the permissions that the
-    umask allows, and a replaced one keeps its own, unless it is --private.
+    It shows the data at one point in time, even if others write. csv, tsv and xlsx have a header only with -H.
+
+    The file is created or replaced only when it is complete, so a failure leaves the old file unchanged. A new file
+    gets the permissions that the umask allows, and a replaced file keeps its own. With --private, only its owner can
+    read it.
 
     Examples:
       dqshell export library books -o books.csv -H

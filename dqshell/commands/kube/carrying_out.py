@@ -82,7 +82,7 @@ def _show(console: Console, plan: plans.WritePlan, is_dry: bool) -> None:
     if any(step.action is Action.RETAIN for step in plan.steps):
         console.line("Retain keeps Kubernetes from erasing the data of a volume without a claim.")
     if plan.steps:
-        console.line("This passes by Kubernetes' admission, validation and finalizers.")
+        console.line("This bypasses Kubernetes' admission, validation and finalizers.")
 
 
 def _question(plan: plans.WritePlan) -> str:
@@ -142,7 +142,7 @@ def _remainder(
 
 def _report(console: Console, kine: Kine, written: Written) -> list[str]:
     """Say what is still true after the controllers have had their turn. Returns what they have undone."""
-    with _after_the_controllers(console, written, "the check of what Kubernetes has made of that"):
+    with _after_the_controllers(console, written, "checking that Kubernetes has kept the changes"):
         look = second_look.second_look(kine, written.done)
     if look.standing:
         console.line(_tally(look.standing, is_done=True))
@@ -156,14 +156,14 @@ def _check_complete(written: Written, undone: Sequence[str]) -> None:
     if written.skipped:
         problems.append(f"not written, because it has changed since the plan: {_keys(written.skipped.values())}")
     if written.held_back:
-        problems.append(f"not written, because it depends on that: {_keys(written.held_back.values())}")
+        problems.append(f"not written, because it depends on a changed object: {_keys(written.held_back.values())}")
     if undone:
         problems.append(f"written, but Kubernetes has undone it: {listed(undone, _SHOWN)}")
     if not problems:
         return
     advice = "Run it again for a new plan."
     if undone:
-        advice = "A controller wants it otherwise. See the warnings above, and the events of these objects."
+        advice = "A controller has reversed the change. See the warnings above, and the events of these objects."
     kind = PartlyDone if written.done else Refused
     raise kind("; ".join(problems), advice=advice)
 

@@ -31,9 +31,9 @@ from . import options
 @options.namespace_option
 @options.all_namespaces_option
 @click.option("--etcd", type=Kind("URL"), help="in place of DIR: copy all keys into this empty etcd")
-@click.option("--etcd-ca", type=Kind("FILE"), help="the authority of etcd's certificate")
+@click.option("--etcd-ca", type=Kind("FILE"), help="the CA certificate that signed etcd's")
 @click.option("--etcd-cert", type=Kind("FILE"), help="the client certificate for etcd")
-@click.option("--etcd-key", type=Kind("FILE"), help="its key")
+@click.option("--etcd-key", type=Kind("FILE"), help="the key of the client certificate")
 @options.database_option
 @options.directory_option
 @options.at_option
@@ -47,11 +47,15 @@ def export(
     etcd_cert: str | None,
     etcd_key: str | None,
 ) -> ExitCode:
-    """Write manifests for a new cluster into DIR, or copy all keys into an empty etcd. Prints the steps that remain.
+    """Write manifests for a new cluster into DIR, or copy all keys into an empty etcd.
 
-    The manifests include Secrets, so only their owner can read them. Left out is what the new cluster makes itself.
-    With -n, the volumes, definitions and classes that the namespace needs are included.
-    Exits with 1 if an object cannot be exported whole, as an encrypted one.
+    Afterwards, it prints the steps that remain for you to do. The manifests include Secrets, so only the files' owner
+    can read them.
+
+    Objects that a controller creates, such as the pods of a Deployment, are left out, and so are built-in objects. With
+    -n, the export includes the volumes, CustomResourceDefinitions and classes that the namespace needs.
+
+    Exits with 1 if an object cannot be exported completely, for example because it is encrypted.
 
     Examples:
       sudo dqshell -C microk8s kube export manifests
@@ -116,7 +120,7 @@ def _tell_about_the_rest(console: Console, part: NamespaceExport, exported: mani
         names = listed([key.name for key in keys], MOST_NAMED)
         console.notice(f"included, because the namespace needs them: {resource} {names}")
     if any(key.path == DEFINITIONS.path for key in included):
-        console.notice("the operators of these definitions are not included, unless they run in the namespace")
+        console.notice("the operators for these custom resources are not included, unless they run in the namespace")
     for stored in part.referring():
         if not manifests.why_left_out(stored.key, stored.object, set()):
             options.warn(console, f"{stored.key} refers to the namespace, but is not included")
@@ -131,13 +135,13 @@ def _to_etcd(console: Console, source: Source, etcd: Etcd) -> bool:
     if source.is_running and (written := source.kine.revision() - revision):
         options.warn(console, f"Kubernetes made {counted(written, 'write')} during the copy, which etcd may lack")
     steps = [
-        "If an API server has run since this state, stop all of them, and export again into a new etcd.",
+        "If an API server has run since the copied state, stop all API servers, and export again into a new etcd.",
         f"Start each API server with --etcd-servers={etcd.url}, and with its encryption configuration, if it has one.",
-        "Restart all kubelets, controllers and operators: revisions begin anew, so their watches would stay silent.",
+        "Restart all kubelets, controllers and operators: revisions start again, so their watches would miss changes.",
     ]
     if source.has_revisions:
         bump = f"--bump-revision {revision + 1_000_000} --mark-compacted"
         steps[-1] += f" Or, before step 2, save a snapshot of etcd, and run: etcdutl snapshot restore FILE {bump}"
-    done = f"{etcd.url} has {counted(copied.keys, 'key')}, {copied.with_lifetime:,} of them with a lifetime"
+    done = f"{etcd.url} has {counted(copied.keys, 'key')}, {copied.with_lifetime:,} of them with a TTL"
     show_steps(console, done, steps)
     return True

@@ -32,10 +32,10 @@ _COLUMNS = ("revision", "entry", "time", "change", "resource", "namespace", "nam
 @click.argument("name", type=Kind("NAME"), required=False)
 @options.namespace_option
 @options.all_namespaces_option
-@click.option("--all", is_flag=True, help="without RESOURCE: leases and events, too")
+@click.option("--all", is_flag=True, help="also list leases and events, if no RESOURCE is named")
 @click.option("--since", type=Kind("TIME"), help="only from this time on, such as 02:13 or '2 hours ago'")
 @click.option("--last", type=Kind("N", number(1, of=int).parse), help="only the last N changes")
-@click.option("-o", "--output", type=one_of("yaml|json"), help="a list of the changes, for programs")
+@click.option("-o", "--output", type=one_of("yaml|json"), help="print the changes in this format, for programs")
 @options.secrets_option
 @options.database_option
 @options.directory_option
@@ -51,10 +51,11 @@ def history(
     format: str | None,
     show_secrets: bool,
 ) -> ExitCode:
-    """List which objects were created, changed and deleted, the newest last: with the fields, and the program.
+    """List which objects were created, changed and deleted, with the changed fields and the program that wrote them.
 
-    A running cluster knows the minutes since its last compaction. With --directory, a node's raft log reaches back
-    about an hour, and an archive as far as it goes. Times come from the renewals of leases.
+    The newest change comes last. A running cluster has only the changes since its last compaction, which is some
+    minutes. To look further back, name a node's data directory or an archive with --directory. Times are taken from the
+    renewals of Kubernetes' leases.
 
     Examples:
       sudo dqshell -C microk8s kube history deploy web -n shop

@@ -26,7 +26,9 @@ directory_option = click.option(
     "--directory", type=Kind("FILE"), help="read a node's data directory, an archive or a backup, not a running cluster"
 )
 at_option = click.option(
-    "--at", type=Kind("ENTRY|TIME"), help="of a directory or an archive: as it was after an entry, or at a time"
+    "--at",
+    type=Kind("ENTRY|TIME"),
+    help="read a directory or an archive as it was after this log entry, or at this time",
 )
 namespace_option = click.option("-n", "--namespace", type=Kind("NAMESPACE"), help="this namespace")
 all_namespaces_option = click.option("-A", "--all-namespaces", is_flag=True, help="all namespaces")
@@ -105,7 +107,7 @@ def resources_and_names(catalog: ObjectCatalog, words: Sequence[str]) -> tuple[l
             raise InterfaceError("after RESOURCE/NAME, no other name may follow")
         first, *names = first.split("/", 1)
     if any(not name or "/" in name for name in names):
-        raise InterfaceError("a name is not empty, and has no slash", advice="Give its namespace with -n.")
+        raise InterfaceError("a name must not be empty or contain a slash", advice="Give its namespace with -n.")
     resources = [resource for word in first.split(",") for resource in catalog.named(word)]
     return list(dict.fromkeys(resources)), names
 
@@ -125,7 +127,7 @@ def key_of(resource: Resource, namespace: str | None, name: str) -> str:
     if not resource.is_namespaced:
         return resource.key("", name)
     if namespace is None:
-        raise InterfaceError("a name needs one namespace", advice="Use -n in place of -A.")
+        raise InterfaceError("an object cannot be looked up by name in all namespaces", advice="Use -n in place of -A.")
     return resource.key(namespace, name)
 
 

@@ -38,18 +38,21 @@ _LINES = 5  # in each list for people
     flag_value=2.0,
     help="show the writes live, until q or Ctrl-C, updated every SECONDS (default 2)",
 )
-@click.option("-o", "--output", type=one_of("yaml|json"), help="everything as one object, for programs")
+@click.option("-o", "--output", type=one_of("yaml|json"), help="print everything as one object, for programs")
 @options.database_option
 @options.directory_option
 @options.at_option
 @show_options
 def top(call: Call, *, watch: float | None, output: str | None, format: str | None) -> ExitCode:
-    """Show why Kubernetes is stuck, or its database large or busy, and what to do about it.
+    """Show why Kubernetes is stuck, or why its database is large or busy, and what to do about it.
 
     Lists resources, namespaces and keys by rows and bytes, the programs that write most, the rate of writes, and how
-    far compaction lags. Then it checks every current value. The verdict names a stalled watch, damaged values,
-    namespaces that do not end, piles of pods or events, and clear text beside encrypted values. With --watch, a
-    terminal shows the writes live; otherwise, each look is a line of JSON.
+    far compaction lags behind. Then it checks every current value.
+
+    At the end, it reports the problems that it found, such as a stalled watch, damaged values, namespaces that stay
+    Terminating, too many pods or events, and clear text in a resource that should be encrypted.
+
+    With --watch, a terminal shows the writes live. A pipe or a file gets one line of JSON for each update.
 
     Examples:
       sudo dqshell -C microk8s kube top
@@ -147,7 +150,7 @@ def _rows(usage: Usage, contents: Contents, verdict: Verdict) -> list[Sequence[C
 
 def _summary(usage: Usage) -> list[str]:
     total, compaction = usage.total, usage.compaction
-    rate = "no lease tells the rate of writes"
+    rate = "the rate of writes is unknown: no lease renewals give the time"
     if usage.rate is not None:
         rate = f"{usage.rate:,.1f} writes a second"
     lines = [

@@ -39,10 +39,11 @@ erase_option = click.option(
 @dry_run_option
 @connection_options
 def delete(call: Call, *words: str) -> ExitCode:
-    """Delete an object that is stuck or damaged, by a tombstone. This passes by admission and finalizers.
+    """Delete an object that is stuck or damaged, directly in the datastore. This bypasses admission and finalizers.
 
-    Prefer kubectl wherever it works. Shows the plan and asks, and deletes the object only if it has not changed since.
-    A volume that may lose its claim is first set to Retain, so that Kubernetes keeps its data.
+    Prefer kubectl wherever it works. This command shows its plan and asks, and then deletes the object only if it has
+    not changed in the meantime. A volume that may lose its claim first gets the reclaim policy Retain, so that
+    Kubernetes keeps its data.
 
     Examples:
       sudo dqshell -C microk8s kube delete secret broken -n shop
@@ -55,7 +56,11 @@ def delete(call: Call, *words: str) -> ExitCode:
 @options.resource_argument(required=True)
 @click.argument("name", type=Kind("NAME"), required=False, metavar="NAME")
 @options.namespace_option
-@click.option("--directory", type=Kind("FILE"), help="take it from a node's data directory, an archive or a backup")
+@click.option(
+    "--directory",
+    type=Kind("FILE"),
+    help="read the deleted object from a node's data directory, an archive or a backup",
+)
 @options.at_option
 @options.database_option
 @erase_option
@@ -63,13 +68,15 @@ def delete(call: Call, *words: str) -> ExitCode:
 @dry_run_option
 @connection_options
 def undelete(call: Call, *words: str) -> ExitCode:
-    """Bring back a deleted object, or cancel its deletion. This passes by admission.
+    """Bring back a deleted object, or cancel a deletion that is in progress. This bypasses admission.
 
-    It brings along what was deleted with it: the contents of a namespace, the objects of a definition, what it owned,
-    and the volumes of claims, which are set to Retain. Objects keep their uid. What exists now stays as it is, and
-    controllers make their pods anew.
+    Everything that was deleted with the object comes back, too: the contents of a namespace, the objects of a
+    CustomResourceDefinition, the objects that it owned, and the volumes of claims. Volumes get the reclaim policy
+    Retain. Objects keep their uid, and those that exist now are not changed. Pods are created again by their
+    controllers.
 
-    The cluster keeps a deleted object until its next compaction, for some minutes. After that, use --directory.
+    A running cluster keeps a deleted object only until its next compaction, which is some minutes. After that, use
+    --directory.
 
     Examples:
       sudo dqshell -C microk8s kube undelete pvc data -n shop
@@ -106,11 +113,14 @@ def _undeletion_from(call: Call, kine: Kine, path: str, words: Sequence[str]) ->
 @dry_run_option
 @connection_options
 def restore(call: Call, file: str, *, namespace: str | None) -> ExitCode:
-    """Make all objects as they are in FILE, while Kubernetes runs. This passes by admission and finalizers.
+    """Restore all objects to their state in FILE, while Kubernetes runs. This bypasses admission and finalizers.
 
-    FILE is a backup of dqshell or of `microk8s dbctl backup`, a node's data directory, or an archive. Objects that it
-    lacks are deleted. Only differences in what people declare are written, and nothing needs a restart: controllers
-    bring pods and the like in line. The volumes concerned are first set to Retain, so that Kubernetes keeps their data.
+    FILE is a backup made by dqshell or by `microk8s dbctl backup`, a node's data directory, or an archive. Objects that
+    are not in FILE are deleted.
+
+    Only the desired state is restored, such as the spec of a Deployment. Controllers then create and remove pods to
+    match it, so nothing needs a restart. Affected volumes first get the reclaim policy Retain, so that Kubernetes keeps
+    their data.
 
     Examples:
       sudo dqshell -C microk8s kube restore backup.db --dry-run

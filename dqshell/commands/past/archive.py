@@ -49,12 +49,12 @@ _UNITS = (
 @click.command(cls=Command)
 @click.argument("dir", type=Kind("DIR"), metavar="[DIR]")
 @click.argument("to", type=Kind("TO"), required=False, metavar="TO")
-@click.option("--every", type=Kind("SECONDS", number(1, of=int).parse), help="go on, and copy what is new so often")
-@click.option("--keep", type=Kind("AGE"), help="remove what is older, such as 12h, 30d, 8w or 6mo")
-@click.option("--verify", is_flag=True, help="check that every moment in the archive TO can be rebuilt")
+@click.option("--every", type=Kind("SECONDS", number(1, of=int).parse), help="keep running, and copy at this interval")
+@click.option("--keep", type=Kind("AGE"), help="remove history older than this, such as 12h, 30d, 8w or 6mo")
+@click.option("--verify", is_flag=True, help="check that every point in time in the archive TO can be restored")
 @click.option("--status", is_flag=True, help="only describe the archive TO; exit with 1 if it has a gap")
-@click.option("--accept-gaps", is_flag=True, help="let the present gaps of the archive TO no longer count as a failure")
-@click.option("-f", "--format", "form", type=one_of("text|json|prometheus"), help="how to describe the archive")
+@click.option("--accept-gaps", is_flag=True, help="stop treating the current gaps of the archive TO as a failure")
+@click.option("-f", "--format", "form", type=one_of("text|json|prometheus"), help="print the status in this format")
 @data_options
 def archive(
     call: Call,
@@ -66,12 +66,13 @@ def archive(
     accept_gaps: bool,
     form: str | None,
 ) -> ExitCode:
-    """Copy what is new in the data directory of a node to the folder TO, and describe TO in one line.
+    """Keep a continuous backup: copy what is new in a node's data directory to the folder TO.
 
-    The node may run; it is not asked. Run it regularly, or use --every: nodes remove entries after some time. Exits
-    with 1 as long as the archive has a gap that was not accepted.
+    The node may be running. Only its files are read. Nodes remove old entries from their log, so run this command
+    regularly, or use --every. Each run prints the period that the archive can restore. The exit code is 1 as long as
+    the archive has a gap that you have not accepted.
 
-    TO can be read like a node's directory. For a database as it was at any time, use `dqshell backup` with --directory
+    TO can be read like a node's data directory. For point-in-time recovery, use `dqshell backup` with --directory TO
     and --at.
 
     Examples:
@@ -168,12 +169,12 @@ def _accept_gaps(console: Console, to: str) -> None:
     if overview.parts[-1].base is None:
         again = shell_command("dqshell", "archive", "DIR", to)
         raise Error(
-            f"the gap was not accepted: {to} has no snapshot after it, so the present cannot be rebuilt",
+            f"the gap was not accepted: {to} has no snapshot after it, so the current state cannot be restored",
             advice=f"Run `{again}` again: it copies the node's next snapshot. Then accept the gap.",
         )
     accept(to, overview.gaps)
     for gap in overview.gaps:
-        console.notice(f"accepted: the archive has a gap: {lacking(gap)}")
+        console.notice(f"accepted a gap in the archive: {lacking(gap)}")
 
 
 def _advise_on_gaps(console: Console, to: str, overview: Survey) -> None:
@@ -214,9 +215,9 @@ def _summary_line(to: str, overview: Survey) -> str:
     if part.base:
         span = f"from {shown_time(part.since)} to {shown_time(part.until)}"
     else:
-        span = "no moment can be rebuilt"
+        span = "no point in time can be restored"
     if part.since - part.begun >= 1:
-        span += f" (changes since {shown_time(part.begun)})"
+        span += f" (history since {shown_time(part.begun)})"
     line = f"{to}: {span}, entry {part.last}"
     if overview.gaps:
         line += f", after {counted(len(overview.gaps), 'gap')}"
@@ -270,7 +271,7 @@ def _verify(console: Console, path: str) -> ExitCode:
     with explained("read", path):
         for first, last, begin, end in check_archive(PackedFolder(path), problems, console.progress):
             span = f"entries {first} to {last}, {shown_time(begin)} to {shown_time(end)}"
-            console.line(f"{path}: every moment can be rebuilt: {span}")
+            console.line(f"{path}: every point in time can be restored: {span}")
     for notice in dict.fromkeys(problems.unchecked):
         console.notice(notice)
     for problem in dict.fromkeys(problems.texts):

@@ -43,25 +43,25 @@ _INTERVAL = 0.2  # seconds between two updates
 @click.command(cls=Command)
 @click.argument("database", type=Kind("DATABASE"), required=False)
 @click.option("--table", type=Kind("TABLE"), help="only this table")
-@click.option("--key", type=Kind("KEY"), help="only the row with this primary key, or else rowid")
+@click.option("--key", type=Kind("KEY"), help="only the row with this primary key (its rowid, if it has none)")
 @click.option("--grep", type=Kind("TEXT"), help="only rows with this text in a value, in any letter case")
 @click.option(
     "--only", type=one_of("insert|update|delete|schema"), multiple=True, help="only this kind of change; repeatable"
 )
 @click.option("--without", type=Kind("TABLE"), multiple=True, help="leave this table out; repeatable")
-@click.option("--heartbeats", is_flag=True, help="also list the heartbeats of a product")
-@click.option("--since", type=Kind("ENTRY|TIME"), help="an entry, or a time, such as 02:13 or '2 hours ago'")
-@click.option("--until", type=Kind("ENTRY|TIME"), help="the same, for the end")
+@click.option("--heartbeats", is_flag=True, help="also list an application's periodic heartbeat updates")
+@click.option("--since", type=Kind("ENTRY|TIME"), help="start at this entry or time, such as 02:13 or '2 hours ago'")
+@click.option("--until", type=Kind("ENTRY|TIME"), help="end at this entry or time")
 @click.option("--last", type=Kind("N", number(1, of=int).parse), help="only the last N transactions")
 @click.option("--summary", is_flag=True, help="show which tables and rows are written most")
-@click.option("--show-secrets", is_flag=True, help="show a product's passwords and keys on a terminal, too")
+@click.option("--show-secrets", is_flag=True, help="do not mask passwords and keys on a terminal")
 @click.option(
     "--undo",
     type=Kind("ENTRY[..ENTRY]", read_span),
     multiple=True,
-    help="print the SQL that takes these transactions back, whole or not at all; repeatable",
+    help="print SQL that undoes these transactions, all or nothing; repeatable",
 )
-@click.option("--partial", is_flag=True, help="with --undo: take back the rows that allow it, and name the others")
+@click.option("--partial", is_flag=True, help="with --undo: undo the rows that can be undone, and list the others")
 @directory_option
 @output_options
 @data_options
@@ -85,18 +85,23 @@ def history(
     partial: bool,
     format: str | None,
 ) -> ExitCode:
-    """List the changed rows of DATABASE, or of all databases, with their old and new values, the newest last.
+    """List the rows that changed in DATABASE, or in all databases, with their old and new values.
 
-    Reads the data directory of a node, which may run or not, and changes nothing. With -C, it finds the directory of a
-    product on this machine. Entries tell neither who wrote them nor when, so times are estimates, marked with "~".
+    The newest change comes last. The history is read from the log in a node's data directory, and nothing is changed.
+    The node may be running or stopped. Name the directory with --directory, or use -C for an application on this
+    machine, such as LXD or MicroK8s.
 
-    On a terminal, the known secrets of a product are masked. Files and pipes get everything.
+    Each transaction is one numbered entry of the log. The log records neither who wrote an entry nor when, so times are
+    estimates, marked with "~".
+
+    On a terminal, the passwords and keys that an application is known to store are masked. Output to a file or a pipe
+    is never masked.
 
     Examples:
       dqshell history library --directory /var/lib/app/data --table books --key 17
       sudo dqshell -C lxd history --since 02:10 --until 02:20
       sudo dqshell -C lxd history --grep web --only delete
-      dqshell history library --directory node1 --undo 5120..5123 | dqshell -s 10.0.0.1:9001 library
+      dqshell history library --directory node1 --undo 5120..5123 > undo.sql
       dqshell history library --directory node1 -f json | jq '.[] | select(.change == "delete")'
     """
     if directory is None:
@@ -107,7 +112,7 @@ def history(
     selection = Selection(database, table, key, since, until, last, grep, tuple(only or ()), tuple(without or ()))
     if undo:
         if selection != Selection(database) or summary:
-            raise InterfaceError("--undo takes whole transactions back, so it selects nothing else")
+            raise InterfaceError("--undo undoes whole transactions, so it cannot be combined with filters or --summary")
         print_undo(console, directory, database, undo, partial=partial, hides_secrets=hides_secrets)
         return ExitCode.OK
     if partial:
@@ -182,7 +187,9 @@ def _check_table(console: Console, log: Log, database: str | None, table: str) -
         advice = "--summary lists the tables that were changed."
         if similar:
             advice = f"Did you mean {' or '.join(similar)}?"
-        console.tell("warning", f"there is no table {table!r}, and these entries have changed none", shown=True)
+        console.tell(
+            "warning", f"there is no table {table!r}, and these entries changed no table of that name", shown=True
+        )
         console.tell("hint", advice, shown=True)
 
 
@@ -190,12 +197,12 @@ def _tell_left_out(console: Console, left_out: HiddenEntries) -> None:
     """Say which entries the list does not show, although they may matter."""
     if left_out.noise:
         entries = _name_entries(left_out.noise)
-        console.notice(f"left out: {left_out.product}'s heartbeats in {entries}; --heartbeats shows them")
+        console.notice(f"{left_out.product}'s heartbeat updates in {entries} are hidden; --heartbeats shows them")
     if left_out.unknown:
-        console.notice(f"{_name_entries(left_out.unknown)} may match, too: the node has removed what came before")
+        console.notice(f"{_name_entries(left_out.unknown)} may match, too, but the node no longer has the old values")
     if near := left_out.near:
         options = f"--since {near[0]} --until {near[-1]}"
-        console.notice(f"times are estimates, so {_name_entries(near)} may belong to this span, too; see {options}")
+        console.notice(f"times are estimates, so {_name_entries(near)} may be in this period, too; see {options}")
 
 
 def _name_entries(indexes: Sequence[int]) -> str:

@@ -43,9 +43,9 @@ def print_undo(
         lines = undo(log, undone, partial=partial)
         has_gap = isinstance(log.files, PackedFolder) and log.files.runs()[-1][0].first > log.last
         if log.loss or has_gap:
-            warning = "later entries are damaged or missing, so the SQL can only compare the rows as they are now"
+            warning = "later entries are damaged or missing, so the SQL can only check the current values of the rows"
             console.tell("warning", warning, shown=True)
     for line in lines:
         console.line(line)
     if undone.left_out:
-        console.notice(f"not taken back: the heartbeats in {undone.left_out} of these entries")
+        console.notice(f"the heartbeat updates in {undone.left_out} of these entries are not undone")

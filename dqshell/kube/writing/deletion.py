@@ -31,5 +31,5 @@ def deletion(kine: Kine, name: str) -> Draft:
         plural, _, group = key.name.partition(".")
         left = sum(not head.deleted for head in kine.heads(f"{ROOT}{group}/{plural}/"))
     if left:
-        draft.warnings.append(f"it leaves {counted(left, 'object')} behind, which nothing will delete")
+        draft.warnings.append(f"this leaves {counted(left, 'object')} behind, which Kubernetes will not delete")
     return draft

@@ -51,7 +51,7 @@ def _of_claim(draft: Draft, claim: ObjectState) -> Iterator[str]:
         return
     volume, shown = draft.afterwards(name), name.removeprefix(VOLUMES.prefix)
     if volume is None:
-        yield f"the volume {shown} of {claim.key} is deleted, and its data may be, too"
+        yield f"the volume {shown} of {claim.key} is deleted, and its data may have been erased"
     elif dig(volume.object, "spec", "claimRef", "uid", of=str) not in (claim.uid, ""):
         yield f"{claim.key} will be Lost, because its volume {shown} is bound to another claim"
     elif draft.action(name) is not Action.CREATE and _is_being_erased(volume):
@@ -59,7 +59,7 @@ def _of_claim(draft: Draft, claim: ObjectState) -> Iterator[str]:
     replaced = draft.present(claim.name) if draft.action(claim.name) is Action.REPLACE else None
     if replaced and volume_of(replaced) != name and (pods := _users(draft, claim)):
         restart = shell_command("kubectl", "delete", "pod", *pods, "-n", claim.key.namespace)
-        yield f"running pods keep today's volume of {claim.key} until they are made anew: {restart}"
+        yield f"running pods keep the current volume of {claim.key} until they are recreated: {restart}"
 
 
 def _is_being_erased(volume: ObjectState) -> bool:
@@ -77,7 +77,7 @@ def _of_volumes(draft: Draft, volumes: list[ObjectState]) -> Iterator[str]:
     if names := [volume.key.name for volume in created if policy_of(volume) != RETAIN and claim_of(volume)]:
         yield f"if Kubernetes has erased the data in {named_volumes(names)}, they do not come back"
     if names := [volume.key.name for volume in volumes if draft.action(volume.name) is Action.REPLACE]:
-        yield f"it replaces {named_volumes(names)}. Today's data stay on the storage, where nothing will remove them"
+        yield f"this replaces {named_volumes(names)}. The current data stay on the storage until you remove them"
 
 
 def _of_services(draft: Draft, services: list[ObjectState]) -> Iterator[str]:
@@ -91,7 +91,7 @@ def _of_services(draft: Draft, services: list[ObjectState]) -> Iterator[str]:
     for service in services:
         for address in _addresses(service.object):
             if address in taken:
-                yield f"{service.key} has {address}, which {taken[address]} has taken"
+                yield f"{service.key} has {address}, which {taken[address]} now uses"
         ports += [str(port) for port in _node_ports(service.object) if port not in reserved]
     if ports:
         yield (

@@ -70,4 +70,4 @@ def _wake_controllers(draft: Draft, namespace: str) -> None:
             is_stuck = dig(workload.object, *wanted) and not dig(workload.object, *running)
             if is_stuck and not workload.is_terminating:
                 draft.create(workload, workload)
-                draft.warnings.append("workloads without pods are written anew, so that their controllers try again")
+                draft.warnings.append("workloads without pods are written again, so that their controllers try again")

@@ -26,9 +26,9 @@ _LABELS, _GENERATION = ("metadata", "labels"), ("metadata", "generation")
 _NAMED = 10  # objects in a sentence
 
 # The reasons why an object is not made as it is in the backup.
-_ENDING = "a deletion had begun when the backup was made"
+_ENDING = "the deletion had already begun when the backup was made"
 _MACHINE = "nodes are neither added nor removed"
-_HOLDS_DATA = "a volume that the backup lacks may hold data"
+_HOLDS_DATA = "a volume that is not in the backup may hold data"
 
 
 @dataclass(frozen=True)
@@ -66,13 +66,13 @@ class _Restoration:
                 self._add(pair)
         if not source_has_objects:
             missing = f"no namespace {self._namespace}" if self._namespace else "no objects"
-            raise Refused(f"the backup has {missing}, so restoring it would only delete")
+            raise Refused(f"the backup has {missing}, so restoring it would only delete objects")
         self._add_revisions()
         ours, theirs = self._present_namespaces.get(_OWN_NAMESPACE), self._wanted_namespaces.get(_OWN_NAMESPACE)
         if ours and theirs and ours.uid != theirs.uid:
             draft.warnings.append("the backup is from another cluster: its kube-system has another uid")
         for reason, names in self._left.items():
-            draft.warnings.append(f"left alone, because {reason}: {listed(names, _NAMED)}")
+            draft.warnings.append(f"not changed, because {reason}: {listed(names, _NAMED)}")
         return draft
 
     def _is_in_scope(self, key: ObjectKey) -> bool:

@@ -72,7 +72,7 @@ def _reversal(done: Done, present: ObjectState | None) -> str:
 def _remark(kine: Kine, done: Done, present: ObjectState) -> str:
     step = done.step
     if step.action is Action.DELETE:
-        return "has been made again"
+        return "has been created again"
     if step.key.path == CLAIMS.path and dig(present.object, "status", "phase") == "Lost":
         # The controller may see a claim before its volume. Then it binds them when it looks again.
         volume = ObjectState.of(kine.latest(volume_of(present)))

@@ -202,9 +202,13 @@ def _error_for_plan(error: Error, written: Written, total: int) -> Error:
         return error.amended(partial=known, advice=advice)
     if error.outcome is Outcome.APPLIED:  # an interrupt came between the statement and our reading of its answer
         partial = Partial(f"{done}, and those of one more statement")
-        return Interrupted("interrupted", advice="Run it again for the others.").amended(partial=partial)
+        return Interrupted("interrupted", advice="Run it again to write the remaining changes.").amended(
+            partial=partial
+        )
     if not written.done:
         return error
     # The plan is partly written, so the class of the statement's error no longer fits.
     kind = Interrupted if isinstance(error, Interrupted) else PartlyDone
-    return kind(error.message, advice="Run it again for the others.").amended(partial=Partial(done, left="the others"))
+    return kind(error.message, advice="Run it again to write the remaining changes.").amended(
+        partial=Partial(done, left="the others")
+    )

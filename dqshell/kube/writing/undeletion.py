@@ -19,7 +19,7 @@ from .references import volume_of
 from .steps import Action
 
 _FURTHER_BACK = "A node's log, an archive or a backup reaches further back: name it with --directory."
-_EARLIER = "Try an earlier moment with --at, or an older backup."
+_EARLIER = "Try an earlier time with --at, or an older backup."
 # Finalizers that only wait, and so have done nothing yet.
 _WAITING = ("kubernetes.io/pvc-protection", "kubernetes.io/pv-protection")
 
@@ -92,7 +92,7 @@ def _check_readable(container: ObjectState) -> None:
     if container.key.path == NAMESPACES.path and not container.object:
         restore = shell_command("dqshell", "kube", "restore", "FILE", "-n", container.key.name)
         raise Refused(
-            f"{container.key} is encrypted or damaged, so nothing tells when its deletion began",
+            f"{container.key} is encrypted or damaged, so it is not known when its deletion began",
             advice=f"Take it from a backup, or from a directory with --at: {restore}",
         )
 
@@ -220,7 +220,9 @@ def _bring_back(draft: Draft, former: ObjectState) -> None:
     if present is None:
         if former.is_terminating:
             former = replace(former, value=without_deletion(former.value))
-            draft.warnings.append(f"{former.key} is known only from during its deletion, and may lack finalizers")
+            draft.warnings.append(
+                f"{former.key} was found only as it was during its deletion, so it may lack finalizers"
+            )
         draft.create(former)
     elif present.uid != former.uid:
         if not present.is_terminating:

@@ -141,9 +141,9 @@ def _setting_again(names: list[str], policy: str, keeps_claim: bool) -> list[str
     if keeps_claim:
         # With this test, the command does nothing to a volume that has no claim after all.
         patch.insert(0, {"op": "test", "path": "/status/phase", "value": "Bound"})
-        what = f"Retain stays the policy of {named_volumes(names)}. To set {policy} again when all is well:"
+        what = f"Retain remains the reclaim policy of {named_volumes(names)}. To set {policy} again later, run:"
     else:
-        what = f"Without a claim, the data stay in {named_volumes(names)}. Only if you want to erase them:"
+        what = f"The data stay in {named_volumes(names)}, without a claim. If you want to erase them, run:"
     command = shell_command(
         "kubectl", "patch", "pv", *names, "--type=json", "-p", json.dumps(patch, separators=(",", ":"))
     )

@@ -43,7 +43,9 @@ class Checks:
             listed = ", ".join(f"({', '.join(map(expression, key))})" for key in keys)
             columns = ", ".join(map(identifier, reference.columns))
             count = f"SELECT count(*) FROM {identifier(reference.child)} WHERE ({columns}) IN (VALUES {listed})"
-            why = f"rows that refer to updated ones came or went after entry {self._plan.log_end}, where the log ends"
+            why = (
+                f"references to updated rows were added or removed after entry {self._plan.log_end}, where the log ends"
+            )
             yield _children(reference), Check(why, f"({count}) != {self._present.rows(count)[0][0]}")
 
     def needs(self) -> list[tuple[str, str]]:
@@ -164,7 +166,7 @@ class Checks:
         parent_row = f"(SELECT * FROM {parent} WHERE {matches(reference.to, key)}) p"
         count = f"(SELECT count(*) FROM {parent_row} JOIN {identifier(reference.child)} c ON {same})"
         # The children that are taken back are known. Any further one came later, and would lose its parent.
-        yield Check(f"a later row of {reference.child} refers to it", f"{count} > {len(children)}")
+        yield Check(f"a newer row of {reference.child} refers to it", f"{count} > {len(children)}")
 
     def _check_successor(self, table: CurrentTable, reference: Reference, row: UndoneRow) -> Iterator[Check]:
         """Check that a row which comes back does not get the children of another one that had its key meanwhile."""
@@ -175,7 +177,7 @@ class Checks:
         for entry, change in row.changes:
             if values_of(change.after, reference.to) != key:
                 if self._identity.children(reference, key).left > entry:
-                    yield Check(f"a later row of {reference.child} refers to another row with its key")
+                    yield Check(f"a newer row of {reference.child} refers to another row with its key")
                 break
             if self._identity.may_replace(table, change):
                 in_doubt = True

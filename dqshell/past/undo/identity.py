@@ -49,7 +49,7 @@ class Identity:
             if change.after is None:
                 return Break(f"entry {entry} deleted it or changed its key")
             if change.before is None:
-                return Break(f"it is another row, which came with entry {entry}")
+                return Break(f"it is another row with the same key, inserted by entry {entry}")
         if entry := _first_between(later.new, since, until):
             return Break(f"entry {entry} replaced its table")
         if table.rowid in key_of(table, row):

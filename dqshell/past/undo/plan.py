@@ -67,7 +67,7 @@ def make_plan(undone: Undone, present: Present, identity: Identity, *, partial: 
         ordered, aside = order_rows(tables[name], rows[name], present.references)
         plan.changed.append(TablePlan(tables[name], ordered, aside, is_log=name in logs))
     for name in sorted(virtual - reached):
-        plan.conflicts.append((name, "it is a virtual table, and no trigger takes its changes back"))
+        plan.conflicts.append((name, "it is a virtual table, and no trigger undoes its changes"))
     for name in sorted((reached & present.virtual) - virtual):
         plan.conflicts.append((name, "it is a virtual table that a trigger would change"))
     watched = [present.table(name) for name in sorted(reached) if not _virtual_owner(name, present)]
@@ -158,7 +158,7 @@ def _why_irreversible(definition: UndoneRow, present: Present, partial: bool) ->
         return reason
     is_altered_table = _kind(definition) == "table" and definition.before
     if is_altered_table or str(definition.key) in present.virtual:
-        return f"{reason}, which an undo cannot take back"
+        return f"{reason}, which cannot be undone"
     return ""
 
 

@@ -77,7 +77,9 @@ def read_undone(
             else:
                 _add_entry(undone, by_identity, step)
     if not undone.entries:
-        raise InterfaceError("these entries have only heartbeats", advice="To take one back, name it by itself.")
+        raise InterfaceError(
+            "these entries have only heartbeat updates", advice="To undo one, name that entry instead of a range."
+        )
     _keep_net_effect(undone)
     for definition in undone.definitions:
         was_table = definition.before and definition.before["type"] == "table"
@@ -126,7 +128,7 @@ def _only_database(log: Log, spans: Sequence[Span], wanted: str | None) -> str:
     if len(databases) > 1:
         raise InterfaceError(
             f"these entries changed several databases: {', '.join(sorted(databases))}",
-            advice="A transaction has only one. Put its name after `history`.",
+            advice="An undo works on one database. Put its name after `history`.",
         )
     return databases.pop()
 
@@ -145,17 +147,17 @@ def _merge_spans(spans: Sequence[Span]) -> list[Span]:
 def _check_known(log: Log, step: HistoryEntry) -> None:
     """Raise InterfaceError unless all that the transaction has changed is known, and can be written again."""
     index = step.event.index
-    context = f"entry {index} cannot be taken back"
+    context = f"entry {index} cannot be undone"
     for change in step.changes:
         if change.change == UNREADABLE:
             raise InterfaceError(f"{context}: {change.why}")
         if change.change == UNKNOWN:
             log.check_snapshots(context)
-            advice = f"Entries from {log.certain_from} on can."
-            raise InterfaceError(f"{context}: the node has removed what its rows were before", advice=advice)
+            advice = f"Entries from {log.certain_from} on can be undone."
+            raise InterfaceError(f"{context}: the node no longer has the old values of its rows", advice=advice)
         if lost := _what_is_lost(change):
             opening = shell_command("dqshell", "sql", "--at", str(index - 1), "--", step.database or "DATABASE")
-            advice = f"The old values are there: open the database with `{opening}`."
+            advice = f"To see the old values, open the database with `{opening}`."
             raise InterfaceError(f"{context}: it has dropped or renamed {lost}", advice=advice)
 
 
@@ -197,7 +199,7 @@ def _add_change(by_identity: dict[Hashable, UndoneRow], change: Change, index: i
     row.changes.append((index, change))
     # The row is not as our last change left it, so an entry between the chosen ones has changed it.
     if change.change != SCHEMA and _differ(row.after, change.before, only_common=True):
-        row.conflict = f"an entry before {index} changed it, too, and is not taken back"
+        row.conflict = f"an entry before {index} changed it, too, and is not undone"
     if row.before is not None and change.before is None:
         row.is_replaced = True
     row.after = change.after

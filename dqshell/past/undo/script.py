@@ -25,8 +25,8 @@ from .rows import UndoneRow
 from .terms import exists, has_key, has_values, is_back, joined, key_of, label, label_in_trigger
 
 _SCHEMA = "'the schema'"
-_FAILED = "nothing was taken back: see the list above; --partial takes back what it can"
-_STALE = "nothing was taken back: the tables or triggers are not those in the data directory"
+_FAILED = "nothing was undone: see the list above; history --undo with --partial undoes what it can"
+_STALE = "nothing was undone: the tables or triggers differ from those in the data directory"
 _IN_DOUBT = "WHERE column3; -- in doubt"  # the manual tells users to look for this comment
 _STATEMENT_SIZE = 1 << 14  # characters of checks that one statement gets
 # For each event, the versions of a row that a trigger notes: -1 for one that went, +1 for one that came.
@@ -51,15 +51,15 @@ class UndoScript:
         subject = f"entry {entries[0]}"
         if len(entries) > 1:
             subject = f"{len(entries)} entries from {entries[0]} to {entries[-1]}"
-        extent = "as far as its rows allow" if self._partial else "whole or not at all"
-        yield f"-- takes {subject} of {sanitize(plan.undone.database)} back, {extent}"
-        yield f"-- The log ends with entry {plan.log_end}. Of later changes, only what is left of them can be seen."
+        extent = "skipping rows that cannot be undone" if self._partial else "all or nothing"
+        yield f"-- This undoes {subject} of {sanitize(plan.undone.database)}, {extent}."
+        yield f"-- The log ends with entry {plan.log_end}. Later changes are noticed only by comparing current values."
         yield "BEGIN IMMEDIATE;"
         # While the rows come back one by one, a child may be there before its parent.
         yield "PRAGMA defer_foreign_keys=ON;"
         yield "CREATE TEMP TABLE undo_stays(what PRIMARY KEY, why);"
         yield "CREATE TEMP TABLE undo_differs(what PRIMARY KEY, why);"
-        yield "-- 1. Check that the rows are as they were left."
+        yield "-- 1. Check that the rows have not changed since."
         yield from self._check_schema()
         yield from _record("undo_stays", self._check_rows())
         if self._doubts:
@@ -73,10 +73,10 @@ class UndoScript:
         for table_plan in plan.changed:
             yield from self._change_rows(table_plan)
         yield from map(_with_semicolon, plan.last)
-        yield "-- 3. Check that they are as before, and that no others have changed."
+        yield "-- 3. Check that they have their old values, and that no other rows have changed."
         yield from _record("undo_differs", self._check_result())
         yield from self._check_others()
-        yield "-- 4. List what is wrong, and decide."
+        yield "-- 4. List the conflicts, and commit or roll back."
         yield from self._verdict()
         yield "COMMIT;"
 
@@ -127,7 +127,7 @@ class UndoScript:
             yield from self._unless_in_doubt(check, _differs(name, check.why, check.condition))
         for table_plan in plan.dropped:
             has_more = f"(SELECT count(*) FROM {identifier(table_plan.table.name)}) > {len(table_plan.rows)}"
-            yield self._stays(expression(table_plan.table.name), "the new table has later rows", has_more)
+            yield self._stays(expression(table_plan.table.name), "rows were added to the new table since", has_more)
 
     def _unless_in_doubt(self, check: Check, finding: str) -> Iterator[str]:
         """Yield a finding, or keep it for a statement of its own, which a user who knows better can remove."""
@@ -243,7 +243,7 @@ class UndoScript:
         plan = self._plan
         for table_plan in plan.changed:
             table = table_plan.table
-            why = "a trigger, a constraint or a column's type keeps it from being as it was"
+            why = "a trigger, a constraint or a column's type keeps it from getting its old values"
             for row in table_plan.rows:
                 back = is_back(table, row)
                 if self._partial and row.after is None and table.rowid in key_of(table, row):
@@ -251,7 +251,7 @@ class UndoScript:
                 yield _differs(label(table, row), why, f"NOT ({back})")
         for table_plan in plan.shadows:
             for row in table_plan.rows:
-                why = "the triggers of the virtual table do not take it back"
+                why = "the triggers of the virtual table do not undo it"
                 yield _differs(label(table_plan.table, row), why, f"NOT ({is_back(table_plan.table, row)})")
         for sql in plan.last:
             missing = f"NOT EXISTS (SELECT 1 FROM sqlite_master WHERE sql = {expression(sql)})"
