@@ -291,7 +291,7 @@ def test_verify_names_what_is_missing_or_damaged(node: RecordedNode, to: Path) -
     names[2].write_bytes(data[:-20] + b"X" + data[-19:])
     done = within("archive", "--verify", str(to))
     assert (done.code, names[2].name.removesuffix(".packed") in done.stderr) == (1, True)
-    assert "can be rebuilt" not in done.stdout
+    assert "can be restored" not in done.stdout
     names[2].unlink()
     done = within("archive", "--verify", str(to))
     assert (done.code, "missing" in done.stderr) == (1, True)

@@ -67,7 +67,7 @@ def test_every_command_says_what_it_could_not_check(fresh_cluster: ClusterFactor
     says(["recover", home, "--keep", cluster.addresses[0], "--dry-run"], "not checked", *unchecked)
     says(["backup", "shop", f"{backup}2", "--directory", home], *unchecked)
     says(["archive", home, archive], "new")
-    says(["archive", "--verify", archive], "every moment can be rebuilt", *unchecked)
+    says(["archive", "--verify", archive], "every point in time can be restored", *unchecked)
     says(["history", "store", "--directory", archive], "nails", "count 1000")
     says(["compare", "--directory", home, "--directory", str(cluster.nodes[0].home)], "has the same data")
     for path in (home, backup):
