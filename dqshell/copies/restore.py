@@ -36,6 +36,7 @@ from ..errors import (
 from ..sqltext.definition import Definition
 from ..sqltext.quoting import quoted
 from ..sqltext.schema import SchemaObject, SchemaReader
+from ..system.log import Logger
 from ..system.progress import ReportProgress
 from ..system.shell_command import shell_command
 from ..wording import counted, listed, plural
@@ -46,6 +47,8 @@ from .obstacles import UNFINISHED
 from .restoring_session import RestoringSession
 from .sqlite_file import SqliteFile, StoredTable
 from .trial import not_made, try_schema
+
+_log = Logger(__name__)
 
 LARGEST = 16 << 20
 """The largest size in bytes that is restored in one transaction."""
@@ -71,7 +74,7 @@ def plan(
         look = shell_command("dqshell", "--directory", source.path)
         raise Refused(
             f"database {session.database!r} is not empty: it has {listed(present, _NAMED)}",
-            advice=f"--force replaces all that is there. To only look into the file, run:\n  {look}",
+            advice=f"--force replaces its whole content. To look into the file without restoring it, run:\n  {look}",
         )
     return Restore(source, Contents(source, is_backup, progress), session, present)
 
@@ -110,9 +113,9 @@ class Restore:
         total = self._filling.total
         content = f"{counted(len(tables), 'table')}, {total} {plural(total, 'row')}"
         manner = "in batches" if self.in_batches else "in one transaction"
-        text = f"{self.source.path} ({content}) is restored into {self.database}, {manner}"
+        text = f"{self.source.path} ({content}) will be restored into {self.database}, {manner}"
         if self.replaces:
-            text += f"; all that {self.database} has now is dropped: {listed(self.replaces, _NAMED)}"
+            text += f"; everything in {self.database} will be dropped: {listed(self.replaces, _NAMED)}"
         return text
 
     def warnings(self) -> Iterator[str]:
@@ -166,6 +169,8 @@ class Restore:
 
         Raises Error. For a single transaction, its outcome is that of the whole restore.
         """
+        manner = "in batches" if self.in_batches else "in one transaction"
+        _log.info("restoring %d rows into %s %s", self._filling.total, self.database, manner)
         self._session.progress = progress
         if self._plain.is_new():
             self._plain.creation.create()
@@ -176,6 +181,7 @@ class Restore:
             self._restore_in_batches()
         else:
             self._restore_at_once()
+        _log.info("restored %d rows into %s", self._filling.read, self.database)
         return self._filling.read
 
     def _restore_at_once(self) -> None:
@@ -188,8 +194,8 @@ class Restore:
             if self._session.exactly_once:
                 raise  # its own advice says how to settle the transaction
             advice = (
-                f"All of it was applied, or nothing. Look at the tables of {self.database}, once a write to it has "
-                "succeeded, before you run it again."
+                f"Either the whole file was restored, or nothing was. Wait until another write to {self.database} has "
+                "succeeded, and then check its tables before you run the restore again."
             )
             raise error.amended(advice=advice) from None
 
@@ -198,6 +204,7 @@ class Restore:
         try:
             self._session.commit(self._begin_batches, again=True)
             begun = True
+            _log.info("committed the empty tables; %s is marked as unfinished", self.database)
             self._fill()
             for rows, sql in self.source.indexes:
                 if rows <= _QUICK_TO_INDEX:
@@ -225,12 +232,12 @@ class Restore:
         filling = self._filling
         if filling.doubtful:
             unknown = f"the next {counted(filling.doubtful, 'row')}"
-        detail = f"{self.database} may hold a part of it, and then a table {UNFINISHED}"
+        detail = f"{self.database} may be partly restored, in which case it has a table {UNFINISHED}"
         if self.replaces:
             dropped = "was dropped" if begun else "may have been dropped"
-            detail += f"; all that it had before {dropped}: {listed(self.replaces, _NAMED)}"
+            detail += f"; its old content {dropped}: {listed(self.replaces, _NAMED)}"
         again = shell_command("dqshell", "restore", "--force", "--", self.source.path, self.database)
-        advice = f"Keep programs from using it. To begin again, run:\n  {again}"
+        advice = f"Do not let programs use it. To start again, run:\n  {again}"
         error = Error(cause.reason, advice=advice).amended(context=cause.context)
         return error.amended(
             context="the restore stopped",
@@ -270,6 +277,7 @@ class Restore:
                 f"the tables of {self.database} have changed in the meantime",
                 advice="Look at them, then try again.",
             )
+        _log.info("dropping %d tables and views", len(self.replaces))
         # Some builds of SQLite overwrite each freed page, which would make the commit as large as the old data.
         self._session.value("PRAGMA secure_delete=FAST")
         # A virtual table cannot be dropped after its shadow tables, or after the table that it indexes.
@@ -295,15 +303,16 @@ class Restore:
 
     def _make(self, statements: Sequence[str]) -> None:
         for sql in statements:
-            self._session.progress(f"making {' '.join(sql.split())[:60]}")
+            self._session.progress(f"creating {' '.join(sql.split())[:60]}")
             try:
                 self._session.run(sql)
             except ProgrammingError as error:
                 raise not_made(error, sql, self.source.path, self.database) from None
 
     def _fill(self) -> None:
-        for table in self.source.tables:
+        for number, table in enumerate(self.source.tables, 1):
             if not table.is_virtual:
+                _log.debug("filling table %d of %d with %d rows", number, len(self.source.tables), table.count)
                 self._filling.copy(table.name, table.columns)
         if self.source.has_statistics:
             change_schema(self._plain, "ANALYZE sqlite_schema")  # creates the table
@@ -314,6 +323,7 @@ class Restore:
 
     def _finish(self) -> None:
         """Check the number of rows in each table, and then restore the triggers and settings."""
+        _log.debug("checking the row counts, then creating %d triggers", len(self.source.triggers))
         self.changed = []
         for table in self.source.tables:
             if not table.is_virtual:

@@ -292,7 +292,7 @@ def test_verify_names_what_is_missing_or_damaged(node: RecordedNode, to: Path) -
     names[2].write_bytes(data[:-20] + b"X" + data[-19:])
     done = within("archive", "--verify", str(to))
     assert (done.code, names[2].name.removesuffix(".packed") in done.stderr) == (1, True)
-    assert "can be rebuilt" not in done.stdout
+    assert "can be restored" not in done.stdout
     names[2].unlink()
     done = within("archive", "--verify", str(to))
     assert (done.code, "missing" in done.stderr) == (1, True)
@@ -441,7 +441,7 @@ def test_what_is_written_after_a_quiet_night_does_not_belong_to_the_night(node: 
             os.utime(path, (time, time))
         assert copy(node, to).code == 0
     done = within("--directory", str(to), "--at", f"@{morning - 3600}", "library", "SELECT 1")
-    assert done.stderr == Facts("after entry 12", "estimate")
+    assert done.stderr == Facts("after entry 12", "estimates")
     changes = json.loads(within("history", "--directory", str(to), "--since", "13", "-f", "json").stdout)
     assert {datetime.fromisoformat(one["time"]).timestamp() for one in changes} == {morning}
 
@@ -499,3 +499,17 @@ def test_a_damaged_snapshot_is_named_with_the_way_around_it(node: RecordedNode, 
         assert (done.code > 0, done.stderr) == (True, Facts(name, "out of the archive")), words
     (to / f"{name}.packed").unlink()
     check(node, to, first=40, count=1)
+
+
+def test_the_log_names_the_copied_entries_and_a_gap(
+    node: RecordedNode, to: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    node.fill(20)
+    node.save()
+    with caplog.at_level("DEBUG", "dqshell.archive"):
+        copy(node, to)
+        node.fill(40)
+        node.save(31)
+        copy(node, to)
+    assert Facts("copied", 22) in caplog.messages
+    assert Facts("gap", 23, 30) in caplog.messages
