@@ -15,6 +15,7 @@ from .. import __version__
 from ..errors import Error
 from ..system import directories
 from ..system.log import Logger
+from ..version import commit
 
 _log = Logger(__name__)
 
@@ -58,6 +59,8 @@ class BugReports:
 
     def _heading(self) -> str:
         system = f"Python {platform.python_version()}, {platform.system()} {platform.machine()}"
+        if made_from := commit():
+            system += f", commit {made_from}"
         return f"dqshell {__version__} ({system}), command: {self._command}"
 
     def _traceback(self, error: BaseException) -> str:

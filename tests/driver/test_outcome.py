@@ -58,7 +58,7 @@ def judge(error: DatabaseError, statement: Statement, transaction: Transaction) 
 
 
 def may_run_again(error: DatabaseError, statement: Statement, transaction: Transaction) -> bool:
-    return outcome.may_run_again(error, statement, transaction, transaction.would_commit(statement))
+    return not outcome.danger_of_retry(error, statement, transaction, transaction.would_commit(statement))
 
 
 def met(kind: str) -> DatabaseError:

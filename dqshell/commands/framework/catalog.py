@@ -69,16 +69,22 @@ _ENTRIES = (
     CommandEntry("Data", "archive", "past.archive", "keep a node's history, for point-in-time recovery"),
     CommandEntry("Data", "dump", "data.copies", "copy a database's files from a node"),
     CommandEntry("Data", "sessions", "data.sessions", "show or remove what --exactly-once keeps in a database"),
-    CommandEntry("Products", "kube", "kube.group", "examine and restore the objects in Kubernetes' database"),
-    CommandEntry("Products", "kube top", "kube.top", "show why the database is large or busy"),
-    CommandEntry("Products", "kube get", "kube.objects", "list objects, or show them as kubectl does"),
-    CommandEntry("Products", "kube history", "kube.history", "show which objects changed, how, and by which program"),
-    CommandEntry("Products", "kube export", "kube.export", "write manifests, or copy all keys into etcd"),
-    CommandEntry("Products", "kube delete", "kube.write", "delete an object that is stuck or damaged"),
-    CommandEntry("Products", "kube undelete", "kube.write", "bring back an object, or a namespace"),
-    CommandEntry("Products", "kube restore", "kube.write", "return to a backup, without a restart"),
-    CommandEntry("Products", "models", "data.models", "list the models of Juju, or query all of them", at_prompt=True),
-    CommandEntry("Products", "profiles", "program.config", "list the clusters of applications on this machine, for -C"),
+    CommandEntry("Applications", "kube", "kube.group", "examine and restore the objects in Kubernetes' database"),
+    CommandEntry("Applications", "kube top", "kube.top", "show why the database is large or busy"),
+    CommandEntry("Applications", "kube get", "kube.objects", "list objects, or show them as kubectl does"),
+    CommandEntry(
+        "Applications", "kube history", "kube.history", "show which objects changed, how, and by which program"
+    ),
+    CommandEntry("Applications", "kube export", "kube.export", "write manifests, or copy all keys into etcd"),
+    CommandEntry("Applications", "kube delete", "kube.write", "delete an object that is stuck or damaged"),
+    CommandEntry("Applications", "kube undelete", "kube.write", "bring back an object, or a namespace"),
+    CommandEntry("Applications", "kube restore", "kube.write", "return to a backup, without a restart"),
+    CommandEntry(
+        "Applications", "models", "data.models", "list the models of Juju, or query all of them", at_prompt=True
+    ),
+    CommandEntry(
+        "Applications", "profiles", "program.config", "list the clusters of applications on this machine, for -C"
+    ),
     CommandEntry("Sandbox", "sandbox", "program.sandbox", "run a temporary local cluster, to try things out"),
     CommandEntry("Sandbox", "sandbox down", "program.sandbox", "stop the sandbox, and remove its data"),
     CommandEntry("Sandbox", "sandbox kill", "program.sandbox", "kill node N, as a crash would"),

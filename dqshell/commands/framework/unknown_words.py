@@ -30,7 +30,7 @@ FOREIGN_COMMANDS = {
 _HINTS = {
     **dict.fromkeys(("clear", "cls"), "Ctrl-L clears the screen."),
     "source": "Did you mean .read? It runs a script.",
-    **dict.fromkeys(("ls", "dir", "list"), "Did you mean .tables or .nodes? .help lists all commands."),
+    **dict.fromkeys(("ls", "dir", "list"), "Did you mean .tables or .nodes? .help lists the commands."),
 }
 
 
@@ -116,5 +116,5 @@ def _advice_at_prompt(word: str, commands: Collection[str]) -> str:
             return f"Did you mean {verb}?"
         command = _closest(name, commands)
     if command:
-        return f"Did you mean .{command}? .help lists all commands."
+        return f"Did you mean .{command}? .help lists the commands."
     return "Commands begin with a dot, and .help lists them. SQL ends with a semicolon."

@@ -70,7 +70,7 @@ def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool)
         interpreter = Interpreter(session, console, commands={**COMMANDS, **playground(cluster.directory)})
         console.notice(
             f"{', '.join(cluster.addresses)} are running, with an empty database '{DATABASE}'; "
-            "they end with this shell. Try .nodes, .kill N, .help"
+            "they end with this shell. Try .nodes, or .kill 1"
         )
         if tls:
             console.notice(f"to connect from another terminal: {_words_that_connect(cluster)}")

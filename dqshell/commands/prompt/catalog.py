@@ -16,7 +16,7 @@ from ..framework.parsing import options_of, together
 from . import data, database, output, program, session  # noqa: F401  they declare commands
 
 # In the order of help.
-_GROUPS = ("Database", "Look", "Maintain", "Data", "Output", "Session", "Products", "Program", "Also")
+_GROUPS = ("Database", "Look", "Maintain", "Data", "Output", "Session", "Applications", "Program", "Also")
 
 # Settings of the session, and options for scripts. Only --wait is offered.
 _LEFT_OUT = {option.name for option in options_of(together(connection_options, output_options, yes_option))} - {"wait"}

@@ -77,7 +77,7 @@ TOPICS = {
         ("Output",),
         text=f"The formats for .mode are {', '.join(MODE_NAMES)}. dqshell(1) lists more.",
     ),
-    "session": Topic("other databases and clusters, saved queries, Juju", ("Session", "Products")),
+    "session": Topic("other databases and clusters, saved queries, Juju", ("Session", "Applications")),
     "scripts": Topic("files of SQL, parameters, the editor and the shell", ("Program",)),
     "settings": Topic(
         "your own prompt, startup commands, the pager",

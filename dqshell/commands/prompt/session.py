@@ -88,7 +88,7 @@ def _use(shell: Shell, database: str) -> None:
     shell.use(shell.session.elsewhere(models.for_session(database, shell.session, shell.console)))
 
 
-@dot_command("Products", "query-models STATEMENT", offline=True)
+@dot_command("Applications", "query-models STATEMENT", offline=True)
 def _query_models(shell: Shell, sql: str) -> None:
     """Run a query on every model of Juju.
 

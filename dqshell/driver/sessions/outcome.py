@@ -85,12 +85,7 @@ def _read_without_answer(error: OutcomeUnknown) -> DatabaseError:
     return error.converted(ReadCutOff)
 
 
-def may_run_again(error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> bool:
-    """Whether the statement can be run on the next leader without repeating an effect or crashing another node."""
-    return not _danger_of_retry(error, statement, transaction, commits)
-
-
-def _danger_of_retry(error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> str:
+def danger_of_retry(error: DatabaseError, statement: Statement, transaction: Transaction, commits: bool) -> str:
     """Why the statement must not be run on the next leader; "" if it may."""
     if commits and isinstance(error, (OutcomeUnknown, TimedOut)):
         return "it may have been applied"
@@ -135,7 +130,7 @@ class Retries:
             return "another connection has written since its transaction read, so waiting cannot help"
         if isinstance(error, Busy):
             return "" if spent + self._pause < self._limits.busy else "the busy timeout is over"
-        if danger := _danger_of_retry(error, statement, transaction, commits):
+        if danger := danger_of_retry(error, statement, transaction, commits):
             return danger
         if isinstance(error, NoAnswer):
             if self._has_met_silence:
