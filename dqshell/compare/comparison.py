@@ -211,7 +211,7 @@ class Comparison:
             return int.from_bytes((node.read(1) or b"")[_SCHEMA_VERSION], "big")
 
         if self._readonly:
-            return Mark.IMPOSSIBLE, "this session is read-only, and writes no mark"
+            return Mark.IMPOSSIBLE, "this session is read-only, and makes no test write"
         try:
             reader = schema_version if may_overwrite else None
             wait_for_mark(address, self._database, self._target, self._listener, reader)

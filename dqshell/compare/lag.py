@@ -75,7 +75,7 @@ def wait_for_mark(
         wait_until_caught_up(address, database, target, listener, readonly=False)
         return
     if schema_version is None:
-        raise Refused("a mark would overwrite the first page, which differs")
+        raise Refused("a test write would overwrite the first page, which differs")
     listener.notice(f"{purpose} the schema version of {database!r} is counted up; no row and no table changes")
     with target.session(database, listener, create=False) as session:
         session.limits.statement = cluster.wait + target.wait

@@ -18,6 +18,8 @@ from prompt_toolkit.document import Document
 from prompt_toolkit.formatted_text import StyleAndTextTuples
 from prompt_toolkit.lexers import Lexer, SimpleLexer
 
+from ..errors import unforeseen
+
 Arguments = ParamSpec("Arguments")
 Result = TypeVar("Result")
 
@@ -45,10 +47,10 @@ class Ornaments:
 
         return call
 
-    def _report(self, name: str, error: object, consequence: str) -> None:
+    def _report(self, name: str, error: Exception, consequence: str) -> None:
         if name not in self._failed:
             self._failed.add(name)
-            self._tell(f"notice: {name} failed, and {consequence} ({type(error).__name__}: {error}). Please report it.")
+            self._tell(f"notice: {name} failed, and {consequence}: {unforeseen(error).message}. Please report it.")
 
     def protect(self, app: Application[str]) -> None:
         """Survive faults in prompt_toolkit's own drawing and keys."""

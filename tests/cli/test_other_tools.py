@@ -85,7 +85,7 @@ GUESSES = {
 }
 
 
-@pytest.mark.parametrize(("guess", "line"), GUESSES.items())
+@pytest.mark.parametrize(("guess", "line"), GUESSES.items(), ids=range(len(GUESSES)))
 def test_a_guess_names_a_line_that_is_understood(guess: str, line: str) -> None:
     done = within(*shlex.split(guess))
     assert (done.code, done.stdout, done.stderr.splitlines()[-1]) == (2, "", f"hint: Type: dqshell {line}")

@@ -59,7 +59,7 @@ def test_a_newcomer_kills_the_leader_and_watches(free_port: int, tmp_path: Path)
         assert "paused" in "".join(terminal.run(".status"))
         terminal.run(f".resume {follower}")
         assert "running" in terminal.run(".status")[2 + follower]
-        assert terminal.run(".kill 9")[0] == "error: there is not a node 9"
+        assert terminal.run(".kill 9")[0] == "error: there is no node 9"
         assert terminal.run(".kill one")[0].startswith("error: 'one' is not the number of a node")
         listed = [line.split()[0] for line in terminal.run(".help sandbox") if line.strip()]
         assert [name for name in listed if name in (".kill", ".pause")] == [".kill", ".pause"]

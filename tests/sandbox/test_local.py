@@ -175,7 +175,7 @@ def test_what_cannot_be_done_to_a_node_is_refused(single: Sandbox) -> None:
         with pytest.raises(SandboxError, match="node 1 is not running") as refused:
             action(1)
         assert "start 1" in refused.value.advice
-    with pytest.raises(SandboxError, match="there is not a node 2"):
+    with pytest.raises(SandboxError, match="there is no node 2"):
         single.kill(2)
 
 
