@@ -1,0 +1,24 @@
+"""The code that says what a recovery loses, takes transactions back, and writes Kubernetes' objects."""
+
+from tests.mutants.area import Area
+
+UNDO = "checks parents later identity script plan".split()
+KUBE = "statements order second_look volumes obstacles steps draft plans deletion restoration undeletion".split()
+KUBE += "declared references editing".split()
+
+AREAS = {
+    "losses": Area(
+        sources={"dqshell/datadir/losses.py": "*", "dqshell/datadir/recovery.py": "*"},
+        tests=[
+            f"tests/datadir/test_{name}.py" for name in ("losses", "recovery_plan", "recovery", "recover_directory")
+        ],
+    ),
+    "undo": Area(
+        sources={f"dqshell/past/undo/{name}.py": "*" for name in UNDO},
+        tests=[f"tests/past/test_undo{name}.py" for name in ("", "_identity", "_references", "_script", "_triggers")],
+    ),
+    "kube": Area(
+        sources={f"dqshell/kube/writing/{name}.py": "*" for name in KUBE},
+        tests=[f"tests/kube/test_{name}.py" for name in ("statements", "plans", "choices", "write", "controllers")],
+    ),
+}

@@ -1,0 +1,92 @@
+"""Takes transactions back in SQLite, and tells what became of the database, whatever the words of the script are."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import NamedTuple
+
+from dqshell.datadir.data_places import DataPlace
+from dqshell.past.log import open_log
+from tests.facts import Facts
+from tests.past.recorded import Recorded
+from tests.past.test_undo import run, script
+from tests.storage.build import SIZE, Home, command
+
+UNREADABLE = object()  # in place of a transaction: two entries that wipe the first table's page, and put it back
+
+
+class End(NamedTuple):
+    """How an undo has ended."""
+
+    verdict: str
+    said: list  # the lines that the script has printed
+    changes: list  # what has gone and come, such as "-users(2, 'eve')" and "+index one"
+
+
+def undone(*changes, naming=()):
+    """The script has committed these changes. It has printed a line for each of the names."""
+    return End("undone", [Facts(name) for name in naming], sorted(changes))
+
+
+def refused(*names):
+    """The script has changed nothing, also without its lines that are in doubt."""
+    return End("refused", [Facts(name) for name in names], [])
+
+
+def in_doubt(*names):
+    """The script has changed nothing, but succeeds without its lines that are in doubt."""
+    return End("in doubt", [Facts(name) for name in names], [])
+
+
+class History:
+    """A database and its log. A transaction is a statement, or a tuple of them. The first one is entry 1."""
+
+    def __init__(self, path, *transactions):
+        (path / "home").mkdir()
+        self.home, self.database = Home(path / "home"), Recorded(path / "library")
+        self.connection = self.database.connection
+        self.connection.execute("PRAGMA synchronous=OFF")
+        self.home.write(1, [entry for transaction in transactions for entry in self._entries(transaction)])
+
+    def _entries(self, transaction):
+        if isinstance(transaction, bytes):
+            return [transaction]
+        if transaction is UNREADABLE:
+            page = self.database.content()[SIZE : 2 * SIZE]
+            return [command("library", [2], [bytes(SIZE)]), command("library", [2], [page])]
+        return [self.database.run(*([transaction] if isinstance(transaction, str) else transaction))]
+
+    def script(self, *entries, partial=False):
+        with open_log(DataPlace(str(self.home), "home")) as log:
+            return script(log, *entries, partial=partial)
+
+    def contents(self):
+        objects = self.connection.execute("SELECT type, name FROM sqlite_master WHERE sql NOT NULL").fetchall()
+        found = Counter(f"{kind} {name}" for kind, name in objects)
+        for kind, name in objects:
+            if kind == "table" and not name.startswith(("sqlite_", "fts_")):
+                rows = self.connection.execute(f'SELECT * FROM "{name}"')
+                found.update(f"{name}({', '.join(map(repr, row))})" for row in rows)
+        return found
+
+    def run(self, lines, *, keep_going=False):
+        before = self.contents()
+        said, succeeded = run(self.connection, lines, keep_going)
+        after = self.contents()
+        changes = [f"-{one}" for one in (before - after).elements()]
+        changes += [f"+{one}" for one in (after - before).elements()]
+        assert self.connection.execute("SELECT name FROM temp.sqlite_master").fetchall() == []
+        if succeeded:
+            return End("undone", said, sorted(changes))
+        sure = [line for line in lines if not line.endswith("in doubt")]  # as the manual advises
+        is_doubt = sure != lines and run(self.connection, sure)[1]
+        return End("in doubt" if is_doubt else "refused", said, sorted(changes))
+
+
+def undo_of(path, *transactions, back=(2,), since=(), partial=False):
+    """Take the entries `back` back. The statements `since` run after the end of the log."""
+    history = History(path, *transactions)
+    lines = history.script(*back, partial=partial)
+    for statement in since:
+        history.connection.execute(statement)
+    return history.run(lines)
