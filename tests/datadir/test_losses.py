@@ -178,7 +178,12 @@ def test_five_findings_of_a_kind_are_named_and_the_others_counted(count, rest):
         ([unreadable_until(14)], "library", [Facts("11 to 14", "2 transactions")], []),
         ([dropped()], "library", [Facts("4 transactions", "open-7")], []),
         ([dropped()], "third", [], []),
-        ([snapshot(sound=False), damaged("corrupt", "snapshot-1-2-3")], "library", [Facts("snapshot-1-2-3")], []),
+        (
+            [snapshot(sound=False), BAD_PAGES, damaged("corrupt", "snapshot-1-2-3")],
+            "library",
+            [Facts("snapshot-1-2-3")],
+            [],
+        ),
         ([put_aside("kept"), foreign("kept")], "library", [], [Facts("kept", "4 transactions")]),
         ([put_aside("old/segment")], "third", [], []),
         ([NEWER_FILE, noted(ASIDE, "old/copy")], "library", [], [Facts("old/snapshot"), Facts("old/copy")]),

@@ -223,3 +223,29 @@ def test_the_other_nodes_of_an_app_must_learn_of_new_addresses(kind, keep, moves
     steps = list(next_steps(plan(home(1, kind=kind), keep=keep, moves=moves)))
     assert [step for step in steps if ".yaml" in step] == files
     assert (Facts("dqshell", "assign") in steps) == (kind == BARE)
+
+
+def test_the_steps_of_an_application_concern_only_the_nodes_that_there_are():
+    alone = list(next_steps(plan(home(1), product="lxd")))
+    assert (sum(step == Facts("Start") for step in alone), Facts("dqshell", "add") in alone) == (1, False)
+    assert Facts("truststore", address(2)) in next_steps(
+        plan(home(1), keep=(1, 2), moves={1: NEW}, product="microceph")
+    )
+
+
+def test_the_plan_says_nothing_that_does_not_apply():
+    whole = plan(home(1), home(2, log(0)), keep=(1, 2, 3))
+    assert whole.lines()[: -len(whole.losses)] == [Facts("dir1"), Facts("dir2"), Facts(address(3)), Facts("dir1")]
+    assert ("0" in whole.lines()[1], whole.lines()[3].count("dir1")) == (False, 1)
+    for product, has_spares in ("microceph", True), ("lxd", False):
+        assert (Facts(address(3), "spares") in plan(home(1), product=product).lines()) == has_spares
+
+
+def test_the_names_of_members_come_from_all_directories_and_those_of_the_source_win():
+    source, other = home(1, log(11)), home(2)
+    source.names, other.names = {1: "new"}, {1: "old", 2: "two"}
+    assert plan(source, other).for_the_product.names == {1: "new", 2: "two"}
+
+
+def test_the_library_is_not_loaded_for_an_ordinary_snapshot():
+    assert recovery.plan([home(1, log(10, snapshot()))], ["1"], {}, None, pytest.fail).obstacles == []

@@ -150,6 +150,7 @@ def test_no_field_is_taken_from_a_value_of_another_form(value, other):
     ("obj", "warnings"),
     [
         (A, []),
+        (config("cats.example.com"), []),
         (DATA, [("kubernetes.io/pvc-protection",)]),
         (DISK, [("volume",)]),
         (SHOP, [("kubernetes",), ("3 objects",)]),
@@ -157,8 +158,8 @@ def test_no_field_is_taken_from_a_value_of_another_form(value, other):
     ],
 )
 def test_delete_writes_one_tombstone_and_says_what_stays_behind(obj, warnings):
-    gone = B, thing(CAT, "shop/gone")
-    table = table_with(SHOP, CATS, A, TOM, DATA, DISK, ELSEWHERE, thing("Event", "shop/e"), *gone)
+    gone = B, thing(CAT, "shop/gone"), thing(CAT, "shop/gone-too")
+    table = table_with(obj, SHOP, CATS, A, TOM, DATA, DISK, ELSEWHERE, thing("Event", "shop/e"), *gone)
     table.delete(*gone)
     draft = deletion(table.kine, key_of(obj))
     assert (chosen(draft), draft.warnings) == ([f"delete {obj['metadata']['name']}"], [Facts(*w) for w in warnings])
@@ -200,6 +201,8 @@ def restored(present, wanted, obj):
         ([BANK, thing("Pod", "bank/p", owned_by(WEB))], [], ["delete bank", "delete p"], []),
         ([thing("Pod", "bank/p", owned_by(WEB)), thing("storage.k8s.io/v1/CSINode", "one")], [], [], []),
         ([NODE], [], [], ["one"]),
+        ([DATA], [claim(disk="old")], [], []),
+        ([DISK], [with_spec(DISK, claimRef=DISK["spec"]["claimRef"] | {"resourceVersion": "7"})], [], []),
         ([], [NODE], [], ["one"]),
         ([NODE], [made_again(NODE)], [], ["one"]),
         ([NODE], [labelled(NODE)], ["change one"], []),
@@ -301,6 +304,12 @@ def test_restore_writes_no_damaged_value_and_deletes_no_volume_that_it_cannot_re
     assert (plan.steps, plan.is_partial, plan.warnings) == ([], True, [Facts("shop/a"), Facts("shop/b"), Facts("disk")])
 
 
+def test_restore_deletes_an_encrypted_object_that_the_backup_lacks():
+    table = table_with(SHOP)
+    table.write(key_of(A), ENCRYPTED)
+    assert chosen(restoration(table.kine, table_with(SHOP).kine, None)) == ["delete a"]
+
+
 def test_an_object_comes_back_with_its_lease():
     table, source = table_with(), table_with()
     for one in table, source:
@@ -374,6 +383,12 @@ DOG = thing("example.com/v1/Dog", "shop/rex")
         ([CATS, TOM, DOG, A, Gone(CATS, TOM, DOG, A)], CATS, "create cats.example.com, create tom", []),
         ([HELD, terminating(HELD)], A, "cancel a", ["example.com/hold"]),
         ([terminating(A)], A, "cancel a", []),
+        ([NODE, config("a", owned_by(NODE)), Gone(NODE, A)], NODE, "create a, create one", []),
+        ([A, Gone(A), made_again(A), terminating(made_again(A))], A, "cancel a", []),
+        ([terminating(with_metadata(DISK, finalizers=["kubernetes.io/pv-protection"]))], DISK, "cancel disk", []),
+        ([A, terminating(A), Gone(A), CHILD, Gone(CHILD)], A, "create a", []),
+        ([A, terminating(SHOP), B, Gone(A, B, SHOP)], SHOP, "create a, create shop", []),
+        ([claim(disk=""), Gone(DATA)], DATA, "create data-db-0", []),
         ([terminating(A), COMPACTION, Gone(A)], A, "create a", ["shop/a"]),
         ([DATA, DISK, Gone(DATA)], DATA, "create data-db-0", []),
         ([DATA, DISK, Gone(DATA, DISK)], DATA, "create data-db-0, create disk", []),
@@ -418,6 +433,7 @@ def test_undelete_brings_back_what_was_deleted_because_of_the_object(history, ob
         ([], [SHOP, A], A, Refused),
         ([SHOP, terminating(SHOP), COMPACTION, Gone(SHOP)], None, SHOP, PartlyThere),
         ([terminating(SHOP), Gone(SHOP)], None, SHOP, PartlyThere),
+        ([terminating(SHOP), Gone(SHOP), made_again(SHOP)], None, SHOP, PartlyThere),
     ],
 )
 def test_undelete_refuses_what_it_cannot_bring_back_whole(history, source, obj, error):
@@ -472,6 +488,18 @@ def test_an_object_comes_back_as_it_was_when_the_last_deletion_began(history, so
     draft = undeleting(after(SHOP, *history), obj, source and after(SHOP, *source))
     assert draft.steps[key_of(A)].new_value(b"") == encode(version(number))
     assert key_of(B) not in draft.steps
+
+
+def test_a_cancelled_object_has_the_finalizers_from_before_its_deletion():
+    table = after(SHOP, HELD, terminating(A))
+    table.carry_out(plans.plan(undeleting(table, A), may_erase=False))
+    assert table.stored(A) == as_stored(HELD)
+
+
+def test_the_advice_for_an_object_that_exists_restores_only_its_namespace():
+    with pytest.raises(Refused) as raised:
+        undeleting(after(SHOP, LONE_POD), LONE_POD)
+    assert raised.value.advice == Facts("kube restore", "-n shop")
 
 
 def test_a_deletion_is_cancelled_also_if_the_source_does_not_know_the_object():

@@ -115,8 +115,9 @@ def test_a_volume_that_waits_for_a_claim_by_name_keeps_it():
     assert table_with(waiting).plan(create=[DATA], may_erase=True).erased == []
 
 
-def test_an_encrypted_claim_is_taken_for_that_of_its_volume():
-    plan = plans.plan(creating_encrypted(table_with(DISK).draft(), DATA), may_erase=True)
+@pytest.mark.parametrize("may_erase", [False, True])
+def test_an_encrypted_claim_is_taken_for_that_of_its_volume(may_erase):
+    plan = plans.plan(creating_encrypted(table_with(DISK).draft(), DATA), may_erase)
     assert (protected(plan), plan.erased) == (["disk"], [])
 
 
@@ -139,6 +140,13 @@ def test_a_volume_is_always_written_with_retain(present, action, may_erase):
 def test_a_deleted_volume_is_protected_and_needs_no_command_afterwards():
     plan = table_with(DISK).plan(delete=[DISK], may_erase=True)
     assert (protected(plan), plan.erased, plan.later) == (["disk"], [], [])
+
+
+def test_a_custom_resource_that_looks_like_a_volume_is_written_as_it_is():
+    table, lookalike = table_with(), cat("tom", persistentVolumeReclaimPolicy="Delete")
+    plan = table.plan(create=[lookalike])
+    table.carry_out(plan)
+    assert (table.stored(lookalike), plan.is_partial) == (lookalike, False)
 
 
 def test_each_old_policy_gets_its_own_command():
@@ -337,7 +345,11 @@ def service(name, *ports, ips=(), **spec):
         ([], {"create": [thing("PersistentVolume", "x", spec={"persistentVolumeReclaimPolicy": "Delete"})]}, []),
         ([DISK], {"change": [labelled(DISK)]}, []),
         ([DISK], {"create": [made_again(DISK)]}, [("disk",)]),
-        ([service("b", ips=["192.0.2.1"])], {"create": [service("a", ips=["192.0.2.1"])]}, [("192.0.2.1", "shop/b")]),
+        (
+            [service("b", ips=["ip.invalid"])],
+            {"create": [service("a", ips=["ip.invalid"])]},
+            [("ip.invalid", "shop/b")],
+        ),
         ([service("b", ips=["None"])], {"create": [service("a", 0, ips=["None"])]}, []),
         ([service("b", 30001)], {"create": [service("a", 30001, 30001)]}, [("30001", "shop/a", "shop/b")]),
         ([service("b", 30001)], {"create": [service("a", 30001)], "delete": [service("b")]}, []),
@@ -371,7 +383,7 @@ def test_the_pods_that_keep_the_volume_of_a_replaced_claim_are_named(replaced, d
 
 @pytest.mark.parametrize(("obj", "races"), [(SHOP, True), (CATS, True), (A, False)])
 def test_only_a_cancelled_container_races_its_controller(obj, races):
-    assert table_with(terminating(obj)).plan(cancel=[obj]).races_a_deletion == races
+    assert table_with(terminating(obj)).plan(cancel=[obj], create=[DB]).races_a_deletion == races
     assert not table_with().plan(create=[obj]).races_a_deletion
 
 
@@ -386,7 +398,7 @@ def test_the_remainder_only_brings_back_and_protects_the_volumes():
 def test_the_remainder_never_gives_up_a_volume():
     table = table_with(terminating(SHOP), DISK)
     rest = plans.remainder(table.plan(cancel=[SHOP]), table.draft(create=[made_again(DATA)]))
-    assert (protected(rest), rest.erased) == (["disk"], [])
+    assert (protected(rest), rest.erased, rest.warnings) == (["disk"], [], [Facts("disk", "Lost")])
 
 
 def test_only_workloads_without_pods_in_a_cancelled_namespace_are_written_anew():
@@ -396,6 +408,7 @@ def test_only_workloads_without_pods_in_a_cancelled_namespace_are_written_anew()
 
     stuck, bank = daemons("shop/stuck", 0), thing("Namespace", "bank")
     others = daemons("shop/running", 1), terminating(daemons("shop/ending", 0)), daemons("shopping/stuck", 0)
+    others += (thing("apps/v1/DaemonSet", "shop/unwanted"),)
     named_like_it = thing("ConfigMap", "shop/bank")
     table = table_with(terminating(SHOP), terminating(named_like_it), stuck, daemons("bank/stuck", 0), *others)
     rest = plans.remainder(table.plan(cancel=[SHOP, named_like_it], create=[bank]), table.draft())

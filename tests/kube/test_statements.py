@@ -63,13 +63,14 @@ def test_one_statement_writes_each_kind_of_row_as_k8s_dqlite_does(earlier_writes
     ours, theirs = (table_with(*[A, B, C, D, gone] * earlier_writes) for _ in range(2))
     for table in ours, theirs:
         table.delete(gone)
-    ours.carry_out(ours.plan(create=[made_again(B), gone, made_again(C), new], change=[EDITED], delete=[D]))
+    written = ours.carry_out(ours.plan(create=[made_again(B), gone, made_again(C), new], change=[EDITED], delete=[D]))
     theirs.delete(B)
     theirs.put(made_again(B), gone)
     theirs.delete(C)
     theirs.put(made_again(C), new, EDITED)
     theirs.delete(D)
     assert (len(ours.statements), ours.rows()) == (1, theirs.rows())
+    assert {one.revision for one in written.done} == {theirs.revision()}
 
 
 def test_a_new_value_has_its_own_lease_and_a_tombstone_that_of_the_old_one():
@@ -253,6 +254,13 @@ def test_the_rest_of_a_large_family_comes_before_the_next_steps():
     family = [OWNER, *many(70, 0, owned_by(OWNER))]
     table = table_with(A)
     assert done(table.carry_out(table.plan(create=family, delete=[A]))) == keys(*family, A)
+
+
+def test_the_value_of_a_volume_counts_for_the_size_of_its_protection():
+    disks = [with_metadata(volume(claim(name, name)), annotations={"a": "x" * 10_000}) for name in "ab"]
+    table = table_with(*disks)
+    table.carry_out(table.plan(delete=disks))
+    assert len(table.statements[0]) == 1
 
 
 def test_the_old_value_counts_for_the_size_of_a_statement():

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.past.undoing import UNREADABLE, in_doubt, refused, undo_of, undone
+from tests.past.undoing import ELECTION, UNREADABLE, in_doubt, refused, undo_of, undone
 from tests.storage.build import command, first_page
 
 
@@ -93,6 +93,10 @@ def test_each_row_follows_its_parent_from_its_own_entry(tmp_path):
     assert undo_of(tmp_path, USERS, *transactions, back=[2, 4]) == in_doubt("users 2")
 
 
+def test_a_parent_that_is_in_doubt_for_two_rows_is_named_once(tmp_path):
+    assert undo_of(tmp_path, (*USERS, GUEST), REVOKE, "DELETE FROM grants", RENAME, back=[2, 3]) == in_doubt("users 2")
+
+
 def test_a_row_follows_its_present_parent_only_since_it_has_moved_there(tmp_path):
     end = undo_of(tmp_path, USERS, DEMOTE, CY, "UPDATE grants SET user = 3", back=[2, 4])
     assert end == undone(ADMIN, "-grants(7, 3, 'guest')")
@@ -130,6 +134,16 @@ def test_a_parent_is_followed_whatever_its_key_is(tmp_path, key):
     parent = "INSERT INTO p VALUES (1, 2, 'x')"
     first = *tables, parent, "INSERT INTO c VALUES (1, 2)"
     assert undo_of(tmp_path, first, "DELETE FROM c", "DELETE FROM p", parent) == refused("p")
+
+
+def test_a_row_follows_its_parent_from_its_first_entry_if_it_has_not_moved(tmp_path):
+    transactions = DEMOTE, (BOB, EVE, grant(7, 2)), "UPDATE grants SET role = 'other'"
+    assert undo_of(tmp_path, USERS, *transactions, back=[2, 4]) == in_doubt("users 2")
+
+
+def test_a_foreign_key_counts_only_for_its_own_tables(tmp_path):
+    first = *USERS, "CREATE TABLE t(id INTEGER PRIMARY KEY, user)"
+    assert undo_of(tmp_path, first, "INSERT INTO t VALUES (2, 2)", since=[RENAME]) == undone("-t(2, 2)")
 
 
 # An update that may have been a deletion and a new row.
@@ -189,6 +203,17 @@ def test_a_greater_id_that_came_later_removes_no_doubt(tmp_path, transactions, b
     assert (end.changes, end.said[-1:]) == ([], in_doubt("p 2").said)
 
 
+def test_a_key_of_two_numbers_leaves_no_doubt(tmp_path):
+    tables = "CREATE TABLE p(id, b, n, PRIMARY KEY(id, b))", "CREATE TABLE c(id, b, FOREIGN KEY(id, b) REFERENCES p)"
+    first = *tables, "INSERT INTO p VALUES (2, 2, 0)", "INSERT INTO c VALUES (2, 2)"
+    assert undo_of(tmp_path, first, EMPTY, UPDATE) == undone("+c(2, 2)")
+
+
+def test_a_value_in_a_new_column_leaves_no_doubt(tmp_path):
+    migration = "ALTER TABLE p ADD COLUMN more", "UPDATE p SET more = 1"
+    assert undo_of(tmp_path, NUMBERS, EMPTY, migration) == undone("+c(2)")
+
+
 def test_one_greater_id_that_was_there_all_the_time_is_enough(tmp_path):
     first = *NUMBERS, "INSERT INTO p VALUES (4, 0)"
     assert undo_of(tmp_path, first, EMPTY, UPDATE, GREATER) == undone("+c(2)")
@@ -212,6 +237,13 @@ def test_only_a_row_in_a_table_that_was_not_written_shows_that_its_parent_stayed
     assert undo_of(tmp_path, first, REVOKE, (RENAME, *with_it)) == (undone(ADMIN) if is_held else in_doubt("users 2"))
 
 
+def test_a_table_of_several_pages_counts_as_written_if_one_of_them_is(tmp_path):
+    pins = "CREATE TABLE pins(id REFERENCES users, n, filling)"
+    rows = [f"INSERT INTO pins VALUES (2, {number}, zeroblob(3000))" for number in range(3)]
+    later = RENAME, "UPDATE pins SET n = 9 WHERE n = 2"
+    assert undo_of(tmp_path, (*USERS, pins, *rows), REVOKE, later) == in_doubt("users 2")
+
+
 def test_a_row_that_came_after_an_update_does_not_show_that_its_parent_stayed(tmp_path):
     assert undo_of(tmp_path, USERS, REVOKE, RENAME, GUEST) == in_doubt("users 2")
 
@@ -226,9 +258,9 @@ def test_a_row_in_doubt_still_needs_its_parent(tmp_path):
     assert undo_of(tmp_path, first, DEMOTE, UNREADABLE, since=[RENAME]).verdict == "refused"
 
 
-def test_the_entries_of_another_database_do_not_count(tmp_path):
+def test_elections_and_the_entries_of_another_database_do_not_count(tmp_path):
     other = command("other", [1], [first_page(1)])
-    assert undo_of(tmp_path, USERS, REVOKE, COUNT, other, COUNT) == undone(ADMIN)
+    assert undo_of(tmp_path, USERS, REVOKE, COUNT, other, ELECTION, COUNT) == undone(ADMIN)
 
 
 # The children of a row that is taken back.
@@ -278,6 +310,24 @@ def test_a_child_does_not_come_back_to_a_successor_with_the_same_values_that_sta
     again = EVE.replace("eve", "bob")
     end = undo_of(tmp_path, USERS, BOB, again, back=[2, 3], since=[COUNT], partial=True)
     assert end == undone(naming=["users 2", "grants 7"])
+
+
+def test_a_successor_with_the_same_name_stays_with_its_child(tmp_path):
+    successor = "INSERT INTO users VALUES (2, 'bob', 5)", GUEST
+    since = ["UPDATE grants SET role = 1"]
+    end = undo_of(tmp_path, (*USERS, REVOKE), BOB, successor, back=[2, 3], since=since, partial=True)
+    assert end == undone(naming=["grants 8", "users 2"])
+
+
+def test_a_parent_that_is_back_already_is_not_inserted_again(tmp_path):
+    end = undo_of(tmp_path, (*USERS, REVOKE), BOB, since=[EVE.replace("eve", "bob")], partial=True)
+    assert end == undone()
+
+
+def test_a_cascade_within_a_table_is_noticed(tmp_path):
+    table = "CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT, u UNIQUE, up REFERENCES t(u) ON UPDATE CASCADE)"
+    first = table, "INSERT INTO t VALUES (1, 'a', NULL)"
+    assert undo_of(tmp_path, first, "UPDATE t SET u = 'b'", "INSERT INTO t VALUES (2, 'c', 'b')") == refused("t 2")
 
 
 def test_a_row_that_comes_back_does_not_get_a_child_that_its_successor_got_after_the_log(tmp_path):
@@ -344,7 +394,7 @@ def test_all_such_updates_stay_if_one_has_lost_a_child_after_the_log(tmp_path):
     ],
 )
 def test_a_partial_undo_guesses_references_from_the_names_of_columns(tmp_path, column, refers):
-    tables = USERS[0], "CREATE TABLE kinds(id INTEGER PRIMARY KEY)", f"CREATE TABLE t({column})"
+    tables = USERS[0], "CREATE TABLE kinds(id INTEGER PRIMARY KEY)", USERS[1], f"CREATE TABLE t({column})"
     first = *tables, USERS[2], "INSERT INTO kinds VALUES (2)", "INSERT INTO t VALUES (2)"
     end = undo_of(tmp_path, first, (BOB, "DELETE FROM t"), EVE, partial=True)
     assert end == (undone(naming=["users 2", "t"]) if refers else undone("+t(2)", naming=["users 2"]))

@@ -73,6 +73,22 @@ def test_a_key_that_another_row_had_in_between_is_not_unchanged(tmp_path):
     assert undo_of(tmp_path, ROWS, UPDATE, gone, again, "UPDATE t SET v = 0", back=[2, 5]) == refused("t")
 
 
+def test_a_key_is_followed_up_to_the_last_of_its_changes(tmp_path):
+    gone, again = "DELETE FROM t WHERE id = 1", "INSERT INTO t VALUES (1, 'a', 2)"
+    transactions = UPDATE, "UPDATE t SET v = 2 WHERE id = 1", gone, again, "UPDATE t SET v = 0"
+    assert undo_of(tmp_path, ROWS, *transactions, back=[2, 3, 6]) == refused("t")
+
+
+def test_the_table_of_a_row_that_was_changed_back_may_be_gone(tmp_path):
+    transactions = ("UPDATE other SET n = 1", INSERT), "UPDATE other SET n = 0", "DROP TABLE other"
+    assert undo_of(tmp_path, (*ROWS, *OTHER), *transactions, back=[2, 3]) == undone(*GONE)
+
+
+def test_an_entry_that_is_taken_back_is_no_later_change_although_it_lies_between_some(tmp_path):
+    transactions = DELETE, "UPDATE other SET n = 1", "INSERT INTO t VALUES (2, 'z', 0)", "UPDATE other SET n = 2"
+    assert undo_of(tmp_path, (*ROWS, *OTHER), *transactions, back=[2, 4]) == undone(*BACK, "-t(2, 'z', 0)")
+
+
 def test_a_row_that_was_changed_back_may_be_deleted_later(tmp_path):
     transactions = (UPDATE, INSERT), "UPDATE t SET v = 0", "DELETE FROM t WHERE id = 1"
     assert undo_of(tmp_path, ROWS, *transactions, back=[2, 3]) == undone(*GONE)
@@ -142,9 +158,10 @@ def test_a_row_that_a_unique_expression_keeps_away_is_named(tmp_path):
 
 
 @pytest.mark.parametrize("partial", [False, True])
-def test_the_conflict_clause_of_a_table_never_deletes_a_later_row(tmp_path, partial):
+@pytest.mark.parametrize("first_change", [DELETE, "UPDATE t SET u = 'z' WHERE id = 2"])
+def test_the_conflict_clause_of_a_table_never_deletes_a_later_row(tmp_path, first_change, partial):
     first = TABLE.replace("UNIQUE", "UNIQUE ON CONFLICT REPLACE"), ROWS[1]
-    change = DELETE, "INSERT INTO t VALUES (3, 'B', 0)"
+    change = first_change, "INSERT INTO t VALUES (3, 'B', 0)"
     end = undo_of(tmp_path, first, change, "INSERT INTO t VALUES (4, 'b', 0)", partial=partial)
     assert "-t(4, 'b', 0)" not in end.changes
     assert end.said
@@ -224,6 +241,20 @@ def test_only_rows_behind_a_gap_that_was_closed_have_other_rowids(tmp_path, rowi
     assert undo_of(tmp_path, first, "UPDATE t SET v = 0", later).verdict == verdict
 
 
+@pytest.mark.parametrize(
+    "later",
+    [
+        [INDEX, MOVE],
+        [(*MOVE, "INSERT INTO other VALUES (2, zeroblob(9000))")],  # the file grows, so its first page is written
+        [(INDEX, MOVE[0], "UPDATE t SET v = 5 WHERE rowid = 1")],
+        [(INDEX, "DELETE FROM other", "INSERT INTO other VALUES (2, 0)")],
+    ],
+)
+def test_other_entries_are_not_taken_for_a_vacuum(tmp_path, later):
+    end = undo_of(tmp_path, (*GAPS, *OTHER), "UPDATE t SET v = 1 WHERE rowid = 3", *later)
+    assert end == undone("+t(0)", "-t(1)")
+
+
 def test_rows_with_a_key_stay_the_same_when_their_rowids_move(tmp_path):
     first = TABLE, "INSERT INTO t VALUES (2, 'b', 0), (3, 'c', 0)"
     later = INDEX, "DELETE FROM t WHERE id = 3", "INSERT INTO t VALUES (1, 'a', 0)"
@@ -262,6 +293,13 @@ def test_the_script_notices_the_changes_of_the_schema_that_concern_it(tmp_path, 
 def test_even_a_partial_undo_changes_nothing_under_another_schema(tmp_path):
     end = undo_of(tmp_path, ROWS, INSERT, since=[NEW_TRIGGER], partial=True)
     assert (end.verdict, end.changes) == ("refused", [])
+
+
+def test_a_program_that_goes_on_after_errors_commits_no_partial_undo_under_another_schema(tmp_path):
+    history = History(tmp_path, ROWS, INSERT)
+    lines = history.script(2, partial=True)
+    history.connection.execute(NEW_TRIGGER)
+    assert history.run(lines, keep_going=True).changes == []
 
 
 def test_the_names_of_tables_may_have_capitals(tmp_path):
@@ -334,7 +372,14 @@ def test_a_new_trigger_goes_before_the_rows(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("change", "event"), [(INSERT, "DELETE"), (DELETE, "INSERT"), (UPDATE, "UPDATE OF v"), ((INSERT, DELETE), "INSERT")]
+    ("change", "event"),
+    [
+        (INSERT, "DELETE"),
+        (DELETE, "INSERT"),
+        (UPDATE, "UPDATE OF v"),
+        ((INSERT, DELETE), "INSERT"),
+        ((INSERT, DELETE), "DELETE"),
+    ],
 )
 @pytest.mark.parametrize("body", ["UPDATE other SET n = '0'", "DELETE FROM other"])
 def test_a_trigger_that_changes_another_row_is_noticed_for_each_statement(tmp_path, change, event, body):
@@ -368,7 +413,7 @@ def test_a_row_that_a_trigger_has_taken_back_is_not_written_twice(tmp_path, tabl
 
 
 def test_no_child_comes_back_to_a_row_that_a_trigger_has_put_in_its_parents_place(tmp_path):
-    first = *ROWS, *OTHER, CHILD, "INSERT INTO c VALUES (2)"
+    first = *ROWS, *OTHER, CHILD, "INSERT INTO c VALUES (2)", "CREATE TABLE d(id REFERENCES other)"
     later = trigger("AFTER INSERT", "INSERT INTO t VALUES (2, 'stranger', 0)", "other")
     end = undo_of(tmp_path, first, (DELETE, "DELETE FROM other"), later, partial=True)
     assert "+c(2)" not in end.changes
@@ -379,6 +424,28 @@ def test_no_child_comes_back_to_a_row_that_a_trigger_has_put_in_its_parents_plac
 def test_a_row_that_a_trigger_keeps_from_changing_is_named(tmp_path, change, event, partial):
     end = undo_of(tmp_path, ROWS, change, trigger(f"BEFORE {event}", "SELECT RAISE(IGNORE)"), partial=partial)
     assert end == (undone(naming=["t"]) if partial else refused("t"))
+
+
+def test_a_trigger_may_rewrite_other_rows_of_the_same_table_with_their_own_values(tmp_path):
+    assert undo_of(tmp_path, (*ROWS, trigger("AFTER DELETE", "UPDATE t SET v = v")), INSERT) == undone(*GONE)
+
+
+def test_a_trigger_that_swaps_the_values_of_rows_without_a_key_is_noticed(tmp_path):
+    first = *ROWS, "CREATE TABLE other(n)", "INSERT INTO other VALUES (0), (1)"
+    end = undo_of(tmp_path, (*first, trigger("AFTER DELETE", "UPDATE other SET n = 1 - n")), INSERT)
+    assert end == refused("other 1", "other 2")
+
+
+def test_a_row_that_a_trigger_has_changed_or_deleted_is_not_counted_as_added(tmp_path):
+    first = *ROWS, *OTHER, trigger("AFTER DELETE", "DELETE FROM other; UPDATE t SET v = 5 WHERE id = 1")
+    assert undo_of(tmp_path, first, INSERT, partial=True).said == [Facts("other 1"), Facts("t 1")]
+
+
+def test_a_partial_undo_names_both_what_stays_and_what_a_trigger_has_put_in_the_way(tmp_path):
+    later = trigger("AFTER INSERT", "INSERT INTO t VALUES (2, 'stranger', 0)", "other")
+    change, since = (UPDATE, DELETE, "DELETE FROM other"), ["UPDATE t SET v = 5"]
+    end = undo_of(tmp_path, (*ROWS, *OTHER), change, later, since=since, partial=True)
+    assert end == undone("+other(1, 0)", "+t(2, 'stranger', 0)", naming=["t 1", "t 2"])
 
 
 def test_a_row_without_a_key_that_a_trigger_keeps_away_is_named(tmp_path):
@@ -392,6 +459,18 @@ LOG = "CREATE TABLE log(id INTEGER PRIMARY KEY, what)"
 def test_a_row_of_a_log_that_was_edited_stays(tmp_path):
     first = *ROWS, LOG, trigger("AFTER INSERT", "INSERT INTO log(what) VALUES (new.id)")
     assert undo_of(tmp_path, first, INSERT, "UPDATE log SET what = 9") == refused("log 1")
+
+
+@pytest.mark.parametrize(("change", "event"), [(INSERT, "INSERT"), (DELETE, "DELETE")])
+def test_the_rows_of_a_log_may_be_gone_whichever_statement_has_added_them(tmp_path, change, event):
+    first = *ROWS, LOG, trigger(f"AFTER {event}", "INSERT INTO log(what) VALUES (1)")
+    assert undo_of(tmp_path, first, change, "DELETE FROM log").verdict == "undone"
+
+
+def test_a_table_in_which_triggers_also_update_rows_is_no_log(tmp_path):
+    body = "UPDATE other SET n = 1; INSERT INTO other VALUES (2, 0)"
+    first = *ROWS, *OTHER, trigger("AFTER INSERT", body)
+    assert undo_of(tmp_path, first, INSERT, "DELETE FROM other WHERE id = 2") == refused("other 2")
 
 
 def test_the_notices_count_the_added_rows_of_each_log(tmp_path):
@@ -415,6 +494,13 @@ INDEXING = trigger("AFTER INSERT", "INSERT INTO fts(rowid, x) VALUES (new.id, ne
 def test_a_virtual_table_must_be_as_before(tmp_path, more, change):
     end = undo_of(tmp_path, (*ROWS, FTS, *more), change)
     assert (end.verdict, end.changes, {line[:3] for line in end.said}) == ("refused", [], {"fts"})
+
+
+@pytest.mark.parametrize("option", ["columnsize=0", "content=''"])
+def test_a_full_text_index_is_compared_by_what_it_stores(tmp_path, option):
+    first = *ROWS, FTS.replace("(x)", f"(x, {option})"), INDEXING
+    idle = trigger("AFTER DELETE", "INSERT INTO fts(x) SELECT 1 WHERE 0")
+    assert undo_of(tmp_path, (*first, idle), INSERT).verdict == "refused"
 
 
 @pytest.mark.parametrize("name", ["fts_notes", "my_data"])

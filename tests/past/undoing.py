@@ -7,11 +7,13 @@ from typing import NamedTuple
 
 from dqshell.datadir.data_places import DataPlace
 from dqshell.past.log import open_log
+from dqshell.storage.segments import BARRIER, COMMAND
 from tests.facts import Facts
 from tests.past.recorded import Recorded
 from tests.past.test_undo import run, script
-from tests.storage.build import SIZE, Home, command
+from tests.storage.build import SIZE, Home, command, segment
 
+ELECTION = bytes(8)  # in place of a transaction: the entry of a new leader
 UNREADABLE = object()  # in place of a transaction: two entries that wipe the first table's page, and put it back
 
 
@@ -46,7 +48,12 @@ class History:
         self.home, self.database = Home(path / "home"), Recorded(path / "library")
         self.connection = self.database.connection
         self.connection.execute("PRAGMA synchronous=OFF")
-        self.home.write(1, [entry for transaction in transactions for entry in self._entries(transaction)])
+        commands = [entry for transaction in transactions for entry in self._entries(transaction)]
+        term, entries = 1, []
+        for data in commands:
+            term += data == ELECTION
+            entries.append((term, BARRIER if data == ELECTION else COMMAND, data))
+        self.home.write(1, commands).write_bytes(segment(entries))
 
     def _entries(self, transaction):
         if isinstance(transaction, bytes):

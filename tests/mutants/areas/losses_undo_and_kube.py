@@ -9,9 +9,7 @@ KUBE += "declared references editing".split()
 AREAS = {
     "losses": Area(
         sources={"dqshell/datadir/losses.py": "*", "dqshell/datadir/recovery.py": "*"},
-        tests=[
-            f"tests/datadir/test_{name}.py" for name in ("losses", "recovery_plan", "recovery", "recover_directory")
-        ],
+        tests=[f"tests/datadir/test_{name}.py" for name in ("losses", "recovery_plan", "recovery_files", "recovery")],
     ),
     "undo": Area(
         sources={f"dqshell/past/undo/{name}.py": "*" for name in UNDO},
