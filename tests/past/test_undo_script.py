@@ -343,6 +343,11 @@ def test_a_definition_is_taken_back_only_if_it_is_as_it_was_left(tmp_path, more,
     assert undo_of(tmp_path, (*ROWS, *more), change, *later) == end
 
 
+def test_a_trigger_is_not_taken_for_the_table_of_the_same_name(tmp_path):
+    change = UPDATE, trigger("AFTER INSERT", "SELECT 1", name="t")
+    assert undo_of(tmp_path, ROWS, change) == undone(*UPDATED, "-trigger t")
+
+
 def test_a_definition_that_was_replaced_gets_its_old_text(tmp_path):
     history = History(tmp_path, VIEW, ("DROP VIEW w", OTHER_VIEW))
     assert history.run(history.script(2)) == undone()

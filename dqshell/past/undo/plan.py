@@ -169,7 +169,8 @@ def _why_outdated(definition: UndoneRow, present: Present, new_names: Container[
         if present.definition(kind, name) is None:
             return ""
         return f"the {kind} exists again"
-    if present.definition(kind, after["name"]) != after["sql"] or _is_used(name, present, new_names):
+    is_used = kind == "table" and _is_used(name, present, new_names)  # a trigger may have the name of a table
+    if present.definition(kind, after["name"]) != after["sql"] or is_used:
         return f"the {kind} was changed since"
     return ""
 
