@@ -125,7 +125,7 @@ PIN = SettingType("a path, or a SHA-256 in hexadecimal", is_path=True)
 SERVERS = SettingType('text or a list of texts, like ["10.0.0.1:9001", "10.0.0.2:9001"]')
 NODES = SettingType('text or a list of texts, like ["10.0.0.1", "10.0.0.2:9001"]')
 ROUTES = SettingType("MEMBER=ADDRESS, like 10.0.0.1:9001=127.0.0.1:19001; several as a list or a table")
-COMMANDS = SettingType('a list of statements and dot-commands, like [".timer on", "PRAGMA foreign_keys = ON"]')
+COMMANDS = SettingType('a list of statements and dot-commands, like [".mode box", ".timer on"]')
 PROMPT = SettingType(
     "one line of text, with no other braces than {cluster}, {database}, {node} and {state}",
     pattern=r"(?:[^{}\n]|\{(?:cluster|database|node|state)\})*",

@@ -87,14 +87,17 @@ def survey(variables: Mapping[str, str]) -> tuple[list[Profile], list[tuple[Prof
     return here, denied
 
 
+_NAME_IT = "This command reads a node's files. Run it on the node, and name its data directory, as --help shows."
+
+
 def data_directories(variables: Mapping[str, str], name: str | None) -> list[str]:
     """The directories of dqlite's files for a product. `name`: None if not given. Raises Error."""
     if not name:
         names = ", ".join(profile.name for profile in PROFILES)
-        raise ConfigurationError("no directory given", advice=f"Name one, or use -C with one of: {names}.")
+        raise ConfigurationError("no directory given", advice=f"{_NAME_IT} Or use -C with one of: {names}.")
     profile = next((profile for profile in PROFILES if profile.name == name), None)
     if profile is None:
-        raise ConfigurationError(f"cannot tell where the data of {name!r} is", advice="Name the directory.")
+        raise ConfigurationError(f"cannot tell where the data of {name!r} is", advice=_NAME_IT)
     try:
         return profile.data_directories(variables)
     except Absent as error:

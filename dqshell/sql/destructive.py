@@ -45,7 +45,7 @@ def _effect(statement: Statement, target: StatementTarget) -> str:
         case "DROP":
             return f"drops the {target.kind}"
         case "ALTER":
-            return f"drops the column {dropped_column(statement)!r} of"
+            return f"drops the column {dropped_column(statement)!r} from every row of"
         case "DELETE":
             return "empties"
         case "UPDATE":

@@ -65,7 +65,7 @@ def drain(call: Call, wanted: str, *, no_proof: bool, format: str | None) -> Non
         operator.console.confirm(f"Drain {node.address}")
     result = draining.drain(operator, plan, node, DrainMarker.new())
     if format is None:
-        operator.console.line(f"{node.address} is drained, {_verdict(result, uncertain)}; {result.standing}")
+        operator.console.line(f"{node.address} is drained, {_verdict(result, uncertain)}; right now: {result.standing}")
         return
     now = result.standing
     columns = ("node", "proven", "voters", "online", "quorum", "tolerates")

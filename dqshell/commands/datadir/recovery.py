@@ -233,9 +233,10 @@ def _warn_shell(console: Console, old: str) -> None:
 def _remedy(recovery: Recovery) -> str:
     """The advice for a recovery that is refused because of its dangers."""
     if recovery.running:
+        risk = "--force does it anyway, but a node that runs during a recovery may lose or damage data."
         if stop := recovery.product.service(recovery.target.path).stop:
-            return f"Stop all nodes first: {stop}. --force does it anyway."
-        return "Stop all nodes first. --force does it anyway."
+            return f"Stop all nodes first: {stop}. {risk}"
+        return f"Stop all nodes first. {risk}"
     if recovery.moved and (instead := recovery.product.move_objection(recovery.source.tables)[1]):
         return instead
     if any(finding.proper_name for finding in recovery.source.directory.damage):

@@ -240,6 +240,10 @@ _NEARER = {
 }
 
 _ELSEWHERE = {
+    **dict.fromkeys(
+        ("kill", "pause", "resume", "start", "stop"),
+        "It exists only at the prompt of a temporary sandbox. For one that keeps running, it is a subcommand of sandbox.",
+    ),
     "open": "The databases belong to the cluster: .use switches to another one.",
     "reconfigure": "go-dqlite's shell has it, for nodes that are stopped.",
     "status": ".show shows the connection, and .nodes the cluster.",

@@ -29,6 +29,7 @@ FOREIGN_COMMANDS = {
 # Other words that are typed at a prompt.
 _HINTS = {
     **dict.fromkeys(("clear", "cls"), "Ctrl-L clears the screen."),
+    "truncate": "SQLite has no TRUNCATE. DELETE FROM TABLE empties a table.",
     "source": "Did you mean .read? It runs a script.",
     **dict.fromkeys(("ls", "dir", "list"), "Did you mean .tables or .nodes? .help lists the commands."),
 }

@@ -282,7 +282,10 @@ class _Caveats:
         if self._has_masked:
             console.notice("secrets are masked; --show-secrets shows them")
         if self._first_doubtful:
-            console.notice(f"entries from {self._first_doubtful} on may not be committed yet: only the leader knows")
+            console.notice(
+                f"the files do not show whether the entries from {self._first_doubtful} on are committed, which is "
+                "normal for the newest ones"
+            )
 
         lost = []
         if selection.reaches_back(log, self.transactions):

@@ -59,7 +59,8 @@ class ClusterCommand(DotCommandSpec):
         """Run the command. An exit code that is not 0 is an error here."""
         code = run_at_prompt(self._entry.load(), shell, *arguments, **self._fixed, **values)
         if isinstance(code, ExitCode) and code is not ExitCode.OK:
-            raise Error(EXIT_CODE_MEANINGS[code]).amended(exit_code=code)
+            message = f".{self._entry.name} has ended with exit code {int(code)}: {EXIT_CODE_MEANINGS[code]}"
+            raise Error(message).amended(exit_code=code)
 
 
 _ALL = [*DECLARED.values(), *(ClusterCommand(entry) for entry in EVERYWHERE.values() if entry.at_prompt)]

@@ -79,7 +79,7 @@ def from_psql(shell: Shell, line: str) -> str:
         return _translate_setting(name, rest)
     if name in _PSQL_NAMES:
         return f".{_PSQL_NAMES[name]} {rest}".rstrip()
-    raise InterfaceError(f"\\{name} is unknown here", advice="Commands begin with a dot; .help lists them.")
+    raise InterfaceError(f"\\{name} is unknown here", advice=".help backslash lists psql's commands that work.")
 
 
 def _translate_setting(name: str, rest: str) -> str:

@@ -60,7 +60,7 @@ def _lines(recent: Sequence[RecentStatement], texts: Sequence[str], width: int) 
     for done, before, text in zip(recent, facts, texts, strict=True):
         if done.node != node:
             node = done.node
-            yield f"on {node}:" if node else "without a node:"
+            yield f"on {node}:" if node else "not sent to a node:"
         for line in wrap(safe(text), max(width - len(title) - 1, _LEAST_WIDTH), break_on_hyphens=False):
             yield before + line
             before = " " * len(title)

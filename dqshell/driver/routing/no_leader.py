@@ -154,7 +154,10 @@ def nobody_elected(voters: Sequence[str], lists: Mapping[str, Sequence[ServerInf
 def if_lost(down: Sequence[str]) -> str:
     """The alternative to starting these voters."""
     recover = shell_command("dqshell", "recover")
-    return f"If {plural(len(down), 'it is', 'they are')} lost for good, `{recover}` makes a cluster of the others"
+    return (
+        f"If {plural(len(down), 'it is', 'they are')} lost for good, stop the remaining nodes, and run `{recover}` on "
+        "one of their machines, with --keep and their addresses. The last changes may be lost"
+    )
 
 
 def out_of_reach(leader: str, naming: int, voters: int) -> str:
