@@ -242,7 +242,7 @@ _NEARER = {
 _ELSEWHERE = {
     **dict.fromkeys(
         ("kill", "pause", "resume", "start", "stop"),
-        "It exists only at the prompt of a temporary sandbox. For one that keeps running, it is a subcommand of sandbox.",
+        "It exists only at the prompt of a temporary sandbox. Elsewhere, it is a subcommand of sandbox.",
     ),
     "open": "The databases belong to the cluster: .use switches to another one.",
     "reconfigure": "go-dqlite's shell has it, for nodes that are stopped.",
