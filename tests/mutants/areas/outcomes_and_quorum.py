@@ -4,11 +4,37 @@ from tests.mutants.area import Area
 
 AREAS = {
     "outcomes": Area(
-        sources={"dqshell/driver/sessions/outcome.py": "*", "dqshell/errors/base.py": "*"},
-        tests=["tests/driver/test_outcome.py", "tests/test_errors.py"],
+        sources={
+            "dqshell/errors/base.py": "* -LateAdvice.*",
+            "dqshell/driver/sessions/outcome.py": "*",
+            "dqshell/driver/sessions/settling.py": "*",
+            "dqshell/driver/sessions/run.py": "*",
+            "dqshell/driver/sessions/sending.py": "*",
+            "dqshell/driver/sessions/transaction.py": "*",
+            "dqshell/driver/sessions/exactly_once/token.py": "*",
+            "dqshell/driver/sessions/exactly_once/writes.py": "*",
+            "dqshell/driver/sessions/exactly_once/in_doubt.py": "* -describe",
+            # How rows are packed into statements decides only the speed.
+            "dqshell/driver/pep249/executemany.py": "* -_FEW -_SUBQUERY -*._run -*._may_join -*._values -*._take*",
+            "dqshell/driver/bulk/insert.py": "* -CAREFUL_ROWS -*.check -_ROWS_YIELDED -*.add -*.extend -*_if_full",
+            "dqshell/driver/bulk/batch.py": "_ROW_ERRORS Batch.* InsertStatement.run InsertStatement.send",
+        },
+        tests=[
+            "tests/driver/verdicts",
+            "tests/driver/test_transaction.py",
+            "tests/test_error_facts.py",
+        ],
     ),
     "quorum": Area(
-        sources={"dqshell/cluster/quorum.py": "*", "dqshell/cluster/quorum_check.py": "*"},
-        tests=["tests/cluster/test_quorum.py", "tests/cluster/test_quorum_check.py"],
+        sources={
+            "dqshell/cluster/quorum.py": "* -*.__str__",
+            "dqshell/cluster/quorum_check.py": "*",
+            "dqshell/cluster/leadership_round.py": "*",
+            "dqshell/cluster/findings.py": "*",
+            "dqshell/cluster/write_probe.py": "*",
+            "dqshell/cluster/transfer_guards.py": "*",
+            "dqshell/cluster/plan.py": "* -*.__str__ -Plan.lines -_while_down",
+        },
+        tests=["tests/cluster/verdicts", "tests/cluster/test_plan.py", "tests/cluster/test_write_probe.py"],
     ),
 }

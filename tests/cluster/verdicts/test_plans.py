@@ -1,0 +1,311 @@
+"""Which plans are refused, which need a quorum check, and which voters that check relies on.
+
+A cluster is written as one word for each member. Its letter is the role: V voter, S stand-by, P spare. Then come facts:
+* leads, - is down, d was drained, r needs a restart, a should not lead.
+"""
+
+from __future__ import annotations
+
+import pytest
+
+from dqshell.cluster.plan import AddStep, AssignStep, Plan, TransferStep, add, assign, drain, remove, undrain
+from dqshell.cluster.quorum import Member, Standing
+from dqshell.cluster.quorum_check import QuorumCheckStep, in_turn, is_needed, why_impossible, with_check
+from dqshell.driver import SPARE, STANDBY, VOTER
+from tests.cluster.verdicts.voters import address, number_of
+from tests.facts import Facts
+
+ROLES = {"V": VOTER, "S": STANDBY, "P": SPARE}
+LETTERS = {role: letter for letter, role in ROLES.items()} | {None: "out"}
+
+
+def members_of(words):
+    return [
+        Member(
+            number,
+            address(number),
+            ROLES[word[0]],
+            leads="*" in word,
+            online="-" not in word,
+            drained="d" in word,
+            needs_restart="r" in word,
+            avoided="is evacuated" if "a" in word else "",
+        )
+        for number, word in enumerate(words.split(), 1)
+    ]
+
+
+def plan_of(words, command):
+    """`command` is like "drain 2", or "S 2" to assign a role."""
+    members = members_of(words)
+    verb, number = command.split()
+    node = members[int(number) - 1]
+    if verb in ROLES:
+        return assign(members, node, ROLES[verb]), node
+    return {"drain": drain, "remove": remove}[verb](members, node), node
+
+
+def brief(plan):
+    """Its steps, like "check 1 2 of 1 2 4, lead 3, 3 P": the voters that are needed, and all candidates."""
+
+    def words(step):
+        if isinstance(step, QuorumCheckStep):
+            numbers = [str(one.id) for one in step.candidates]
+            return " ".join(["check", *numbers[: step.needed], *(f"({one})" for one in numbers[step.needed :])])
+        if isinstance(step, TransferStep):
+            return f"lead {step.id}"
+        return f"add {step.id}" if isinstance(step, AddStep) else f"{step.id} {LETTERS[step.role]}"
+
+    return plan and ", ".join(map(words, plan.steps))
+
+
+@pytest.mark.parametrize(
+    ("words", "command", "is_checked"),
+    [
+        ("V* V V", "drain 3", True),
+        ("V* V V", "remove 3", True),
+        ("V* V V V V", "S 3", True),
+        ("V* V V S", "drain 4", False),
+        ("V* V V P", "remove 4", False),
+        # One of an even number of votes: the majority becomes smaller, too.
+        ("V* V V V", "remove 4", False),
+        ("V* V V V S", "remove 4", False),
+        ("V* V", "drain 2", False),
+        ("V* V V S", "drain 3", False),
+        # But a drained voter may help with the change, and then go down.
+        ("V* V Vd V", "remove 4", True),
+        ("V* V V Vd", "remove 4", False),
+        ("V* V V V Pd", "remove 4", False),
+        ("V* V V- S", "drain 3", True),
+    ],
+)
+def test_a_check_is_needed_if_the_plan_relies_on_voters_that_commit_nothing_in_it(words, command, is_checked):
+    assert is_needed(*plan_of(words, command)) == is_checked
+
+
+def test_a_node_that_goes_down_with_one_of_an_even_number_of_votes_needs_a_check():
+    members = members_of("V* V V V")
+    assert is_needed(Plan(members, [], leaves=4), members[3])
+
+
+@pytest.mark.parametrize(
+    ("words", "command", "steps"),
+    [
+        ("V* V V", "drain 3", "check 1 2"),
+        ("V* V V", "drain 1", "check 3 2"),
+        ("V* V V", "remove 1", "check 3 2, 1 out"),
+        ("V* V V V V", "remove 5", "check 1 3 2 (4), 5 out"),
+        ("V* V Vd V", "remove 4", "check 1 2, 4 out"),
+        ("V* Vd V V V", "drain 5", "check 1 4 3"),
+        ("V*d V V V V", "drain 5", "check 4 3 2"),
+        ("V* Vr V V V", "drain 5", "check 1 4 3"),
+        ("V* Va V V V", "drain 5", "check 1 4 3"),
+        ("V*a V V", "drain 3", "check 1 2"),
+        ("V* V V V- V- S", "drain 5", "check 1 3 2, 5 P, 6 V"),
+        ("V* Vd V S", "drain 3", "4 V, check 1 4, 3 P"),
+        ("V* Vd V S", "drain 1", "4 V, check 4 3, 1 P"),
+        # Too few voters can take part before the vote goes, but enough before the node goes down.
+        ("V* Vd V- S", "drain 3", "3 P, 4 V, check 1 4"),
+        ("V* Vd V", "drain 3", None),
+        ("V* V- V", "drain 3", None),
+        ("V* Vr V", "remove 3", None),
+        ("V* Va V", "drain 3", None),
+        ("V* Vd V Vd", "remove 3", None),
+    ],
+)
+def test_the_check_comes_before_the_vote_goes_and_has_a_majority_of_the_voters_that_stay(words, command, steps):
+    plan, node = plan_of(words, command)
+    checked = with_check(plan, node)
+    assert brief(checked) == steps
+    if checked:
+        assert (checked.leaves, checked.again) == (plan.leaves, plan.again)
+        assert not any(one.leads and one.id == node.id for one in checked.after)
+
+
+@pytest.mark.parametrize(
+    ("earlier", "order", "steps", "next_leaders"),
+    [
+        ([4], [], "check 1 4 2 (3)", [2]),
+        ([2, 3, 4], [], "check 1 2 3 (4)", []),
+        ([3, 4, 5], [], "check 1 3 4 (2)", []),
+        ([], [4, 3, 2, 1, 5], "check 1 3 4 (2)", [3, 4]),
+    ],
+)
+def test_a_check_relies_first_on_voters_that_have_led_and_then_on_those_that_it_is_given(
+    earlier, order, steps, next_leaders
+):
+    heard = {address(number): set() for number in earlier}
+    plan = with_check(*plan_of("V* V V V V", "drain 5"), earlier=heard, order=list(map(address, order)))
+    assert (brief(plan), list(map(number_of, plan.next_leaders))) == (steps, next_leaders)
+    assert [one.id for one in plan.after if one.leads] == (next_leaders[-1:] or [1])
+    assert str(plan.steps[0]).count("invalid") == 4 + len(next_leaders)
+
+
+def test_more_voters_that_have_led_than_are_needed_leave_the_others_in_their_order():
+    heard = {address(number): set() for number in (2, 3, 4, 5)}
+    assert brief(with_check(*plan_of("V* V V V V V V V", "remove 8"), earlier=heard)) == (
+        "check 1 2 3 4 (5) (6) (7), 8 out"
+    )
+
+
+@pytest.mark.parametrize(("words", "named"), [("V*a Va Va Sa V", [2]), ("V* Vd V", [])])
+def test_the_reason_against_a_check_names_the_voters_that_it_would_need_but_should_not_lead(words, named):
+    members = members_of(words)
+    reason = why_impossible(members, members[2])
+    assert ([one.id for one in members if one.address in reason], bool(reason)) == (named, True)
+
+
+def test_a_check_of_all_voters_leaves_out_those_that_must_not_lead_and_ends_on_the_best():
+    assert list(map(number_of, in_turn(members_of("V* V Vd Va Vr V- S V")))) == [8, 2]
+
+
+@pytest.mark.parametrize(
+    ("words", "command", "dangers"),
+    [
+        ("V* V V", "remove 3", []),
+        ("V* V V-", "remove 3", []),
+        ("V* V V-", "remove 2", [Facts("quorum")]),
+        ("V* V V-", "S 2", [Facts("quorum")]),
+        ("V* V- V-", "remove 3", []),
+        ("V* V Vd", "remove 2", [Facts(address(3))]),
+        ("V* Vd Vd V", "remove 4", []),
+        ("V* V V Sd", "remove 3", []),
+        ("V* S", "S 1", [Facts(address(1)), Facts(address(1))]),
+        ("V* Vr Vr", "remove 1", [Facts(address(1))]),
+        ("V* V V S", "V 4", []),
+        ("V* V V S S-", "V 4", []),
+        ("V* V V S-", "V 4", [Facts(address(4))]),
+        ("V* V V- S", "V 4", [Facts(address(3))]),
+        ("V* S-", "V 2", [Facts("quorum"), Facts(address(2))]),
+        ("V* Sd", "V 2", [Facts(address(2))]),
+        ("V* V V- P-", "S 4", []),
+        ("V* V V", "drain 3", []),
+        ("V* V V-", "drain 2", [Facts("quorum")]),
+        ("V* V Vd", "drain 2", [Facts(address(3))]),
+        ("V* V Vd S", "drain 4", []),
+        ("V* V- V-", "drain 3", []),
+        ("V*", "drain 1", [Facts("quorum")]),
+        # If the leader goes down without a transfer, any voter may be elected.
+        ("V* Vr Vr", "drain 1", [Facts(address(2)), Facts(address(3))]),
+        ("V*r Vr Vr", "drain 1", [Facts(address(2)), Facts(address(3))]),
+        ("V* Vr Vr", "drain 2", []),
+        ("V* Vr V", "drain 1", []),
+    ],
+)
+def test_a_plan_is_refused_for_each_of_its_dangers_and_for_nothing_else(words, command, dangers):
+    assert plan_of(words, command)[0].dangers == dangers
+
+
+@pytest.mark.parametrize(
+    ("words", "step", "is_refused"),
+    [
+        ("V* V Vr", TransferStep(2, address(2), 1), False),
+        ("V* Vr V", TransferStep(2, address(2), 1), True),
+        ("V* V- V", TransferStep(2, address(2), 1), True),
+        ("V* S V", TransferStep(2, address(2), 1), True),
+        ("V*", TransferStep(2, address(2), 1), True),
+        ("V* V V", AssignStep(1, address(1), SPARE), True),
+        ("V* V V", AssignStep(1, address(1), None), True),
+        ("V* V V", AssignStep(1, address(1), VOTER), False),
+        ("V*", AddStep(2, address(2)), False),
+        ("V*", AddStep(2, address(2), online=False), True),
+    ],
+)
+def test_a_step_is_refused_if_the_cluster_has_changed_since_the_plan(words, step, is_refused):
+    assert step.dangers(members_of(words)) == [Facts(step.address)] * is_refused
+
+
+def test_a_danger_of_two_steps_is_listed_once():
+    steps = [AssignStep(4, address(4), VOTER), AssignStep(5, address(5), VOTER)]
+    assert Plan(members_of("V* V V- S S"), steps).dangers == [Facts(address(3))]
+
+
+def test_a_new_node_that_does_not_answer_is_refused_as_a_member_and_as_a_voter():
+    plan = add(members_of("V* V V"), 4, address(4), VOTER, online=False)
+    assert (brief(plan), plan.dangers) == ("add 4, 4 V", [Facts(address(4))] * 2)
+
+
+@pytest.mark.parametrize(
+    ("words", "command", "steps"),
+    [
+        ("V* V V", "V 1", ""),
+        ("V* V V", "S 1", "lead 2, 1 S"),
+        ("V* V V", "drain 1", "lead 2"),
+        ("V* V V S", "drain 4", ""),
+        ("V* V V S", "drain 3", "4 V, 3 P"),
+        ("V* V V S", "drain 1", "lead 2, 4 V, 1 P"),
+        ("V* Va Va S", "drain 1", "4 V, lead 4, 1 P"),
+        ("V* Va Va Sa", "drain 1", "lead 2, 4 V, 1 P"),
+        ("V* Va Va S", "drain 3", "4 V, 3 P"),
+        ("V* S", "drain 1", "2 V, lead 2, 1 P"),
+        ("V* V V- S", "drain 3", "3 P, 4 V"),
+        ("V* V V V S", "drain 4", "4 P"),
+        ("V* V V V", "drain 1", "lead 2, 1 P"),
+        ("V* Vr", "drain 1", ""),
+    ],
+)
+def test_the_steps_come_in_the_order_that_never_leaves_the_cluster_weaker(words, command, steps):
+    assert brief(plan_of(words, command)[0]) == steps
+
+
+@pytest.mark.parametrize("words", ["V* V V", "V* V V S"])
+def test_a_drain_keeps_the_leadership_from_a_node_that_is_drained_next(words):
+    members = members_of(words)
+    plan = drain(members, members[0], later=[2])
+    assert plan.next_leaders == plan.again(members).next_leaders == [address(3)]
+
+
+@pytest.mark.parametrize(
+    ("words", "roles", "steps"),
+    [
+        ("V* V V P", {3: STANDBY, 4: VOTER}, "4 V, 3 S"),
+        ("V* V V- P", {3: STANDBY, 4: VOTER}, "3 S, 4 V"),
+        ("V* V P- P V", {3: STANDBY, 4: VOTER}, "4 V, 3 S"),
+        ("V* V P P", {3: VOTER, 4: VOTER}, "4 V, 3 V"),
+        ("V* V P P", {3: VOTER, 4: STANDBY}, "3 V, 4 S"),
+        ("V* V V V", {4: VOTER}, ""),
+        ("V* V S V", {4: SPARE}, "4 P"),
+    ],
+)
+def test_undrain_gives_votes_before_it_takes_them_except_from_dead_nodes(words, roles, steps):
+    members = members_of(words)
+    assert brief(undrain(members, members[3], roles)) == steps
+
+
+@pytest.mark.parametrize("command", ["drain 1", "remove 1", "S 1"])
+def test_a_plan_is_made_anew_for_the_members_as_they_are_now(command):
+    plan, _ = plan_of("V* V V", command)
+    assert brief(plan.again(members_of("V V* V"))) == brief(plan_of("V V* V", command)[0])
+
+
+def test_a_plan_knows_whose_role_it_changes():
+    plan, node = plan_of("V* V V S", "drain 1")
+    assert plan.new_roles == [(address(4), VOTER), (address(1), SPARE), (address(2), VOTER)]
+    assert [plan.takes_vote_of(one) for one in plan.before] == [True, False, False, False]
+    assert (plan_of("V* V S", "remove 2")[0].new_roles, plan.takes_vote_of(node.changed(id=9, role=SPARE))) == (
+        [],
+        False,
+    )
+
+
+@pytest.mark.parametrize(
+    ("words", "quorum", "tolerates"),
+    [("", 1, -1), ("V", 1, 0), ("V V S", 2, 0), ("V V V- P-", 2, 0), ("V V V- V-", 3, -1), ("V V V V V", 3, 2)],
+)
+def test_a_majority_is_more_than_half_of_the_voters(words, quorum, tolerates):
+    standing = Standing(members_of(words))
+    assert (standing.quorum, standing.tolerates, standing.works) == (quorum, tolerates, tolerates >= 0)
+
+
+def test_a_member_that_is_cut_off_answers_but_is_not_online():
+    [online, down] = members_of("V V-")
+    cut_off = down.changed(cut_off=True)
+    assert [one.answers for one in (online, down, cut_off)] == [True, False, True]
+    assert down.absence != cut_off.absence
+
+
+def test_a_node_is_drained_by_others_if_it_has_a_marker_that_is_not_ours():
+    [member] = members_of("V")
+    cases = [(None, False), (None, True), (object(), True), (object(), False)]
+    found = [member.changed(marker=marker, drained_here=here).drained_by_others for marker, here in cases]
+    assert found == [False, False, False, True]

@@ -1,0 +1,111 @@
+"""What a transaction knows about itself after these statements. The docstring of Transaction explains each flag."""
+
+from __future__ import annotations
+
+import pytest
+
+from dqshell.driver.sessions.transaction import Transaction, TransactionState
+from dqshell.errors import Effect
+from dqshell.sqltext.statement import Statement
+
+FLAGS = ("may_have_written", "may_hold_lock", "blocks_others", "only_reads", "has_read", "rewrites")
+WRITER = {"may_have_written", "may_hold_lock", "blocks_others"}
+
+
+def after(script):
+    """A statement with a question mark was sent, and has not succeeded."""
+    transaction = Transaction()
+    transaction.connected()
+    for sql in script.split("; "):
+        statement = Statement(sql.removesuffix("?"))
+        transaction.sent(statement)
+        if not sql.endswith("?"):
+            transaction.succeeded(statement)
+    return transaction
+
+
+def flags(transaction):
+    return {flag for flag in FLAGS if getattr(transaction, flag)}
+
+
+@pytest.mark.parametrize("earlier", ["", "BEGIN IMMEDIATE; SELECT 1; REINDEX; COMMIT; ", "DELETE FROM t; "])
+@pytest.mark.parametrize(
+    ("script", "expected"),
+    [
+        ("BEGIN", {"only_reads"}),
+        ("SAVEPOINT a; SAVEPOINT b; ROLLBACK TO a", {"only_reads"}),
+        ("BEGIN; SELECT 1", {"only_reads", "has_read"}),
+        ("BEGIN IMMEDIATE", WRITER),
+        ("BEGIN EXCLUSIVE; SELECT 1", WRITER | {"has_read"}),
+        ("BEGIN; DELETE FROM t?", {"may_have_written", "may_hold_lock"}),
+        ("BEGIN; DELETE FROM t", WRITER),
+        ("BEGIN; CREATE TEMP TABLE u (a)", set()),
+        ("BEGIN; DELETE FROM t; CREATE TEMP TABLE u (a)", WRITER),
+        ("BEGIN; REINDEX", WRITER | {"rewrites"}),
+        ("BEGIN; ALTER TABLE t DROP a; DELETE FROM t", WRITER | {"rewrites"}),
+    ],
+)
+def test_the_flags_describe_only_the_open_transaction(earlier, script, expected):
+    assert flags(after(earlier + script)) == expected
+
+
+def test_a_new_session_has_no_flag_and_no_lost_transaction():
+    transaction = Transaction()
+    assert (flags(transaction), transaction.is_inherited, transaction.loss) == (set(), False, "")
+
+
+@pytest.mark.parametrize(
+    ("script", "may_hold_lock"),
+    [("BEGIN IMMEDIATE?", True), ("BEGIN IMMEDIATE; COMMIT", False), ("BEGIN IMMEDIATE; ROLLBACK", False)],
+)
+def test_the_lock_may_be_held_from_the_request_for_it_until_the_end(script, may_hold_lock):
+    assert after(script).may_hold_lock == may_hold_lock
+
+
+def test_a_single_statement_leaves_no_lock_although_a_transaction_was_begun_for_it():
+    transaction = after("DELETE FROM t?")
+    transaction.may_hold_lock = True
+    transaction.succeeded(Statement("DELETE FROM t"))
+    assert not transaction.may_hold_lock
+
+
+def test_the_next_transaction_has_its_own_beginning_and_is_not_known_to_only_add(sim):
+    transaction = after("BEGIN")
+    transaction.only_adds_to = "t"
+    sim.clock.sleep(5)
+    for statement in map(Statement, ["COMMIT", "BEGIN"]):
+        transaction.sent(statement)
+        transaction.succeeded(statement)
+    sim.clock.sleep(2)
+    transaction.succeeded(Statement("SAVEPOINT a"))
+    assert (transaction.only_adds_to, sim.clock.monotonic() - transaction.began) == (None, 2)
+
+
+@pytest.mark.parametrize(
+    ("script", "openers"),
+    [
+        ("BEGIN; SAVEPOINT a", ["BEGIN", 'SAVEPOINT "a"']),
+        ("SAVEPOINT a; SAVEPOINT b; SAVEPOINT c; ROLLBACK TO b", ['SAVEPOINT "a"', 'SAVEPOINT "b"']),
+        ("SAVEPOINT a; SAVEPOINT b; SAVEPOINT a; SAVEPOINT c; RELEASE a", ['SAVEPOINT "a"', 'SAVEPOINT "b"']),
+        ("SAVEPOINT a; SAVEPOINT b; RELEASE a", []),
+        ("SAVEPOINT a; ROLLBACK TO a", ['SAVEPOINT "a"']),
+        ("SAVEPOINT a; COMMIT; BEGIN", ["BEGIN"]),
+        ("SAVEPOINT a; RELEASE unknown", ['SAVEPOINT "a"']),
+    ],
+)
+def test_the_open_savepoints_are_known(script, openers):
+    transaction = after(script)
+    assert (transaction.openers, transaction.is_open) == (openers, bool(openers))
+
+
+@pytest.mark.parametrize("lose", ["disconnected", "was_undone"])
+def test_a_loss_is_not_overwritten_and_is_forgotten_when_the_user_knows(lose):
+    transaction = after("SAVEPOINT a; DELETE FROM t")
+    getattr(transaction, lose)(*["disk"] * (lose == "was_undone"))
+    transaction.did_not_begin("busy")
+    transaction.disconnected() if lose == "disconnected" else transaction.connected()
+    assert (transaction.is_lost, transaction.unbegun, transaction.openers) == (True, "", [])
+    transaction.is_inherited = True
+    assert Effect.NOTHING_OF_IT_APPLIED not in transaction.refusal(Statement("COMMIT"), "").effects, "its parent may"
+    transaction.ended()
+    assert (transaction.state, transaction.undone, transaction.is_inherited) == (TransactionState.IDLE, "", False)

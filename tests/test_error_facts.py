@@ -1,0 +1,99 @@
+"""A copy of an error keeps all that was known, and draws the right conclusions from what is added."""
+
+from __future__ import annotations
+
+import sqlite3
+
+import pytest
+
+from dqshell import errors
+from dqshell.errors import Effect, Error, Outcome, Partial
+
+
+def raised(error):
+    try:
+        raise error from LookupError()
+    except Error as caught:
+        return caught
+
+
+def full_error():
+    error = errors.ConnectionLost("why", code=77, node="n", statement="sql", advice="own")
+    return raised(error.amended(Effect.NOT_RUN, context="line 1", detail="more", partial=Partial("2 rows")))
+
+
+def facts(error):
+    names = "message reason context details effects partial code node statement stays may_have_crashed args"
+    return {name: getattr(error, name) for name in [*names.split(), "__traceback__"]}
+
+
+def test_a_plain_error_is_a_failure_that_has_changed_nothing():
+    error = Error("why")
+    assert (error.outcome, error.exit_code, error.survives) == (Outcome.NOT_APPLIED, 1, True)
+    assert (error.stays, error.may_have_crashed, error.args) == (False, False, ("why",))
+
+
+def test_an_amended_copy_keeps_all_facts():
+    error = full_error()
+    copy = error.amended(Effect.NOT_RUN)
+    assert (facts(copy), copy.advice, copy.__cause__) == (facts(error), "own", error.__cause__)
+    assert copy.args == (copy.message,)
+
+
+def test_later_facts_are_added_and_a_later_partial_replaces_the_earlier_one():
+    copy = full_error().amended(Effect.NOT_SENT, context="file", detail="last", partial=Partial("3 rows"), node="m")
+    assert (copy.effects, copy.details) == ((Effect.NOT_RUN, Effect.NOT_SENT), ("more", "last"))
+    assert (copy.context, copy.partial, copy.node) == ("file: line 1", Partial("3 rows"), "m")
+
+
+def test_a_converted_error_keeps_the_facts_and_takes_the_meaning_of_its_class():
+    error = full_error()
+    other = error.converted(errors.NotApplied)
+    assert (facts(other), other.outcome, other.exit_code) == (facts(error), Outcome.NOT_APPLIED, 4)
+    assert (other.advice, error.converted(errors.NotApplied, "new").advice) == (errors.NotApplied.advice, "new")
+
+
+@pytest.mark.parametrize(
+    ("kind", "effects", "outcome", "code"),
+    [
+        (errors.IntegrityError, [Effect.APPLIED], Outcome.APPLIED, 1),
+        (errors.IntegrityError, [Effect.PART_IN_DOUBT], Outcome.UNKNOWN, 5),
+        (errors.IntegrityError, [Effect.APPLIED, Effect.PART_IN_DOUBT], Outcome.UNKNOWN, 5),
+        (errors.IntegrityError, [Effect.PART_IN_DOUBT, Effect.APPLIED], Outcome.UNKNOWN, 5),
+        (errors.IntegrityError, [Effect.INCOMPLETE_RESULT], Outcome.NOT_APPLIED, 1),
+        (errors.LeadershipLost, [Effect.APPLIED], Outcome.UNKNOWN, 5),
+    ],
+)
+def test_the_outcome_follows_from_the_effects_in_any_order(kind, effects, outcome, code):
+    error = kind("why")
+    for effect in effects:
+        error = error.amended(effect)
+    assert (error.outcome, error.exit_code) == (outcome, code)
+
+
+@pytest.mark.parametrize(
+    ("partial", "stays"), [(Partial("a"), True), (Partial("", unknown="b"), True), (Partial("", left="c"), False)]
+)
+def test_something_stays_if_a_part_was_done_or_may_have_been(partial, stays):
+    assert Error("why").amended(partial=partial).stays == stays
+
+
+def test_these_effects_say_that_a_transaction_is_lost():
+    error = Error("why").amended(Effect.NOT_RUN)
+    assert {effect.name for effect in Effect if error.amended(effect).has_lost_transaction} == {
+        *("TRANSACTION_LOST", "TRANSACTION_NOT_APPLIED", "NOTHING_OF_IT_APPLIED", "SETTLED_AS_NOT_APPLIED")
+    }
+
+
+def test_arguments_that_are_not_the_message_stay():
+    error = Error("why")
+    error.args = (14,)
+    assert error.amended(detail="more").args == (14,)
+
+
+def test_codes_have_the_names_that_sqlite_gives_them():
+    names = {0: None, None: None, 1: "SQLITE_ERROR", 26: "SQLITE_NOTADB", 27: None, 10250: "SQLITE_IOERR"}
+    # Python 3.10 has none of these constants.
+    extended = ("SQLITE_ERROR_", "SQLITE_BUSY_", "SQLITE_CONSTRAINT_")
+    names |= {getattr(sqlite3, name): name for name in dir(sqlite3) if name.startswith(extended)}
+    assert {code: Error("why", code=code).sqlite_errorname for code in names} == names
