@@ -102,6 +102,8 @@ def test_a_node_that_goes_down_with_one_of_an_even_number_of_votes_needs_a_check
         ("V* Va V V V", "drain 5", "check 1 4 3"),
         ("V*a V V", "drain 3", "check 1 2"),
         ("V* V V V- V- S", "drain 5", "check 1 3 2, 5 P, 6 V"),
+        ("V* V V V", "remove 4", "check 1 2 (3), 4 out"),
+        ("V* V V V- S", "drain 4", "check 1 2 (3), 4 P, 5 V"),
         ("V* Vd V S", "drain 3", "4 V, check 1 4, 3 P"),
         ("V* Vd V S", "drain 1", "4 V, check 4 3, 1 P"),
         # Too few voters can take part before the vote goes, but enough before the node goes down.
@@ -309,3 +311,16 @@ def test_a_node_is_drained_by_others_if_it_has_a_marker_that_is_not_ours():
     cases = [(None, False), (None, True), (object(), True), (object(), False)]
     found = [member.changed(marker=marker, drained_here=here).drained_by_others for marker, here in cases]
     assert found == [False, False, False, True]
+
+
+def test_the_quorum_is_kept_also_if_it_already_depends_on_a_drained_voter():
+    assert plan_of("V* Vd V-", "remove 2")[0].dangers == [Facts("quorum")]
+
+
+def test_only_nodes_that_need_a_restart_speak_against_an_election():
+    assert Plan(members_of("V* V Vr"), [], leaves=1).dangers == [Facts(address(3))]
+
+
+def test_a_new_spare_needs_no_second_step_and_its_plan_can_be_made_anew():
+    plan = add(members_of("V*"), 2, address(2), SPARE, online=True)
+    assert brief(plan) == brief(plan.again(plan.before)) == "add 2"

@@ -384,3 +384,30 @@ def test_a_check_of_all_voters_reports_each_broken_connection_and_each_failure(s
     findings = check_all([N5, N2, N4], cluster.target, sim.told)
     assert findings.problems == [Facts(N5), Facts(N1, N2)]
     assert findings.heard[N2] == {N2, N4, N5}
+
+
+def test_a_check_of_all_voters_does_not_move_back_after_a_transfer_has_stopped_the_writes(cluster_of):
+    cluster = cluster_of(5)
+    cluster.prefer(3)
+    cluster.errors[4] = errors.TimedOut("no majority")
+    cluster.check_all(3, 2, 4, 5)
+    assert cluster.asked == [3, 2, 4]
+
+
+def test_in_a_series_the_leadership_goes_to_the_voter_that_most_others_hear(cluster_of):
+    cluster = cluster_of(5)
+    cluster.broken = {(2, 4)}
+    assert (cluster.check(5, earlier={}), cluster.leader != 2) == (None, True)
+
+
+def test_the_plan_announces_no_return_if_the_best_voter_leads_last(cluster_of):
+    cluster = cluster_of(5)
+    cluster.prefer(3, 1)
+    assert cluster.step(5).next_leaders == [N2, N3]
+
+
+def test_a_failure_keeps_its_reason_and_gets_advice_if_it_has_none(cluster_of):
+    cluster = cluster_of(3)
+    cluster.errors[2] = errors.Refused("of its own")
+    refusal = cluster.check(3)
+    assert (refusal.reason, refusal.advice) == (Facts("of its own"), Facts(likely_causes(N2).rstrip(".")))

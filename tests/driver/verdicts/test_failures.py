@@ -482,3 +482,9 @@ def test_a_write_that_returns_rows_has_not_succeeded_before_the_last_one(sim):
     sim.fail(sql, LEADERSHIP_LOST.but(pages=1))
     with pytest.raises(errors.LeadershipLost):
         session.run(sql)
+
+
+def test_a_write_whose_rows_nobody_has_read_is_unknown(sim):
+    session = sim.session()
+    sim.fail(INSERT, Fault(Failure(100, "another row available")))
+    assert failure(session, INSERT).outcome is Outcome.UNKNOWN

@@ -60,7 +60,7 @@ def test_an_unexpected_exception_leaves_only_a_commit_unknown(sim, script, sql, 
     error = failure(session, sql)
     assert (error.outcome, error.exit_code) == (outcome, 5 if outcome is Outcome.UNKNOWN else 1)
     assert (error.node, error.statement, session.node, session.transaction.state) == (N1, sql, None, state)
-    assert error.has_lost_transaction == (bool(script) and state is LOST)
+    assert (Effect.TRANSACTION_LOST in error.effects) == (bool(script) and state is LOST)
     assert error.message == Facts("ZeroDivisionError" if fault is BUG else "memory")
     assert type(error.__cause__) is type(fault.answer)
 
@@ -112,6 +112,7 @@ def test_an_interrupt_after_the_answer_says_that_a_committed_statement_was_appli
     error = failure(session, sql)
     assert (type(error), error.statement) == (errors.Interrupted, sql)
     assert (error.outcome, sim.rows) == ((Outcome.APPLIED, [1]) if is_applied else (Outcome.NOT_APPLIED, []))
+    assert (session.transaction.is_open, sim.is_locked) == (False, False), "no later COMMIT may apply it"
 
 
 @pytest.mark.usefixtures("hears")
@@ -136,6 +137,7 @@ def test_an_interrupt_between_two_attempts_leaves_nothing_unknown(sim, fault):
     sim.fail(INSERT, fault.but(then=interrupts.note))
     error = failure(session, INSERT)
     assert (type(error), error.outcome, sim.count(INSERT)) == (errors.Interrupted, Outcome.NOT_APPLIED, 1)
+    assert (errors.GOES_ON in error.details, session.node) == (False, N1 if fault is BUSY else None)
 
 
 def test_an_interrupt_during_our_own_question_loses_the_transaction_but_leaves_nothing_unknown(sim):
