@@ -26,6 +26,7 @@ from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
 from dqshell.errors import Error
+from tests import summary
 from tests.addresses import NOBODY, NOBODY_ELSE
 from tests.interrupt import listening
 
@@ -37,6 +38,7 @@ if TYPE_CHECKING:
 
 ROOT = Path(__file__).parent.parent
 
+
 # In the background, shells have us ignore Ctrl-C, and nohup the end of the terminal. Programs under test would inherit
 # that, and are to be interrupted.
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -46,6 +48,7 @@ signal.signal(signal.SIGHUP, signal.SIG_DFL)
 # who changes something sees what he has done; --hypothesis-profile=new tries others, and more.
 settings.register_profile("new", deadline=None, derandomize=False, suppress_health_check=[HealthCheck.too_slow])
 settings.register_profile("dqshell", settings.get_profile("new"), max_examples=50, derandomize=True, database=None)
+settings.register_profile("quick", settings.get_profile("dqshell"), max_examples=10)
 settings.load_profile("dqshell")
 
 # All that is imported and collected is there to stay, and need not be looked through again and again.
@@ -53,8 +56,9 @@ gc.disable()
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Keep hypothesis from drawing constants of our modules: which are imported depends on the order of the tests."""
-    if not config.getoption("hypothesis_profile"):
+    config.pluginmanager.register(summary)
+    # Keep hypothesis from drawing constants of our modules: which are imported depends on the order of the tests.
+    if config.getoption("hypothesis_profile") != "new":
         providers.is_local_module_file = lambda path: False
 
 
@@ -176,7 +180,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
         if (before and server_version() < _version(before)) or (since and server_version() >= _version(since)):
             continue
         said = " and ".join(f"{word} {version}" for word, version in mark.kwargs.items())
-        pytest.skip(f"holds for servers {said}")
+        pytest.skip(f"{summary.FOR_OTHER_SERVERS} {said}")
 
 
 @contextmanager

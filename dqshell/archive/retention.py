@@ -5,8 +5,11 @@ from __future__ import annotations
 from ..past.reach import duration, reach_of, shown_time
 from ..storage.damage import entries
 from ..storage.files import Folder
+from ..system.log import Logger
 from .store import Store
 from .survey import survey
+
+_log = Logger(__name__)
 
 _MOST_KEPT = 8192  # entries that a node keeps, unless its program sets fewer
 _MEASURABLE = 1024  # entries from which on their rate means something
@@ -30,9 +33,9 @@ def why_too_seldom(node: Folder, every: int | None, last: int, before: int | Non
             seconds *= _MOST_KEPT / count
             count = _MOST_KEPT
     if every is not None and 2 * every > seconds:
-        return f"--every {every} is too seldom: the node keeps its entries for about {duration(seconds)}"
+        return f"--every {every} is too long an interval: the node keeps entries for about {duration(seconds)}"
     if before is not None and 2 * (last - before) > count:
-        return f"run it more often: {last - before} entries were new, and the node keeps about {count}"
+        return f"archive more often: {last - before} entries were new, and the node keeps about {count}"
     return ""
 
 
@@ -46,6 +49,7 @@ def remove_old(store: Store, oldest: float, keep: float) -> list[str]:
         return []
     parts = survey(store.files).parts
     first = parts[0].base or parts[0].first
+    _log.info("removed the entries before %d from the archive", first)
     since = parts[0].since
     gone = entries(min(before.base or before.first, first - 1), first - 1)
     return [

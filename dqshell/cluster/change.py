@@ -7,6 +7,7 @@ from time import monotonic
 
 from ..driver import VOTER, Listener
 from ..errors import Cancelled, Error, LeaderElsewhere, Partial, Refused, partly_done
+from ..system.log import Logger
 from ..wording import joined, listed
 from . import transfer
 from .choice import best_leader
@@ -19,6 +20,8 @@ from .quorum import Standing
 from .quorum_check import QuorumCheckStep, check_without
 from .survey import PatientPoller
 from .target import Target
+
+_log = Logger(__name__)
 
 
 def carry_out(
@@ -35,13 +38,16 @@ def carry_out(
     runner = _StepRunner(everyone, listener, policy or Policy(), force)
     texts = [str(step) for step in plan.steps]
     for number, (step, members_after) in enumerate(zip(plan.steps, plan.states[1:], strict=True)):
+        _log.info("step %d of %d: %s", number + 1, len(texts), step)
         begun = monotonic()
         try:
             result = runner.run(step, Standing(members_after))
         except (Error, Cancelled) as error:
+            _log.info("step %d has failed: %s", number + 1, type(error).__name__)
             if number == 0:
                 raise
             raise with_progress(error, texts[:number], texts[number:]) from None
+        _log.info("step %d is done: %s", number + 1, result)
         listener.notice(f"done after {monotonic() - begun:.2f} s: {result}")
     return runner.is_proven
 
@@ -118,9 +124,9 @@ class _StepRunner:
             if error.leader != view.leader.address:
                 raise
             raise Refused(
-                f"not done: {planned.next_leader.address} did not get the votes of the others, so nobody led for "
+                f"not done: {planned.next_leader.address} did not get enough votes, so there was no leader for "
                 f"{error.gap / 1000:.0f} s; {error.leader} leads again",
-                advice=f"{CHECK_THE_NETWORK} If they do, try again during fewer writes.",
+                advice=f"{CHECK_THE_NETWORK} If they do, try again when there are fewer writes.",
             ) from None
         if not self._force:
             self._check_that_it_is_heard(leader, view)
@@ -136,7 +142,9 @@ class _StepRunner:
         following = [node for node in view.voters if node.named_leader == leader and node.address != old]
         if not deaf or len(following) >= view.quorum:
             return
-        error = Refused(f"not done: {listed(deaf)} did not hear {leader} while it led", advice=CHECK_THE_NETWORK)
+        error = Refused(
+            f"not done: {listed(deaf)} got no messages from the new leader {leader}", advice=CHECK_THE_NETWORK
+        )
         if old in self._policy.former_leaders:
             raise partly_done(error, Partial(f"move the leadership to {leader}"))
         transfer.move(transfer.plan(view, old), self._target, self._listener, anywhere=False, policy=self._policy)

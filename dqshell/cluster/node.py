@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from ..driver import ROLE_NAMES, SPARE, VOTER, ServerInfo
+from ..driver import ROLE_NAMES, SPARE, VOTER, ServerInfo, role_name
 from ..driver.node.restart_marker import RestartMark
 from ..driver.routing.no_leader import how_to_reach, only_unlisted, out_of_reach
 from ..driver.transport.via import Via
@@ -111,7 +111,12 @@ class Node:
 
     @property
     def role_name(self) -> str | None:
-        return None if self.role is None else ROLE_NAMES[self.role]
+        return None if self.role is None else role_name(self.role)
+
+    @property
+    def has_unknown_role(self) -> bool:
+        """Whether it has a role of a newer dqlite. Such a node never counts as a voter."""
+        return self.role is not None and self.role >= len(ROLE_NAMES)
 
 
 class View:
@@ -241,13 +246,13 @@ class View:
         word = wanted.lower().removeprefix("0x")
         similar = found or named_by(wanted, self.nodes, self.names, lenient=True)
         if len(similar) > 1:
-            raise InterfaceError(f"{word!r} fits more than one node: {self._described(similar)}")
+            raise InterfaceError(f"{word!r} matches more than one node: {self._described(similar)}")
         advice = None
         if similar:
             advice = "This command changes something, so it needs a node's whole address, host, name or id."
         members = [node for node in self.nodes if node.id is not None]
         known = self._described(members or self.nodes)
-        raise InterfaceError(f"{word!r} is no node of this cluster: {known}", advice=advice)
+        raise InterfaceError(f"{word!r} is not a node of this cluster: {known}", advice=advice)
 
     def _described(self, nodes: Sequence[Node]) -> str:
         """These nodes, each with its address, name and id."""

@@ -16,7 +16,7 @@ from typing import Any
 from ..cluster.target import Target
 from ..copies.dump import Lags, NotSafe, fetch
 from ..copies.followers import Followers
-from ..driver import SPARE, Connection, Listener
+from ..driver import STANDBY, VOTER, Connection, Listener
 from ..driver.node.crashes import may_ask_another
 from ..errors import Abandoned, DatabaseError, Error, Interrupted, NoLeader, ProgrammingError, TimedOut
 from ..past.btree import free_pages
@@ -29,7 +29,7 @@ from ..storage.source import ByteSource
 from ..system.atomic_file import MachineError, scratch_file, scratch_space
 from ..system.interrupts import sleep
 from ..system.progress import ReportProgress
-from .evidence import Evidence, Mark, Verdict
+from .evidence import HOLE, Evidence, Mark, Verdict
 from .lag import wait_for_mark
 from .results import BEHIND, DIFFERS, SAME, UNKNOWN, Compared, describe_difference
 
@@ -88,7 +88,7 @@ class _NodeCopy(Pages):
         for piece in main.pieces(0, main.size):
             self.hashes.extend([hash(piece[start : start + size]) for start in range(0, len(piece), size)])
         for number, page in read_wal(wal.pieces(0, wal.size), wal.size):
-            self.hashes.extend([0] * (number - len(self.hashes)))
+            self.hashes.extend([HOLE] * (number - len(self.hashes)))
             self.hashes[number - 1] = hash(page)
             self.put(page, (number - 1) * size)
         # The database may have shrunk in the WAL. Only the header of its newest first page has the real size.
@@ -127,7 +127,7 @@ class Comparison:
     def others(self) -> list[str]:
         """The addresses of all other nodes that have data."""
         members = self._leader.cluster()
-        with_data = [member.address for member in members if member.role != SPARE]
+        with_data = [member.address for member in members if member.role in (VOTER, STANDBY)]
         return [address for address in with_data if address != self._first_leader]
 
     def compare(self, address: str) -> Compared:
@@ -211,7 +211,7 @@ class Comparison:
             return int.from_bytes((node.read(1) or b"")[_SCHEMA_VERSION], "big")
 
         if self._readonly:
-            return Mark.IMPOSSIBLE, "this session is read-only, and writes no mark"
+            return Mark.IMPOSSIBLE, "this session is read-only, and makes no test write"
         try:
             reader = schema_version if may_overwrite else None
             wait_for_mark(address, self._database, self._target, self._listener, reader)

@@ -19,7 +19,7 @@ from time import monotonic
 from typing import BinaryIO
 
 from ..cluster.target import Target
-from ..driver import SPARE, Connection, Network
+from ..driver import STANDBY, VOTER, Connection, Network
 from ..driver.node.crashes import may_ask_another, suspected
 from ..driver.node.restart_marker import RestartMark, split_weight
 from ..driver.quirks.refusals import check_database
@@ -46,6 +46,7 @@ from ..errors import (
 from ..storage.header import MAGIC
 from ..system.atomic_file import AtomicFile, cannot, explained
 from ..system.interrupts import sleep
+from ..system.log import Logger
 from ..system.progress import PREPARING, ReportProgress
 from ..system.shell_command import shell_command
 from ..wire.messages import Failure, QuerySql
@@ -53,12 +54,14 @@ from ..wording import readable_size
 from .by_sql import copy_pages, copy_rows, sends_pages
 from .followers import Followers
 
+_log = Logger(__name__)
+
 _TELL = 0.1  # seconds between two progress messages
 _PAUSE = 0.1  # seconds before the voters are asked again
 _BUSY = 5  # SQLite's code
 _NO_DATABASE = 1002  # dqlite's code
 _NEEDS_MEMORY = "A node needs as much free memory as the database has."
-_OTHER_WAYS = "On its machine, backup --directory DIR copies it without asking the node. dump --unsafe takes the risk."
+_OTHER_WAYS = "On its machine, backup --directory DIR copies it without asking the node. dump --unsafe risks the crash."
 
 
 def dump(
@@ -130,6 +133,7 @@ def fetch(
         if error.code != _NO_DATABASE:
             raise
         raise no_database(connection, database) from None
+    _log.debug("received %d bytes of the main file and %d of the WAL from %s", *sizes, connection.address)
     if not any(sizes):
         raise no_database(connection, database)
     main.seek(0)
@@ -243,6 +247,7 @@ class _Copy:
             may_confuse = releases.may(COMPARES_BEGINNINGS) and not leads and not has_it
             if may_confuse and found_by(database, connection.address, self._network) != database:
                 raise no_database(connection, database)
+            _log.debug("copying %s from %s with a DUMP request", database, connection.address)
             return self._copy_by_dump()
         except OSError as error:
             raise cannot("write", str(self._files[0].name), error) from None
@@ -284,7 +289,7 @@ class _Copy:
         try:
             if address := follower.leader().address:
                 with self._network.connect(address) as leader:
-                    spares = [member.address for member in leader.cluster() if member.role == SPARE]
+                    spares = [member.address for member in leader.cluster() if member.role not in (VOTER, STANDBY)]
                     if follower.address not in spares:  # a spare gets no entries, so it may be at any moment
                         leader.open(self._database)
                         self._check_with(leader)
@@ -295,7 +300,7 @@ class _Copy:
             if not may_ask_another(error):
                 raise
             detail = f" ({error.message})"
-        reason = f"only a leader that this node follows can tell whether it has{detail}"
+        reason = f"this node follows no leader that could rule that out{detail}"
         raise self._refusal(reason, _OTHER_WAYS, NotSafeNow)
 
     def _check_with(self, leader: Connection) -> None:
@@ -312,7 +317,7 @@ class _Copy:
         if followers is None or not identify(leader).may(CRASHES_ON_DUMP):
             raise self._refusal("nothing shows that this node has caught up", _OTHER_WAYS, NeedsMark)
         if followers.readonly:
-            reason = "only a write shows that this node has caught up, which a read-only session does not make"
+            reason = "a read-only session cannot make the test write that shows that this node has caught up"
             raise self._refusal(reason, f"Run it in a session that may write. {_OTHER_WAYS}", NeedsMark)
         try:
             followers.wait_for(address, leader.address, self._database, shape.schema_version)
@@ -331,8 +336,10 @@ class _Copy:
             if shape.is_large and shape.was_never_vacuumed:
                 return None
             if sends_pages(leader):
+                _log.debug("copying the pages of %s with SQL instead of DUMP", self._database)
                 copy_pages(leader, frozen, main, self._pages_are_ready, self._tell)
             elif shape.danger and rows_to:
+                _log.debug("copying the rows of %s with SQL, because DUMP may crash the node", self._database)
                 copy_rows(leader, frozen, rows_to, self._progress)
             else:
                 self._refuse_if_unsafe(shape)

@@ -39,7 +39,7 @@ _DETAIL_NAMES = {
 
 
 def _plain_command(*words: str) -> str:
-    return " ".join(words)
+    return " ".join(word for word in words if word != "--")
 
 
 class LateAdvice(str):
@@ -153,6 +153,12 @@ class Error(Exception):
     def has_lost_transaction(self) -> bool:
         """Whether the message says that nothing of the transaction was applied."""
         return any(effect in NOTHING_OF_TRANSACTION_APPLIED for effect in self.effects)
+
+    @property
+    def for_log(self) -> str:
+        """The class and the code. The message must not be logged: it may quote the SQL, or values of the database."""
+        name = type(self).__name__
+        return name if self.code is None else f"{name} (code {self.code})"
 
     def _draw_conclusions(self) -> None:
         if Effect.PART_IN_DOUBT in self.effects:

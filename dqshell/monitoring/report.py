@@ -14,10 +14,10 @@ from ..cluster.node import Node, View
 from ..cluster.probe import look, once_led
 from ..cluster.product_health import ProductFindings
 from ..config.schema import CLUSTER as KEYS
-from ..config.schema import TEXT
+from ..config.schema import COMMANDS, TEXT
 from ..datadir.data_places import DataPlace, find_data
 from ..datadir.inspect import inspect
-from ..driver import ROLE_NAMES
+from ..driver import role_name
 from ..driver.quirks.releases import identify
 from ..errors import ConfigurationError, Error, Interrupted, reason_of
 from ..output.report import without_keys
@@ -27,6 +27,7 @@ from ..past.log import open_log
 from ..render.values import markdown_cell, sanitize
 from ..sandbox.installed import installed_version
 from ..system.shell_command import shell_command
+from ..version import commit
 from ..wording import readable_size
 from .anonymous import anonymized
 from .context import Context
@@ -116,10 +117,13 @@ class Report:
         return examine(self._context, self._view, self._context.target.network, timeout=STEP)
 
     def _versions(self) -> Lines:
-        yield f"- dqshell {__version__}, Python {platform.python_version()}, {platform.system()} {platform.release()}"
+        build = __version__
+        if made_from := commit():
+            build += f" (commit {made_from})"
+        yield f"- dqshell {build}, Python {platform.python_version()}, {platform.system()} {platform.release()}"
         version = installed_version()
         if version:
-            yield f"- libdqlite on this machine calls itself {version}"
+            yield f"- libdqlite on this machine reports version {version}"
         else:
             yield "- no libdqlite on this machine"
 
@@ -169,7 +173,7 @@ class Report:
         for node in self._view.nodes:
             if node.is_online:
                 members = sorted((member.id, member.address, member.role) for member in node.members)
-                text = ", ".join(f"{address} {ROLE_NAMES[role]} ({id:x})" for id, address, role in members)
+                text = ", ".join(f"{address} {role_name(role)} ({id:x})" for id, address, role in members)
                 lists.setdefault(text or "none", []).append(node.address)
         for text, nodes in lists.items():
             yield f"- {_escaped(', '.join(nodes))}: {_escaped(text)}"
@@ -225,7 +229,9 @@ class Report:
         if self._directory is not None:
             return [self._directory]
         if self._context.product is None:
-            raise ConfigurationError("no directory was given; use --directory, or -C with a product on this machine")
+            raise ConfigurationError(
+                "no directory was given; use --directory, or -C with an application on this machine"
+            )
         return self._context.data_directories()
 
     def _data_directory(self) -> Lines:
@@ -264,7 +270,7 @@ class Report:
         for key, setting in KEYS.items():
             if chosen[key] is not None and chosen.origin(key) != "default":
                 # Texts, paths and addresses may be secret or name machines; numbers and choices cannot.
-                is_plain = setting.kind is not TEXT and not setting.kind.is_path and key != "servers"
+                is_plain = setting.kind not in (TEXT, COMMANDS) and not setting.kind.is_path and key != "servers"
                 value = str(chosen[key]) if is_plain else "given"
                 yield f"- {key}: {_escaped(value)} ({_escaped(chosen.origin(key))})"
         yield "- all others have their defaults"

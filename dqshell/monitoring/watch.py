@@ -24,7 +24,7 @@ _Item = TypeVar("_Item")
 _HISTORY = 300  # number of stored views
 _EVENTS_KEPT = 200
 _NOBODY = "·"  # stands for a look that found no leader
-_PLAIN, _BOLD, _DIM, _RED, _GREEN = "", "1", "2", "31", "32"
+_PLAIN, _BOLD, _DIM, _RED, _GREEN = "", "1", "2", "38;5;167", "38;5;65"  # readable on dark and light
 
 # Widths on the screen, in characters.
 _ERROR_WIDTH = 40  # the reason why a node does not answer
@@ -123,7 +123,7 @@ class ClusterScreen:
     def lines(self, width: int, height: int, now: float) -> list[str]:
         """The screen as lines, within these limits."""
         clock = strftime("%H:%M:%S", localtime(now))
-        rows = [(f"{self._title}   {clock}   q leaves", _BOLD), (self._state, _PLAIN), ("", _PLAIN)]
+        rows = [(f"{self._title}   {clock}   q quits", _BOLD), (self._state, _PLAIN), ("", _PLAIN)]
         rows += [*self._table(width), ("", _PLAIN), *((event, _PLAIN) for event in self._log)]
         return [self._fit_line(text, colour, width) for text, colour in rows[:height]]
 

@@ -31,7 +31,7 @@ Cell = str | int | float | bool | None | list[str] | list[Fields]
 
 
 _HELD_BACK = 0.05  # seconds for which rows may be buffered
-_RED, _PLAIN = "\x1b[31m", "\x1b[0m"
+_RED, _PLAIN = "\x1b[1;38;5;167m", "\x1b[0m"  # unlike the scheme's own red, it is readable on dark and light
 _CLEAR_LINE = "\r\x1b[K"
 
 
@@ -230,6 +230,11 @@ class Console(Listener):
     def notice(self, message: str) -> None:
         self.tell("notice", message, shown=not self._verbosity.quiet)
 
+    def greet(self, text: str) -> None:
+        """Write the first lines of the prompt, which are only for a person who has not asked for silence."""
+        if self.environment.stderr_is_terminal and not (self._verbosity.quiet or self._verbosity.as_json):
+            self.say(text)
+
     def warning(self, message: str) -> None:
         self.tell("warning", message, shown=True)
 
@@ -237,6 +242,18 @@ class Console(Listener):
         if message != self._last_detail:  # repeated attempts are reported once
             self._last_detail = message
             self.tell("detail", message, shown=self._verbosity.verbose)
+
+    def debug(self, level: str, line: str, is_repeated: bool) -> None:
+        """Show a line of the debug log. `is_repeated`: its message has come before.
+
+        Unlike `say`, it never waits for the reader of the results, which could endanger a node.
+        """
+        self.tell(level, line, shown=False)
+        if self._status:
+            self._show_status("", self._status)
+        text = json_line({"level": level, "message": line}) if self._verbosity.as_json else f"{level}: {safe(line)}"
+        self.environment.stderr.write(without_keys(text) + "\n")
+        self.environment.stderr.flush()
 
     def tell(self, level: str, message: str, shown: bool) -> None:
         """Write a line to stderr if it must be `shown`, and to the log in any case."""
@@ -248,8 +265,8 @@ class Console(Listener):
 
     def error(self, error: Error, place: Place | None = None) -> None:
         """Report an error: what happened, to which node, what became of the statement, and what to do next."""
-        text = "\n".join(explain(error, place))
-        self._log_line(text)
+        self._log_line("\n".join(explain(error, place)))
+        text = "\n".join(explain(error, place, self.environment.width))
         try:
             if self._verbosity.as_json:
                 text = explain_as_json(error, place)
@@ -294,13 +311,12 @@ class Console(Listener):
         self._log = path
 
     def _log_line(self, text: str) -> None:
-        path, self._log = self._log, ""  # nothing more is added after a failure
-        if path:
+        if path := self._log:
             text = safe(without_keys(text)).replace("\n", "\n    ")
             try:
                 _add_to_log(path, f"{strftime('%Y-%m-%dT%H:%M:%S%z')} {text}\n")
-                self._log = path
             except OSError as error:  # a failing log does not change the outcome of a statement
+                self._log = ""  # nothing more is added after a failure
                 self.environment.has_failed = True
                 self.error(Error(f"cannot write {path}: {reason_of(error)}"))
 
@@ -353,7 +369,7 @@ class Console(Listener):
             if "yes" in self.lacks:
                 advice = "Run it on a terminal."
             else:
-                advice = "Use --yes. For a dot-command, start dqshell with it."
+                advice = "Use --yes to agree in advance. For a dot-command, give --yes when you start dqshell."
             raise Refused(f"not done without confirmation: {question}", advice=advice)
         self.say(f"{question}. Go on? [y/N] ", end="")
         answer = b""

@@ -6,7 +6,8 @@ import re
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from ..errors import Error, Outcome, TransactionLost, Unavailable
+from ..errors import Effect, Error, Outcome, ProgrammingError, TimedOut, TransactionLost, Unavailable
+from ..errors.facts import describe
 
 _BLOB = r"(?i)\bx'[0-9a-f]{17,}'"
 _KEY_MARKS = ("PRIVATE", "MI", "MHcC", "MC4C")  # the last ones begin a base64 key
@@ -31,12 +32,21 @@ class Place(NamedTuple):
         return f"line {self.line}"
 
 
-def explain(error: Error, place: Place | None = None) -> list[str]:
-    """The lines of a message: what happened and what became of the statement; which statement; what to do next."""
+def explain(error: Error, place: Place | None = None, width: int = 0) -> list[str]:
+    """The lines of a message: what happened and what became of the statement; which statement; what to do next.
+
+    With the `width` of a screen, a syntax error also gets its line and a caret.
+    """
     lines = [_headline(error, place)]
     lines += [f"  {line}" for line in getattr(error, "report", ())]
     if error.statement is not None and _needs_statement(error, place):
         lines.append(f"  {shortened(error.statement)}")
+    if width and isinstance(error, ProgrammingError):
+        from .caret import pointed_out  # it needs the module sqlite3
+
+        first_line = place.line if place is not None and place.file is not None else 1
+        excerpt = pointed_out(error, first_line, width, _without_secrets)
+        lines += [line for line in excerpt if line != lines[-1]]  # a short statement may stand there already
     if error.advice:
         lines.append(f"hint: {error.advice}")
     if place is not None and place.resume:
@@ -49,7 +59,7 @@ def _headline(error: Error, place: Place | None) -> str:
     line = "error: "
     if place is not None and place.file is not None:
         line += f"{place}: "
-    line += error.message
+    line += _without_doubt(error)
 
     facts = []
     if error.code is not None:
@@ -63,7 +73,31 @@ def _headline(error: Error, place: Place | None) -> str:
         return line
     if error.outcome is Outcome.UNKNOWN:
         return f"{line}; outcome UNKNOWN"
-    return f"{line}; {error.outcome.value}"
+    if not _is_query(error.statement):
+        return f"{line}; {error.outcome.value}"
+    # A query applies nothing, so its reader cares only about the result. An error in the SQL speaks for itself.
+    is_cut_off = not error.survives or isinstance(error, TimedOut)
+    if is_cut_off and Effect.INCOMPLETE_RESULT not in error.effects:
+        return f"{line}; no result was received"
+    return line
+
+
+def _without_doubt(error: Error) -> str:
+    """The message, without the clause that "outcome UNKNOWN" at the end of the line would repeat."""
+    if error.statement is None or Effect.TRANSACTION_IN_DOUBT not in error.effects:
+        return error.message
+    effects = tuple(effect for effect in error.effects if effect is not Effect.TRANSACTION_IN_DOUBT)
+    return describe(error.context, error.reason, error.details, effects, error.partial)
+
+
+def _is_query(sql: str) -> bool:
+    from ..sqltext.statement import Statement  # commands that run no SQL start faster without it
+
+    try:
+        statement = Statement(sql)
+    except ProgrammingError:  # there are several
+        return False
+    return statement.reads and statement.yields_rows
 
 
 def _needs_statement(error: Error, place: Place | None) -> bool:
@@ -79,7 +113,7 @@ def _how_to_resume(error: Error, place: Place) -> str:
     if error.outcome is Outcome.UNKNOWN:
         return (
             f"To resume, run the same input with --resume-from {place.number + 1} if it was applied, "
-            f"else with --resume-from {place.resume}."
+            f"or with --resume-from {place.resume} if it was not."
         )
     return f"To resume there, run the same input with --resume-from {place.resume}."
 
@@ -135,6 +169,10 @@ def shortened(sql: str, width: int = 100) -> str:
     if len(text) > width:
         return text[: width - 3] + "..."
     return text
+
+
+def _without_secrets(sql: str) -> str:
+    return without_keys(re.sub(_BLOB, "x'...'", sql))
 
 
 def without_keys(text: str) -> str:

@@ -46,6 +46,7 @@ def check(node: RecordedNode, to: Path, first: int = 2, count: int = 12) -> None
         assert rows_at(to, index) == node.states[index], index
 
 
+@pytest.mark.thorough
 def test_every_moment_stays_after_the_node_has_removed_it(node: RecordedNode, to: Path) -> None:
     for begin in range(1, 80, 13):
         node.fill(13)
@@ -291,7 +292,7 @@ def test_verify_names_what_is_missing_or_damaged(node: RecordedNode, to: Path) -
     names[2].write_bytes(data[:-20] + b"X" + data[-19:])
     done = within("archive", "--verify", str(to))
     assert (done.code, names[2].name.removesuffix(".packed") in done.stderr) == (1, True)
-    assert "can be rebuilt" not in done.stdout
+    assert "can be restored" not in done.stdout
     names[2].unlink()
     done = within("archive", "--verify", str(to))
     assert (done.code, "missing" in done.stderr) == (1, True)
@@ -341,6 +342,7 @@ def test_an_archive_does_not_lie_in_what_it_protects(node: RecordedNode) -> None
     assert not (node.path / "inside").exists()
 
 
+@pytest.mark.thorough
 def test_every_goes_on_after_errors(node: RecordedNode, to: Path) -> None:
     node.fill(5)
     node.save()
@@ -439,7 +441,7 @@ def test_what_is_written_after_a_quiet_night_does_not_belong_to_the_night(node: 
             os.utime(path, (time, time))
         assert copy(node, to).code == 0
     done = within("--directory", str(to), "--at", f"@{morning - 3600}", "library", "SELECT 1")
-    assert done.stderr == Facts("after entry 12", "estimate")
+    assert done.stderr == Facts("after entry 12", "estimates")
     changes = json.loads(within("history", "--directory", str(to), "--since", "13", "-f", "json").stdout)
     assert {datetime.fromisoformat(one["time"]).timestamp() for one in changes} == {morning}
 
@@ -497,3 +499,17 @@ def test_a_damaged_snapshot_is_named_with_the_way_around_it(node: RecordedNode, 
         assert (done.code > 0, done.stderr) == (True, Facts(name, "out of the archive")), words
     (to / f"{name}.packed").unlink()
     check(node, to, first=40, count=1)
+
+
+def test_the_log_names_the_copied_entries_and_a_gap(
+    node: RecordedNode, to: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    node.fill(20)
+    node.save()
+    with caplog.at_level("DEBUG", "dqshell.archive"):
+        copy(node, to)
+        node.fill(40)
+        node.save(31)
+        copy(node, to)
+    assert Facts("copied", 22) in caplog.messages
+    assert Facts("gap", 23, 30) in caplog.messages

@@ -34,7 +34,7 @@ SETTLED = {"DQSHELL_CREATE": "true", "DQSHELL_ROOT": "/nowhere"}
 
 
 # What a run has of the environment of whoever runs the tests: nothing that has programs do things in another way.
-KEPT = ("DQSHELL_TEST_LAUNCHER", "HOME", "LD_LIBRARY_PATH", "LOGNAME", "PATH", "TMPDIR", "USER")
+KEPT = "COVERAGE_PROCESS_CONFIG DQSHELL_TEST_LAUNCHER HOME LD_LIBRARY_PATH LOGNAME PATH TMPDIR USER".split()
 
 
 def surroundings(**variables: str) -> dict[str, str]:
@@ -63,6 +63,7 @@ class Finished:
         self.stderr = stderr.decode("utf-8", "surrogateescape")
         self.code = code
         assert "Traceback" not in self.stderr, self.stderr
+        assert "a bug in dqshell" not in self.stderr, self.stderr
 
     @property
     def first(self) -> str:

@@ -162,7 +162,7 @@ def test_a_mistyped_command_without_input_is_no_success(cluster: Sandbox) -> Non
         done = within("-s", cluster.addresses[0], *words)
         assert (done.code, done.first) == (2, Facts(f"error: '{words[0]}' is neither", "command", "database"))
     assert "Did you mean nodes?" in done.stderr
-    for words in ("sql", "helth"), ("inventory",), ("helth", "-e", "SELECT 1"):
+    for words in ("sql", "helth"), ("sql", "inventory"), ("helth", "-e", "SELECT 1"):
         assert within("-s", cluster.addresses[0], *words).code == 0
 
 
@@ -187,7 +187,7 @@ def test_invalid_utf_8_ends_a_script_and_is_shown_where(cluster: Sandbox, databa
         ('SELECT 1;\nSELECT "open', "line 2: the input ends inside a quoted name, which begins in line 2"),
         ("SELECT 1;\nSELECT 2 /* open", "line 2: the input ends inside a comment, which begins in line 2"),
         ("SELECT 1;\nCREATE TRIGGER x INSERT ON t BEGIN SELECT 1;", "line 2: the input ends inside the body of a trig"),
-        ("SELECT 1;\nSELECT (2", "line 2: incomplete input (code 1); not applied"),
+        ("SELECT 1;\nSELECT (2", "line 2: incomplete input (code 1)"),
     ],
 )
 def test_an_unterminated_statement_is_refused(script: str, message: str, cluster: Sandbox, database: str) -> None:
@@ -319,7 +319,7 @@ def test_the_options_of_sqlite3_mean_what_they_mean_there(
 def test_options_that_mean_something_else_here_are_explained(cluster: Sandbox) -> None:
     servers = ("-s", cluster.addresses[0], "library")
     for words, hint in (
-        (("-c", "select 1"), '-e "SQL"'),
+        (("-c", "select 1"), "library -e 'select 1'"),
         (("-f", "file.sql"), "--read file.sql"),
         (("-separator", ";"), "-e '.separator X'"),
     ):

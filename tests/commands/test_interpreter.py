@@ -43,7 +43,7 @@ def test_a_script_runs_to_its_end(shell: Shell) -> None:
 
 def test_an_error_names_its_line_and_stops_the_script(shell: Shell) -> None:
     assert shell.run("SELECT 1;\n\nSELECT 2; SELECT x;\nSELECT 3;") == "1\n2\n"
-    assert shell.errors == "error: line 3: no such column: x (code 1); not applied\n  SELECT x\n"
+    assert shell.errors == "error: line 3: no such column: x (code 1)\n  SELECT x\n"
     assert not shell.went_on
     assert shell.interpreter.exit_code is ExitCode.FAILED
 
@@ -125,7 +125,7 @@ def test_an_error_in_a_file_names_it_and_stops_the_script_that_reads_it(shell: S
     inner.write_text("\nSELEC;\nSELECT 'not reached';\n")
     outer.write_text(f".read {inner}\nSELECT 'not reached';\n")
     assert shell.run(f"SELECT 1;\n.read {outer}\nSELECT 'not reached';\n") == "1\n"
-    assert shell.errors == f'error: {inner}: line 2: near "SELEC": syntax error (code 1); not applied\n  SELEC\n'
+    assert shell.errors == f'error: {inner}: line 2: near "SELEC": syntax error (code 1); not applied\n  SELEC\n  ^\n'
     assert shell.interpreter.exit_code is ExitCode.FAILED
 
 
@@ -166,7 +166,7 @@ def test_quit_ends_all_input(shell: Shell, tmp_path: Path) -> None:
 
 def test_text_given_as_a_whole_has_no_line_numbers(shell: Shell) -> None:
     assert not shell.interpreter.run("SELECT 1;\nSELEC")
-    assert shell.errors == 'error: near "SELEC": syntax error (code 1); not applied\n'
+    assert shell.errors == 'error: near "SELEC": syntax error (code 1); not applied\n  SELEC\n  ^\n'
 
 
 def test_odd_line_separators_are_blanks_and_not_lines(shell: Shell) -> None:
@@ -282,7 +282,7 @@ def test_nothing_is_sent_ahead(why: str, ahead: tuple[Shell, Recording]) -> None
 def test_after_a_query_that_fails_those_behind_it_are_not_run(ahead: tuple[Shell, Recording]) -> None:
     shell, session = ahead
     assert script(shell, "SELECT 1;\nSELECT x;\nSELECT 2;\nSELECT 3;\n") == "1\n"
-    assert shell.errors == "error: line 2: no such column: x (code 1); not applied\n  SELECT x\n"
+    assert shell.errors == "error: line 2: no such column: x (code 1)\n  SELECT x\n"
     assert len(session.sent) == 1
     assert [done.statement.sql for done in shell.interpreter.recent.last(9, session.transaction)] == [
         "SELECT 1",

@@ -5,7 +5,6 @@ from __future__ import annotations
 import errno
 import os
 import signal
-import subprocess
 import sys
 from itertools import count
 from pathlib import Path
@@ -20,6 +19,7 @@ from dqshell.errors import Cancelled, Error, Interrupted, Outcome, Refused
 from dqshell.storage.configuration import StoredMember
 from dqshell.storage.directory import read_directory
 from dqshell.storage.recovery import recover_log
+from tests.small_disk import small_disk
 from tests.storage.build import Home
 
 if TYPE_CHECKING:
@@ -208,6 +208,7 @@ def kill() -> None:
     os.kill(os.getpid(), signal.SIGKILL)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("event", [fail, interrupt, kill])
 def test_whatever_happens_it_is_the_old_directory_or_the_new_one(home: Path, event: Callable[[], None]) -> None:
     number, seen = 0, set()
@@ -241,6 +242,7 @@ def test_a_file_system_that_cannot_exchange_names(home: Path, monkeypatch: pytes
     assert state(home) == "old"
 
 
+@pytest.mark.thorough
 def test_killed_between_two_renames_the_old_directory_gets_its_name_back(
     home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -267,12 +269,7 @@ def test_two_do_not_recover_one_directory_at_a_time(home: Path, monkeypatch: pyt
 
 
 def test_a_full_disk_changes_nothing(tmp_path: Path) -> None:
-    if os.geteuid() != 0 or subprocess.run(["unshare", "-m", "true"], check=False, capture_output=True).returncode:
-        pytest.skip("nothing can be mounted here")
-    mounted = tmp_path / "disk"
-    mounted.mkdir()
-    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=80k", "tmpfs", mounted], check=True)
-    try:
+    with small_disk(tmp_path / "disk", 80 << 10) as mounted:
         home = mounted / "data"
         home.mkdir()
         Home(home).closed(1, 5)
@@ -282,10 +279,8 @@ def test_a_full_disk_changes_nothing(tmp_path: Path) -> None:
         assert failed.value.outcome is Outcome.NOT_APPLIED
         assert read_directory(str(home)).last.index == 5
         assert os.listdir(mounted) == ["data"]
-        with pytest.raises(Refused, match="where a disk is mounted"):
+        with pytest.raises(Refused, match="is a mount point"):
             recover(mounted)
-    finally:
-        subprocess.run(["umount", mounted], check=True)
 
 
 def test_an_interrupt_says_what_became_of_it(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -20,6 +20,7 @@ from dqshell.output.console import Console
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import within
 from tests.conftest import STEADY_LATENCY_MS, ClusterFactory
+from tests.facts import Facts
 from tests.kube.conftest import File, Running
 from tests.kube.table import BEGUN, ENCRYPTED, NEW_INDEX, OLD_PAIR, encode, key_of, lease, owned_by, terminating, thing
 
@@ -141,7 +142,7 @@ def test_a_namespace_comes_back_with_what_it_had_and_owners_first(live: Running)
     live.put(thing("Event", "shop/e"))
     _delete_shop(live, *contents, thing("Event", "shop/e"))
     assert "undelete namespace shop" in live.kube("undelete", "cm", "a", "-n", "shop", "-y", code=7).stderr
-    assert "192.0.2.1, which services other/new has taken" in live.kube("undelete", "ns", "shop", "-y").stderr
+    assert "192.0.2.1, which services other/new now uses" in live.kube("undelete", "ns", "shop", "-y").stderr
     del before[key_of(POD)]  # its ReplicaSet makes a new one
     assert live.current() == before
     assert [row[1] for row in live.rows()[-5:]] == list(map(key_of, (SHOP, _map("shop/a"), WEB, SET, service)))
@@ -288,3 +289,12 @@ def test_a_statement_that_was_applied_before_an_interrupt_is_not_called_undone(l
     done = live.kube("restore", file.path, "-y", code=130)
     assert "those of one more statement" in done.first
     assert "not done" not in done.first
+
+
+def test_the_log_counts_the_writes_and_names_no_object(live: Running, caplog: pytest.LogCaptureFixture) -> None:
+    live.put(SHOP, _map("shop/private-name", v="private-value"))
+    with caplog.at_level("DEBUG", "dqshell.kube"):
+        live.kube("delete", "cm", "private-name", "-n", "shop", "-y")
+    assert Facts("1 steps", "written", "0 were skipped") in caplog.messages
+    assert "private" not in caplog.text
+    assert "shop" not in caplog.text

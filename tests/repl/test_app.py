@@ -113,6 +113,12 @@ def test_phrases_of_mysql_need_no_semicolon(shell: Interpreter) -> None:
     assert type_keys(shell, "CREATE TABLE t (a);\rshow tables\r") == "t\n"
 
 
+def test_phrases_of_mysql_work_in_a_read_only_session(shell: Interpreter) -> None:
+    shell.run("CREATE TABLE t (first_column);")
+    with Session(shell.session.addresses, shell.session.database, readonly=True) as session:
+        assert "first_column" in type_keys(Interpreter(session, shell.console), "describe t\r")
+
+
 def test_a_mistake_in_a_pasted_statement_runs_none_of_its_lines(shell: Interpreter) -> None:
     assert type_keys(shell, "CRATE TRIGGER x INSERT ON t BEGIN\rSELECT 1;\r") == ""
     assert "unknown command 'CRATE'" in said(shell.console.environment.stderr)
@@ -195,9 +201,10 @@ def test_help_needs_no_dot(shell: Interpreter) -> None:
 def test_an_error_ends_its_line_and_no_more(shell: Interpreter) -> None:
     assert type_keys(shell, "SELECT 1; SELEC; SELECT 2;\rSELECT 3;\r.nope\rSELECT 4;\r") == "1\n3\n4\n"
     errors = said(shell.console.environment.stderr).splitlines()
-    assert errors[:4] == [
+    assert errors[:5] == [
         'error: line 1: near "SELEC": syntax error (code 1); not applied',
         "  SELEC",
+        "  ^",
         Facts("notice: 1 statement", "not run"),
         "error: .nope is not a command",
     ]
@@ -264,5 +271,8 @@ def test_nobody_there_is_said_and_there_is_still_a_prompt() -> None:
     with Session([NOBODY], "db", listener=output) as session:
         interpreter = Interpreter(session, output)
         leave_when(lambda: "refused" in stderr.getvalue(), interpreter)
-        assert stderr.getvalue() == f"notice: no node answers\n  {NOBODY}: cannot connect: connection refused\n"
+        assert stderr.getvalue() == (
+            f"notice: no node answers\n  {NOBODY}: cannot connect: connection refused\n"
+            "hint: dqshell keeps trying to connect. For a diagnosis, run .health\n"
+        )
         assert type_keys(interpreter, ".print still here\r") == "still here\n"

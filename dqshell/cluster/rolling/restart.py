@@ -9,10 +9,13 @@ from time import monotonic, time
 from ...driver import Listener, Network
 from ...errors import Error, Refused, TimedOut
 from ...system.interrupts import sleep
+from ...system.log import Logger
 from ..drain_marker import DrainMarker
 from .command import may_have_worked, process_identity, running_pid, start_command
 from .state import Phase, RunState, Turn
 from .watch import RestartWatch, Sighting
+
+_log = Logger(__name__)
 
 _POLL = 0.1  # seconds between two looks at the node
 _AFTER_FAILURE = 10.0  # seconds for which a node may still go down after its command has plainly failed
@@ -96,6 +99,7 @@ class Restart:
         if code is None:
             return self._process.pid
         self._process = None
+        _log.info("the command for %s has ended with exit code %d", turn.address, code)
         turn.process = ""
         turn.command_exit = code
         if not may_have_worked(code):
@@ -103,7 +107,9 @@ class Restart:
             self._failed_at = monotonic()
         self._state.save()
         if code != 0:
-            self._listener.notice(f"the command has ended with {code}; what counts is whether {turn.address} restarts")
+            self._listener.notice(
+                f"the command has exited with {code}; checking whether {turn.address} restarts anyway"
+            )
         return None
 
     def _give_up_if_failed(self) -> None:
@@ -116,7 +122,7 @@ class Restart:
         turn = self._turn
         return Error(
             f"the command has failed with exit code {turn.command_exit}, and {turn.address} has not restarted",
-            advice="Mend the command; the next run starts it again.",
+            advice="Fix the command; the next run starts it again.",
         )
 
     def _timed_out(self, seconds: float, pid: int | None) -> Error:
@@ -125,7 +131,7 @@ class Restart:
         if pid is not None:
             return TimedOut(
                 f"{after} {self.sighting.value}, and its command has not ended",
-                advice=f"It goes on as process {pid}; end it if it hangs. --wait allows more time.",
+                advice=f"The command is still running as process {pid}; end it if it hangs. --wait allows more time.",
             )
         if self.sighting is Sighting.SILENT:
             return TimedOut(

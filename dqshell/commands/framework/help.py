@@ -22,19 +22,19 @@ _UNBREAKABLE = "\N{NON-BREAKING HYPHEN}"
 _BEGIN = """\
 Usage: dqshell [OPTIONS] [COMMAND] ...
 
-  The operator's shell for dqlite clusters.
+  Run SQL on a dqlite cluster, and look after the cluster itself.
 
-  dqshell -s HOST:PORT DATABASE              run SQL at a prompt
+  dqshell sandbox                            try it on a temporary cluster
+  dqshell -s HOST:PORT DATABASE              open a prompt for SQL
   dqshell -s HOST:PORT DATABASE "SELECT 1"   run SQL and exit
-  generate | dqshell -s HOST:PORT DATABASE   run a script
-  dqshell -s HOST:PORT nodes                 show the cluster
-  sudo dqshell -C microk8s health            check that of a product
-  dqshell sandbox                            a cluster to play with
-  dqshell --version                          the versions
+  dqshell -s HOST:PORT DATABASE < FILE       run a script
+  dqshell -s HOST:PORT nodes                 list the nodes of the cluster
+  sudo dqshell -C microk8s health            check the cluster of MicroK8s
+  dqshell --version                          show the versions
 """
 _END = (
-    "A first word that is not a command is a database. Connection options may stand before the command, too. `dqshell "
-    "COMMAND --help` explains a command; `dqshell sql --help` lists the options for connections and SQL."
+    "If the first word is not a command, it is the name of a database. `dqshell COMMAND --help` explains a command. "
+    "`dqshell sql --help` lists the options for the connection, which may stand before or after the command."
 )
 
 
@@ -104,12 +104,14 @@ def explanation(entry: CommandEntry, width: int) -> str:
     page.write_usage(f"dqshell {entry.name}", f"[OPTIONS] {command.arguments}".rstrip())
     page.write_paragraph()
     _write_paragraphs(page, command.text)
-    own = [_option_row(option, ctx) for option in command.options if not is_among(option, connection_options)]
-    _write_section(page, "Options", [*own, ("-h, --help", "show this help")])
+    # Commands that read files have only a few of these options, so they list them as their own.
+    shared = options_of(connection_options) if any("--servers" in option.opts for option in command.options) else []
+    own = [option for option in command.options if not (shared and is_among(option, connection_options))]
+    _write_section(page, "Options", [*(_option_row(option, ctx) for option in own), ("-h, --help", "show this help")])
     if entry.name == "sql":
         title = "For the connection and messages, also of other commands"
-        _write_section(page, title, [_option_row(option, ctx) for option in options_of(connection_options)])
-    elif len(own) < len(command.options):
+        _write_section(page, title, [_option_row(option, ctx) for option in shared])
+    elif shared:
         page.write("\nFor the connection and messages (-C, -s, -q, ...): see dqshell sql --help\n")
     subcommands = [other for other in COMMANDS.values() if f"{entry.name} " in other.name]
     _write_section(page, "Commands", [(subcommand.name.split()[1], subcommand.help) for subcommand in subcommands])

@@ -6,7 +6,7 @@ import click
 
 from ...config.sandbox import default_directory
 from ...config.schema import number
-from ...driver import ROLE_NAMES, Session
+from ...driver import Session, role_name
 from ...errors import InterfaceError
 from ...sandbox.local import Sandbox
 from ...system.shell_command import GIVEN, exact_command, shell_command
@@ -24,7 +24,12 @@ LATENCY = 100  # ms; a new leader is found within about 2 s, instead of up to 10
 
 _nodes_options = together(
     click.option("--nodes", type=Kind("N", number(1, 9, int).parse), default=3, help="how many voters"),
-    click.option("--spares", type=Kind("N", number(0, 9, int).parse), default=0, help="how many spares besides"),
+    click.option(
+        "--spares",
+        type=Kind("N", number(0, 9, int).parse),
+        default=0,
+        help="how many spares, in addition to the voters",
+    ),
     click.option(
         "--port", type=Kind("PORT", number(1, 65535, int).parse), help="the first node's port; the others follow"
     ),
@@ -65,10 +70,10 @@ def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool)
         interpreter = Interpreter(session, console, commands={**COMMANDS, **playground(cluster.directory)})
         console.notice(
             f"{', '.join(cluster.addresses)} are running, with an empty database '{DATABASE}'; "
-            "they end with this shell. Try .nodes, .kill N, .help"
+            "they end with this shell. Try .nodes, or .kill 1"
         )
         if tls:
-            console.notice(f"from elsewhere: {_words_that_connect(cluster)}")
+            console.notice(f"to connect from another terminal: {_words_that_connect(cluster)}")
         return sql.feed(interpreter, sql_call, [])
 
 
@@ -123,7 +128,7 @@ def status(call: Call, *, dir: str | None) -> None:
     rows = []
     for node in _open_sandbox(dir).status():
         node_id = f"{node.id:x}" if console.is_for_a_person else str(node.id)  # the same as in `nodes`
-        role = None if node.role is None else ROLE_NAMES[node.role]
+        role = None if node.role is None else role_name(node.role)
         rows.append((node.number, node_id, node.address, node.pid, node.state, role, node.is_leader))
     console.show(("node", "id", "address", "pid", "state", "role", "leader"), rows)
 

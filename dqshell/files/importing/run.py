@@ -13,7 +13,7 @@ from ...output.console import Console
 from ...sqltext.quoting import quoted
 from ...sqltext.statement import ROLLBACK
 from ...wording import counted, plural
-from ..header_mark import is_headerless
+from ..marks import HEADERLESS, has_mark
 from .columns import ColumnChoice, Columns
 from .json_records import UnknownKeys
 from .loading import Loading
@@ -88,10 +88,10 @@ class Import:
     def _open(self, source: ImportSource, known: Columns, has_header: bool) -> Records:
         """Return the records of the file. `known` has the columns of the table, if it exists."""
         plan = self._plan
-        if has_header and not plan.header and is_headerless(source.path):
+        if has_header and not plan.header and has_mark(source.path, HEADERLESS):
             raise InterfaceError(
                 f"line 1 is a row: {source.name} was exported without a header",
-                advice="Name the columns: --columns NAME,... Or export it again with -H.",
+                advice="Name the columns with --columns NAME,... or export the file again with -H.",
             )
         width = 0 if has_header else len(plan.columns or known)
         names = [name for name, _ in known]
@@ -133,12 +133,14 @@ class Import:
         """Point out what was imported, but may not be what the user wanted."""
         notice = self._console.notice
         for line in self._loading.stray_records.suspicious_lines(rows.records):
-            notice(f"line {line} is unlike its neighbours: does it belong to the table?")
+            notice(f"line {line} is unlike its neighbours, but was imported; check that it is not a total or a note")
         if rows.odd:
             texts = f"{counted(rows.odd, 'text')} {plural(rows.odd, 'is', 'are')}"
-            notice(f"{texts} in a numeric column, but not a number: {rows.example}")
+            notice(f"{texts} in a numeric column, but not a number; the first is {rows.example}")
         if rows.rounded:
-            notice(f"{rows.rounded:,} integers of more than 64 bits were rounded: a TEXT column keeps them")
+            notice(
+                f"{rows.rounded:,} integers of more than 64 bits were rounded; to keep all digits, use a TEXT column"
+            )
 
     # An import that ends early.
 
