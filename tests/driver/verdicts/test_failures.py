@@ -123,10 +123,10 @@ def test_a_read_is_run_again_if_the_cluster_or_the_network_failed(sim, name):
 
 
 @pytest.mark.parametrize(
-    ("faults", "expected", "code", "may_be_the_cause"),
+    ("faults", "expected", "code", "may_have_crashed"),
     [
         ([CRASH], errors.ReadCutOff, 4, True),
-        ([FROZEN, FROZEN], errors.ReadCutOff, 4, True),
+        ([FROZEN, FROZEN], errors.ReadCutOff, 4, False),
         ([DROPPED, DROPPED], errors.ReadCutOff, 4, False),
         ([IO_ERROR], errors.OperationalError, 1, False),
         ([STUCK], errors.TimedOut, 124, False),
@@ -134,13 +134,13 @@ def test_a_read_is_run_again_if_the_cluster_or_the_network_failed(sim, name):
     ],
 )
 def test_a_read_that_may_harm_the_next_leader_is_given_up_and_is_never_unknown(
-    sim, faults, expected, code, may_be_the_cause
+    sim, faults, expected, code, may_have_crashed
 ):
     session = session_of(sim)
     sim.fail(SELECT, *faults)
     error = failure(session, SELECT)
     assert (type(error), error.outcome, error.exit_code) == (expected, Outcome.NOT_APPLIED, code)
-    assert (error.advice == errors.ReadCutOff.advice, sim.count(SELECT)) == (may_be_the_cause, len(faults))
+    assert (error.advice == errors.ReadCutOff.advice, sim.count(SELECT)) == (may_have_crashed, len(faults))
 
 
 def test_after_the_wait_a_read_is_run_again_only_if_the_network_has_lost_it(sim):
@@ -261,7 +261,7 @@ def test_a_rollback_succeeds_although_its_connection_fails(sim):
     session.run("ROLLBACK")
     assert session.transaction.state is TransactionState.DISCONNECTED
     session.run(OTHER_INSERT)
-    assert (sim.rows, sim.told.notices) == ([2], [Facts(N1, N2)]), "no error has told the cause"
+    assert (sim.rows, sim.told.notices) == ([2], [Facts(N2)])
 
 
 def test_a_rollback_without_a_transaction_is_an_error(sim):

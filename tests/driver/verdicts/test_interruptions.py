@@ -7,7 +7,6 @@ import sys
 import pytest
 
 from dqshell import errors
-from dqshell.driver.node.exchange import Exchange
 from dqshell.driver.sessions.counters import Counters
 from dqshell.driver.sessions.transaction import TransactionState
 from dqshell.errors import Cancelled, Effect, Outcome
@@ -152,7 +151,7 @@ def test_an_interrupt_during_our_own_question_loses_the_transaction_but_leaves_n
 def test_a_bug_before_the_first_byte_of_a_write_leaves_nothing_unknown(sim, monkeypatch, kind):
     sim.kind = kind
     session = sim.session(OTHER_INSERT)
-    monkeypatch.setattr(Exchange, "_send", raising(ZeroDivisionError()))
+    monkeypatch.setattr(session._state.link.connection, "_send", raising(ZeroDivisionError()))
     error = failure(session, INSERT)
     assert (error.outcome, error.exit_code, error.effects, session.node) == (Outcome.NOT_APPLIED, 1, (), N1)
 

@@ -314,11 +314,7 @@ def test_executemany_is_unknown_if_a_later_row_is(sim):
     work = many(sim.session())
     sim.fail(INSERT, None, LEADERSHIP_LOST)
     error = failed_many(work, rows_of(1, 2, 3))
-    assert (error.outcome, error.advice, error.partial.done) == (
-        Outcome.UNKNOWN,
-        errors.LeadershipLost.advice,
-        Facts(1),
-    )
+    assert (error.outcome, error.partial.done, Effect.APPLIED in error.effects) == (Outcome.UNKNOWN, Facts(1), False)
     assert (work.changed, sim.count(INSERT)) == (1, 2)
 
 
