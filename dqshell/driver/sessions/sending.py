@@ -227,7 +227,10 @@ class Sender:
             state.counters.before_token(statement)
             self.phase = Phase.HARMLESS  # `once` knows by itself that a COMMIT is in doubt
             send = partial(self._send, connection, params, Phase.HARMLESS)
-            return self._once.run(connection, statement, params, transaction, send, commit)
+            result = self._once.run(connection, statement, params, transaction, send, commit)
+            if leaves_doubt:
+                self.phase = Phase.COMMITTING  # whatever goes wrong from here on must not report "not applied"
+            return result
         if self._needs_own_transaction():
             return in_own_transaction(connection, statement, send, commit)
         if statement.verb == "VACUUM":

@@ -8,6 +8,7 @@ import pytest
 
 from dqshell import errors
 from dqshell.driver import VOTER, Limits, ServerInfo
+from dqshell.driver.sessions.counters import Counters
 from dqshell.driver.sessions.exactly_once.in_doubt import settle_later
 from dqshell.driver.sessions.exactly_once.journal import Doubt, Journal
 from dqshell.driver.sessions.exactly_once.token import TABLE, CommitToken, Fate
@@ -338,6 +339,13 @@ def test_a_commit_or_claim_that_is_stopped_stays_unknown_and_is_stored(sim, once
     assert (stored(journal), session.transaction.state) == ([sql], TransactionState.DISCONNECTED)
     session.connect()
     assert (sim.told.notices[-1], stored(journal), sim.rows) == (Facts(sql, "applied"), [], [1])
+
+
+@pytest.mark.parametrize(("script", "sql"), [([], INSERT), (["BEGIN", INSERT], "COMMIT")])
+def test_a_bug_after_the_commit_is_never_called_not_applied(sim, once, monkeypatch, script, sql):
+    session = once(*script)
+    monkeypatch.setattr(Counters, "succeeded", lambda *arguments: 1 / 0)
+    assert (failure(session, sql).outcome, sim.rows) == (Outcome.UNKNOWN, [1])
 
 
 def test_an_interrupt_before_the_commit_leaves_nothing_unknown(sim, once, journal):
