@@ -161,7 +161,7 @@ def test_sessions_are_listed_and_removed(cluster: Sandbox, database: str, tmp_pa
 
             assert "0 removed" in within("-s", servers, "sessions", database, "--expire", "1").stdout
             run = within("-s", servers, "sessions", database, "--remove", first["id"][:8])
-            assert (run.code, run.stderr) == (7, Facts("1 session", "in doubt"))
+            assert (run.code, run.stderr) == (7, Facts("1 session", "in-doubt"))
             config = tmp_path / "config.toml"
             config.write_text(f'[clusters.safe]\nservers = "{servers}"\nread_only = true\n')
             remove = ("--remove", first["id"][:8], "--yes")

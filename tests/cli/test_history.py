@@ -95,7 +95,7 @@ def test_any_moment_opens(home: str, tmp_path: Path) -> None:
 
 def test_the_past_cannot_be_changed(home: str) -> None:
     done = within("--directory", home, "--at", "3", "library", "DELETE FROM books")
-    assert (done.code, done.stderr) == (7, Facts("past", "cannot be changed"))
+    assert (done.code, done.stderr) == (7, Facts("earlier state", "nothing can be changed"))
 
 
 def test_what_the_log_does_not_have_is_said(home: str) -> None:

@@ -41,9 +41,7 @@ _ENTRIES = (
     CommandEntry("Look", "compare", "data.compare", "check whether all nodes hold the same data", at_prompt=True),
     CommandEntry("Look", "report", "cluster.report", "describe the cluster on one page, for a ticket"),
     CommandEntry("Maintain", "rolling-restart", "cluster.rolling", "restart the nodes, one at a time", at_prompt=True),
-    CommandEntry(
-        "Maintain", "drain", "cluster.maintenance", "prepare a node for a restart or for maintenance", at_prompt=True
-    ),
+    CommandEntry("Maintain", "drain", "cluster.maintenance", "prepare a node for maintenance", at_prompt=True),
     CommandEntry("Maintain", "undrain", "cluster.maintenance", "put a drained node back into service", at_prompt=True),
     CommandEntry("Maintain", "transfer", "cluster.membership", "move the leadership to another voter", at_prompt=True),
     CommandEntry("Maintain", "add", "cluster.membership", "add a node to the cluster", at_prompt=True),
@@ -55,7 +53,7 @@ _ENTRIES = (
         "Maintain",
         "weight",
         "cluster.membership",
-        "set a node's weight; lighter nodes become voters first",
+        "set a node's weight; the lightest vote first",
         at_prompt=True,
     ),
     CommandEntry("Recover", "inspect", "datadir.inspection", "check a node's data directory, and show what it holds"),

@@ -88,7 +88,7 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
             readonly = _why_unchangeable(log, node)
         else:
             _report_moment(console, log, database, index, is_estimated=not at.isdecimal())
-            readonly = "--at shows an earlier state, which cannot be changed"
+            readonly = "--at shows an earlier state, which is read-only"
         yield Offline(node, database, log, readonly)
 
 
