@@ -54,7 +54,7 @@ def test_a_session_from_the_first_statement_to_the_last(cluster: Sandbox, databa
             r"| 2 | a\x1b[31m |",
             "+---+-----------+",
         ]
-        assert terminal.run("SELECT;") == ["error: incomplete input (code 1)"]
+        assert terminal.run("SELECT;") == ["error: incomplete input (code 1)", "  SELECT", "        ^"]
         assert terminal.run(".leader") == [leader]
         assert terminal.run(".mode csv") == []
         assert terminal.run("SELECT a FROM t;") == ["1", "2"]

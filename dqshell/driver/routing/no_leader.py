@@ -153,10 +153,10 @@ def nobody_elected(voters: Sequence[str], lists: Mapping[str, Sequence[ServerInf
 
 def if_lost(down: Sequence[str]) -> str:
     """The alternative to starting these voters."""
-    recover = shell_command("dqshell", "recover")
+    recover = shell_command("dqshell", "recover", "--keep", "NODE,NODE")
     return (
         f"If {plural(len(down), 'it is', 'they are')} lost for good, stop the remaining nodes, and run `{recover}` on "
-        "one of their machines, with --keep and their addresses. The last changes may be lost"
+        "one of their machines, naming them all. The last changes may be lost"
     )
 
 
