@@ -70,6 +70,10 @@ DIFFERENCES = [
         {"45629e6": "test_the_vote_and_the_leadership_go_and_the_vote_comes_back"},
     ),
     Difference(
+        "A word that is neither a command nor a database did nothing, and exited with 0, also before `&& reboot`.",
+        {"45629e6": "test_a_mistyped_command_without_input_is_no_success"},
+    ),
+    Difference(
         "Pods came back with a namespace, as running and with their old addresses. Now controllers make new ones.",
         {"45629e6": "test_a_namespace_comes_back_with_what_it_had_and_owners_first"},
     ),
