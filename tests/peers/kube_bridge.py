@@ -1,7 +1,8 @@
 """A stand-in for k8s-dqlite, which no distribution packages: it keeps a real etcd and the table `kine` equal.
 
-Each write of Kubernetes becomes a row, as k8s-dqlite would write it. The rows that others add reach etcd one by one,
-in the order of their ids, so the controllers may act between any two of them.
+Each write of Kubernetes becomes a row, as k8s-dqlite would write it. The rows that others add reach etcd in the order
+of their ids. The API server is paused meanwhile, because on k8s-dqlite it can never write between the rows of one
+statement. Watchers still get the rows one by one.
 
 It differs from k8s-dqlite in that a write of Kubernetes reaches the table some milliseconds late. If a row for the same
 key is added in that time, the row wins, as if Kubernetes' write had come second and had failed with a conflict.
@@ -14,7 +15,7 @@ import time
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager
+from contextlib import AbstractContextManager, closing, contextmanager
 from http.client import HTTPConnection
 from socket import SHUT_RDWR
 from threading import Event
@@ -36,11 +37,14 @@ WHERE (SELECT max(id) FROM kine) = ? ORDER BY place"""
 _MOST_ROWS = 30
 _EVERYTHING = {"key": b64encode(b"/").decode(), "range_end": b64encode(b"0").decode()}
 
+Pause = Callable[[], AbstractContextManager[None]]
+
 
 class _Bridge:
-    def __init__(self, url: str, session: Session) -> None:
+    def __init__(self, url: str, session: Session, paused: Pause) -> None:
         self.address = url.removeprefix("http://")
         self.session = session
+        self.paused = paused
         self.last_id = Table(lambda sql, params: session.run(sql, params).fetchall()).revision()
         self.last_revision = 1  # of etcd; the table has everything up to it
         self.events: list[Any] = []
@@ -65,17 +69,23 @@ class _Bridge:
             self._events_to_table()
 
     def _rows_to_etcd(self) -> None:
-        sql = "SELECT id, name, deleted, lease, value FROM kine WHERE id > ? ORDER BY id"
+        sql = "SELECT id, name, created, deleted, lease, value FROM kine WHERE id > ? ORDER BY id"
         rows: list[Any] = self.session.run(sql, (self.last_id,)).fetchall()
-        for id, name, deleted, lifetime, value in rows:
-            key = b64encode(name.encode()).decode()
-            if deleted:
-                answer = self.ask_etcd("kv/deleterange", key=key)
-            else:
-                lease = self.ask_etcd("lease/grant", TTL=lifetime)["ID"] if lifetime else 0
-                answer = self.ask_etcd("kv/put", key=key, value=b64encode(value).decode(), lease=lease)
-            self.overwritten[name] = int(answer["header"]["revision"])
-            self.last_id = id
+        if rows:
+            with self.paused():
+                for row in rows:
+                    self._row_to_etcd(*row)
+
+    def _row_to_etcd(self, id: int, name: str, created: int, deleted: int, lifetime: int, value: bytes) -> None:
+        key = b64encode(name.encode()).decode()
+        # If Kubernetes has just made the same key, the garbage collector must learn that its object is gone.
+        if created or deleted:
+            answer = self.ask_etcd("kv/deleterange", key=key)
+        if not deleted:
+            lease = self.ask_etcd("lease/grant", TTL=lifetime)["ID"] if lifetime else 0
+            answer = self.ask_etcd("kv/put", key=key, value=b64encode(value).decode(), lease=lease)
+        self.overwritten[name] = int(answer["header"]["revision"])
+        self.last_id = id
 
     def _events_to_table(self) -> None:
         taken: list[Any] = []
@@ -101,10 +111,10 @@ class _Bridge:
 
 
 @contextmanager
-def bridge(url: str, addresses: list[str]) -> Iterator[Callable[[], None]]:
+def bridge(url: str, addresses: list[str], paused: Pause) -> Iterator[Callable[[], None]]:
     """Join an empty etcd to a new table. Yields what waits until the table has all that Kubernetes has written."""
     with Session(addresses, "k8s", create=True) as session, ThreadPoolExecutor() as threads:
-        joined = _Bridge(url, session)
+        joined = _Bridge(url, session, paused)
         with closing(HTTPConnection(joined.address)) as watch:
             watch.connect()
             jobs = [threads.submit(joined.listen, watch), threads.submit(joined.carry)]

@@ -6,6 +6,7 @@ It runs on k8s-dqlite if that is on PATH, and otherwise on etcd with a bridge to
 from __future__ import annotations
 
 import shutil
+import signal
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -54,8 +55,18 @@ class Kubernetes:
         enter = self.programs.enter_context
         url = enter(etcd(self.home / "etcd"))
         [self.address] = enter(running_sandbox(1, STEADY_LATENCY_MS, self.launcher)).addresses
-        self.catch_up = enter(bridge(url, [self.address]))
+        self.catch_up = enter(bridge(url, [self.address], self._paused))
         return url
+
+    @contextmanager
+    def _paused(self) -> Iterator[None]:
+        """Keep the API server from reading and writing."""
+        server = self.kubectl.server
+        server.send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            server.send_signal(signal.SIGCONT)
 
 
 @contextmanager

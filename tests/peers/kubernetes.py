@@ -29,7 +29,7 @@ def program(name: str) -> str:
 
 
 @contextmanager
-def running(words: list[str], log: Path, is_ready: Callable[[], bool]) -> Iterator[None]:
+def running(words: list[str], log: Path, is_ready: Callable[[], bool]) -> Iterator[subprocess.Popen[bytes]]:
     """A server, from when it is ready."""
     with log.open("wb") as file, subprocess.Popen(words, stdout=file, stderr=file) as process:
         try:
@@ -38,7 +38,7 @@ def running(words: list[str], log: Path, is_ready: Callable[[], bool]) -> Iterat
                 if process.poll() is not None or time.monotonic() > deadline:
                     pytest.fail(f"{words[0]} does not start: {log.read_text()[-2000:]}")
                 time.sleep(0.3)
-            yield
+            yield process
         finally:
             process.kill()
 
@@ -70,6 +70,8 @@ def etcd_keys(url: str) -> dict[str, tuple[int, bytes, int]]:
 
 
 class Kubectl:
+    server: subprocess.Popen[bytes]
+
     def __init__(self, home: Path, port: int) -> None:
         self.url = f"https://127.0.0.1:{port}"
         self.certificate = home / "apiserver.crt"
@@ -120,7 +122,9 @@ def apiserver(home: Path, store: str, *options: str) -> Iterator[Kubectl]:
         words += [f"--service-account-{name}-file={home}/key" for name in ("key", "signing-key")]
         words += ["--service-account-issuer=https://cluster.invalid", "--service-cluster-ip-range=192.0.2.128/25"]
         kubectl = Kubectl(home, port)
-        with running([*words, *options], home / "log", lambda: kubectl.run("get", "--raw=/readyz").returncode == 0):
+        words += options
+        with running(words, home / "log", lambda: kubectl.run("get", "--raw=/readyz").returncode == 0) as server:
+            kubectl.server = server
             yield kubectl
 
 
