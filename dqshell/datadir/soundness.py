@@ -8,6 +8,7 @@ result, as for round(2.675, 2). So these count as not checked:
     it cannot read a view or a trigger             everything else; they have no pages
     it finds a CHECK or a virtual column wrong     everything else
     it computes other values for an index          the pages of the index, and the number of its entries
+    it finds a full-text index out of date         its pages; only for one with content=, which the user must update
     it cannot read or compute an index or a table  its pages, in a temporary copy where it gets a simple definition
 
 A failure of this machine says nothing about the database, and raises MachineError.
@@ -51,6 +52,7 @@ _COMPLAINT = r"""(?xs)
     | index\ (?P<imprecise>.*)\ stores\ an\ imprecise\ .*
     | CHECK\ constraint\ failed\ in\ (?P<table>.*)
     | unable\ to\ validate\ .*?\ table\ main\.(?P<module>.*?):\ .*
+    | malformed\ inverted\ index\ for\ \w+\ table\ main\.(?P<searched>.*)
     | row\ not\ in\ PRIMARY\ KEY\ order\ for\ (?P<ordered>.*)
     | \S+\ value\ in\ (?P<column>.*)"""
 
@@ -226,6 +228,8 @@ class _Computed:
         if item is None:
             return False
         if kind == "counted" and not item.definition.is_partial:  # it has an entry for each row, whatever the values
+            return False
+        if kind == "searched" and not item.definition.has_external_content:
             return False
         if name in self._simplified:
             return True

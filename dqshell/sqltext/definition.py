@@ -27,6 +27,13 @@ class Definition:
     def is_virtual(self) -> bool:
         return list(islice(tokens(self.sql), 2)) == ["CREATE", "VIRTUAL"]
 
+    @property
+    def has_external_content(self) -> bool:
+        """Whether a full-text table indexes rows that it does not store itself."""
+        return self.is_virtual and any(
+            folded_name(name) == "content" and rest[:1] == ["="] for name, *rest in self.parts
+        )
+
     @cached_property
     def has_autoincrement(self) -> bool:
         # The word is reserved, so a name that is spelled like it must have quotes.

@@ -227,6 +227,8 @@ def test_a_table_that_the_server_cannot_make_is_named(dry_run, run, cluster, dat
         """CREATE TABLE place (name); INSERT INTO place VALUES ('Bern'); PRAGMA writable_schema=ON; INSERT INTO
         sqlite_master VALUES ('table', 'nearby', 'nearby', 0, 'CREATE VIRTUAL TABLE nearby USING extension()');""",
     )
+    if dry_run:  # it creates no database on a server that would mix them up
+        run(database, "CREATE TABLE gone (a); DROP TABLE gone")
     done = run("restore", *dry_run, "map.db", database)
     assert (done.code, done.stdout, done.stderr) == (1, "", Facts("table nearby", "extension")), done
     assert run(database, ".tables").stdout == ""

@@ -142,6 +142,19 @@ def test_a_sound_database_with_such_parts_that_agree_is_checked_completely(path:
     assert verdict_on(path) == Verdict()
 
 
+@pytest.mark.parametrize("module", ["fts4(a, content=t)", "fts4(CONTENT='t')", "fts5(a, content=t)"])
+def test_a_full_text_index_that_the_user_has_not_updated_is_no_damage(path: Path, module: str) -> None:
+    write(path, f"CREATE TABLE t(a, b); CREATE VIRTUAL TABLE x USING {module}")
+    assert verdict_on(path).flaws == []
+
+
+@pytest.mark.skipif(sqlite3.sqlite_version_info < (3, 44), reason="only SQLite 3.44 and later check full-text indexes")
+def test_a_full_text_index_that_differs_from_its_own_rows_is_damage(path: Path) -> None:
+    write(path, "CREATE TABLE t(a, b); CREATE VIRTUAL TABLE x USING fts4(content); INSERT INTO x VALUES ('Thimble')")
+    path.write_bytes(path.read_bytes().replace(b"Thimble", b"Thistle"))
+    assert verdict_on(path).flaws == [Facts("inverted index", "x")]
+
+
 def test_the_tables_of_an_unknown_module_are_checked_as_ordinary_ones(path: Path) -> None:
     module = "INSERT INTO sqlite_master VALUES ('table', 'x', 'x', 0, 'CREATE VIRTUAL TABLE x USING later(a)')"
     write(path, f"{SCHEMAS['unknown function'].replace(' x ', ' i ')}; PRAGMA writable_schema=ON; {module}")
