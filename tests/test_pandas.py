@@ -5,12 +5,14 @@ from __future__ import annotations
 from datetime import date, time
 from typing import TYPE_CHECKING
 
+import numpy as np
 import pandas as pd
 import pytest
 import sqlalchemy as sa
 
 from dqshell import driver
-from dqshell.errors import Outcome
+from dqshell.driver.pep249.adapting import sql_values
+from dqshell.errors import Outcome, ProgrammingError
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -105,3 +107,10 @@ def test_a_transaction_of_the_caller_tells_that_a_lost_frame_was_not_applied(pla
     error = raised.value.__cause__ if isinstance(raised.value, pd.errors.DatabaseError) else raised.value
     assert error.orig.outcome is Outcome.NOT_APPLIED
     assert pd.read_sql("SELECT a FROM t", place)["a"].tolist() == [1]
+
+
+def test_scalars_of_numpy_are_bound_as_numbers() -> None:
+    values = sql_values([np.int8(-3), np.uint64(2**63 - 1), np.bool_(True), np.float32(0.5), np.float64(1.5)])
+    assert list(map(repr, values)) == ["-3", str(2**63 - 1), "1", "0.5", "1.5"]
+    with pytest.raises(ProgrammingError, match="datetime64"):
+        sql_values([np.datetime64("2026-01-01")])

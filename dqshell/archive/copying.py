@@ -17,7 +17,7 @@ from ..past.log import elections, open_log
 from ..past.outline import read_effect
 from ..storage.chain import Chain, chain
 from ..storage.configuration import decode_snapshot_meta
-from ..storage.contents import Fingerprint
+from ..storage.contents import Fingerprint, fingerprint
 from ..storage.damage import Damaged, Finding, entries
 from ..storage.directory import read_directory
 from ..storage.files import Folder, HeldFolder
@@ -326,6 +326,9 @@ def _take_back(shown: str, files: Folder, store: Store, copied: ArchiveRun) -> b
     agreed = _last_agreed(theirs, ours)
     with open_log(DataPlace(store.path, store.path)) as log:
         last, committed = log.last, log.committed
+    run = store.files.runs()[-1]
+    if last < run[0].first - 1:  # it follows a gap, and cannot be read as a log until it has a snapshot
+        last, committed = run[-1].last, run[0].first - 1
     if agreed == last:  # only the mark was wrong, which has no checksum in format 1
         return True
     their_term, our_term = _term_after(theirs, agreed), _term_after(ours, agreed)
@@ -349,7 +352,20 @@ def _take_back(shown: str, files: Folder, store: Store, copied: ArchiveRun) -> b
 def _fingerprints(files: Folder, store: Store) -> tuple[_Entries, _Entries]:
     """Return the fingerprints of a node's entries, and those of the archive from the same entry on."""
     theirs = read_directory(files).entries
-    return theirs, read_directory(store.files.during(min(theirs, default=0), LAST)).entries
+    ours = read_directory(store.files.during(min(theirs, default=0), LAST)).entries
+    return theirs, ours or _entries_after_gap(store)
+
+
+def _entries_after_gap(store: Store) -> _Entries:
+    """Return the fingerprints of the archive's last entries, which need no snapshot before them."""
+    found: _Entries = {}
+
+    def take(source: ByteSource, entry: Entry) -> None:
+        found[entry.index] = fingerprint(source, entry)
+
+    first = store.files.runs()[-1][0].first
+    LogReader(store.files, chain(store.files, first - 1), lambda _: None, take).read()
+    return found
 
 
 def _term_after(log: _Entries, index: int) -> int:

@@ -16,7 +16,7 @@ from ..datadir.packed_file import Mark, pack
 from ..errors import Error
 from ..past.outline import Outline
 from ..storage.metadata import RaftMetadata, encode_metadata
-from ..storage.names import META, ClosedSegment, SnapshotName, closed_segments, snapshot_names
+from ..storage.names import META, ClosedSegment, closed_segments, snapshot_names
 from ..storage.segments import COMMAND, FIRST_BATCH, Entry, encode_head, read_batches, read_command
 from ..storage.source import ByteSource, checksum
 from ..system.atomic_file import AtomicFile, explained, lock
@@ -222,14 +222,11 @@ class Store:
         return max([snapshot.index for snapshot in older if self.files.modified(snapshot.file) <= time], default=0)
 
     def remove_after(self, last: int) -> None:
-        """Remove all entries after this one, which were never committed. Raises Error."""
+        """Remove all entries after this one, which were never committed, so no snapshot has them. Raises Error."""
         later = [segment for segment in self._all_segments() if segment.last > last]
         for segment in self.files.segments():
             if segment.first <= last < segment.last:
                 self._shorten(segment, last)
-        for snapshot in self.files.snapshots():
-            if snapshot.index > last:
-                self._remove_snapshot(snapshot)
         for segment in reversed(later):  # the last one first, so that the log never has a gap
             os.unlink(self._path_of(segment.file))
         self.last = self._last_mark()
@@ -248,10 +245,6 @@ class Store:
 
     def _path_of(self, name: str) -> str:
         return os.path.join(self.path, name + SUFFIX)
-
-    def _remove_snapshot(self, snapshot: SnapshotName) -> None:
-        os.unlink(self._path_of(snapshot.file))
-        os.unlink(self._path_of(snapshot.file + META))
 
 
 def note_run(path: str) -> None:

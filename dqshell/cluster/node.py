@@ -66,11 +66,6 @@ class Node:
         return self.product_state is not None and self.product_state.is_evacuated
 
     @property
-    def is_offline_for_product(self) -> bool:
-        """Whether the product counts it as offline. With a wrong clock, that is so for all nodes, though they work."""
-        return self.product_state is not None and self.product_state.is_offline
-
-    @property
     def domain(self) -> int | None:
         """The failure domain that counts: the product's, if it keeps one. LXD's nodes all answer 0 themselves."""
         if self.product_state is not None and self.product_state.failure_domain is not None:

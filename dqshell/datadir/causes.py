@@ -65,6 +65,8 @@ def _file_faults(inspection: Inspection, product: Product, view: View, address: 
     for diagnosis in inspection.damage[:_SHOWN]:
         # If the others can send all data, that replaces the remedies for single files.
         advice = "" if refill else " ".join([diagnosis.remedy, *diagnosis.to_type])
+        if advice and len(diagnosis.to_type) > 1:  # the lines of a file would be wrong if they were joined
+            advice = f"For the remedy, run: {shell_command('dqshell', 'inspect', directory)}"
         file = os.path.join(directory, diagnosis.finding.file)
         yield f"has damage in {file}: {diagnosis.finding.what}. {diagnosis.means} {advice}".rstrip()
     if more := inspection.damage[_SHOWN:]:

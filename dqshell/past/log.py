@@ -103,6 +103,8 @@ class Log:
             self.first, self.last = chosen.covered + 1, chosen.covered
             self.term = self.snapshots[-1].term
             self.events.clear()
+        elif self.snapshots and not self.term:  # the node has received a snapshot, and no entry after it
+            self.term = self.snapshots[-1].term
         self.segments: list[str] = []
         self.ends: list[int] = []
         self.times: list[float] = []

@@ -67,16 +67,6 @@ class Definition:
         return called_functions(tokens(self.sql))
 
     @cached_property
-    def functions_in_defaults(self) -> frozenset[str]:
-        """The folded names of the functions that the defaults of its columns call."""
-        functions: set[str] = set()
-        for part in self.parts:
-            default = after_keyword("DEFAULT", part)
-            if default[:1] == ["("]:  # a call is allowed only in parentheses
-                functions |= called_functions(in_parentheses(default))
-        return frozenset(functions)
-
-    @cached_property
     def parts(self) -> list[list[Token]]:
         """The tokens of each column and each table constraint of a CREATE TABLE."""
         parts: list[list[Token]] = [[]]

@@ -140,7 +140,9 @@ def end_of_batches(source: ByteSource) -> int:
         while goes_on(source, offset):
             try:
                 batch = read_batch(source, offset)
-            except Damaged:
+            except Damaged as error:
+                if isinstance(error, DamagedBatch):  # its header tells the term, which no batch before it may have
+                    term = next(error.batch.entries(0)).term
                 if find_batch(source, offset + 8, term) == source.size:
                     return offset
                 source.forget()

@@ -98,6 +98,28 @@ def test_what_no_majority_confirmed_is_taken_back(node: RecordedNode, to: Path) 
     assert within("archive", "--verify", str(to)).code == 0
 
 
+@pytest.mark.parametrize("committed", [0, 3])
+def test_nothing_is_added_to_an_unconfirmed_entry_after_a_gap(node, to: Path, committed: int) -> None:
+    node.fill(20)
+    node.save(first=11)
+    assert copy(node, to).code == 0
+    node.fill(8 + committed)
+    node.write_unconfirmed()
+    node.save(first=31)
+    flip(node.path / "snapshot-1-30-77", 50)
+    assert copy(node, to).stderr == Facts("snapshot-1-30-77", "another node")
+    node.take_back()
+    node.fill(2)
+    node.save(first=31)
+    done = copy(node, to)
+    assert rows_at(to, 21) == node.states[21]
+    if committed:
+        assert done.stderr == Facts("removed entry 34")
+        assert rows_at(to, node.last) == node.states[node.last]
+    else:  # no common entry shows that it is the same cluster
+        assert (done.code, done.stdout) == (1, "")
+
+
 def test_a_shorter_log_is_no_news_until_it_has_other_entries(node: RecordedNode, to: Path) -> None:
     node.fill(20)
     node.write_unconfirmed()

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+
 import pytest
 
 from dqshell.cluster.events import BACK, JOINED, LEADER, LEFT, LOST, ROLE, ClusterEvent, Watch
@@ -100,3 +102,12 @@ def test_events_are_sentences() -> None:
         "A is no longer a member; it was voter",
         "B is no longer a member; it was voter",
     ]
+
+
+def test_a_watch_that_continues_an_earlier_one_tells_only_what_is_new() -> None:
+    earlier, later = Watch(), Watch()
+    earlier.see(view("A*v Bv!dead Cv!dead"), 0.0)
+    later.restore(json.loads(json.dumps(earlier.state())))
+    with pytest.raises(KeyError):
+        later.restore({"version": 1, "roles": {}, "leader": "B"})  # and it changes nothing
+    assert [(event.kind, event.node) for event in later.see(view("A*v Bv Cv!dead"), 1.0)] == [(BACK, "B")]

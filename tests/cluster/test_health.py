@@ -7,6 +7,7 @@ import pytest
 from dqshell.cluster.health import Health
 from dqshell.cluster.node import View
 from dqshell.driver import SPARE, STANDBY, VOTER, ServerInfo
+from dqshell.driver.node.restart_marker import RestartMark
 from dqshell.driver.routing.no_leader import nobody_elected
 from tests.facts import Facts
 
@@ -209,3 +210,15 @@ def test_two_voters_are_not_well() -> None:
     health = judge(voters(2))
     assert health.state == "degraded"
     assert "if one of them fails, nobody can write" in health.problems[0]
+
+
+@pytest.mark.parametrize("mark", [RestartMark.CUT_RESULT, RestartMark.LOST_COMMIT], ids=["cut result", "lost commit"])
+@pytest.mark.parametrize("number", [1, 2])
+def test_a_marked_node_is_to_be_restarted_and_only_a_lost_commit_casts_doubt_on_data(mark, number: int) -> None:
+    cluster = voters(3)
+    cluster.nodes[number - 1].restart_mark = mark
+    [problem] = judge(cluster).problems
+    assert problem == Facts("must be restarted", f"Restart n{number}.invalid:1")
+    assert ("dqshell transfer" in problem) == (number == 1)
+    assert ("dqshell compare" in problem) == (mark is RestartMark.LOST_COMMIT)
+    assert ("integrity_check" in problem) == (number == 1 and mark is RestartMark.LOST_COMMIT)

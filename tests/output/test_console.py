@@ -10,7 +10,9 @@ import pytest
 
 from dqshell.errors import ConnectionLost, Error, ExitCode, Refused
 from dqshell.output.console import Console
+from dqshell.output.progress import ProgressLine
 from dqshell.output.report import explain
+from dqshell.output.wrapping import fitted
 from dqshell.render.settings import Settings
 from dqshell.system.environment import Environment
 from tests.facts import Facts
@@ -122,3 +124,18 @@ def test_where_nobody_can_be_asked_yes_must_be_said_beforehand() -> None:
     out = console(assume_yes=True)
     out.confirm("the sky falls")
     assert said(out.environment.stderr) == ""
+
+
+@pytest.mark.parametrize(("seconds", "left"), [(2, "6 s"), (70, "3:30"), (1241, "1:02:03")])
+def test_progress_tells_how_long_the_rest_will_take(seconds: int, left: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("dqshell.output.progress.monotonic", iter([0, seconds]).__next__)
+    shown = console(on_terminal=True)
+    ProgressLine(shown, "books.csv", "rows", 8_000_000).update(2_000_000, 50 * seconds)
+    assert said(shown.environment.stderr) == Facts("25% of 8.0 MB", "50/s", f"{left} left")
+
+
+def test_a_narrow_table_drops_empty_columns_first_and_moves_wide_ones_below_it() -> None:
+    names = ["id", "address", "weight", "error"]
+    rows = [("1", "n1", "", ""), ("2", "n2", "", "connection refused")]
+    assert fitted(names, rows, 40) == (["id", "address", "error"], [("1", "n1", ""), ("2", "n2", rows[1][3])], [])
+    assert fitted(names, rows, 30) == (["id", "address"], [("1", "n1"), ("2", "n2")], ["n2: connection refused"])

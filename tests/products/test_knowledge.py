@@ -1,14 +1,18 @@
 """Products are recognised by their tables, and answer for their own commands."""
 
 import re
+import sqlite3
+from contextlib import closing
 
 import pytest
 
 from dqshell import products
 from dqshell.driver.routing import from_settings
-from dqshell.products.facts import Listed
+from dqshell.products.facts import Listed, Recovered
+from dqshell.storage.configuration import StoredMember
 from tests.config.machines import cluster_yaml, lxd, write
 from tests.conftest import ROOT
+from tests.facts import Facts
 
 
 @pytest.mark.parametrize(
@@ -110,3 +114,41 @@ def test_no_code_outside_the_package_names_a_product():
     ]
     lines = [line for path in files for line in path.read_text("utf-8").splitlines() if names.search(line)]
     assert [line for line in lines if "TRANSPORTS" not in line and "dialer(" not in line] == []
+
+
+@pytest.mark.parametrize(
+    ("name", "add", "remove"),
+    [
+        ("microcloud", "microcloud add", "microcloud remove --force m1"),
+        ("k8sd", "k8s get-join-token NAME", "k8s remove-node --force m1"),
+    ],
+)
+def test_applications_with_their_own_commands_for_members(name, add, remove):
+    product = products.by_name(name)
+    assert (product.add_command(), product.remove_command("m1", "m1.invalid:1", is_lost=True)) == (add, remove)
+
+
+def test_lxd_stops_waiting_for_a_lost_member_after_the_advised_statement():
+    lost, newest = Listed("m1", "m1.invalid:1", row=1), Listed("m2", "m2.invalid:1", row=2)
+    with closing(sqlite3.connect(":memory:")) as database:
+        database.execute("CREATE TABLE nodes (id, schema, api_extensions)")
+        database.execute("INSERT INTO nodes VALUES (1, 70, 300), (2, 73, 390), (3, 70, 300)")
+        database.execute(products.by_name("lxd").upgrade_sql({}, lost, newest))
+        assert database.execute("SELECT * FROM nodes").fetchall() == [(1, 73, 390), (2, 73, 390), (3, 70, 300)]
+
+
+def test_a_recovery_of_microcluster_lists_each_file_that_needs_a_new_address(tmp_path):
+    first, second = StoredMember(1, "new1.invalid:1", 0), StoredMember(2, "new2.invalid:1", 0)
+    recovery = Recovered(str(tmp_path / "database"), [first, second], [], [first, second], {1: "m1", 2: "m2"})
+    product = products.by_name("microovn")
+    assert list(product.steps_before_start(recovery, is_corrected=False)) == [
+        Facts(f"address: {first.address}", "daemon.yaml", "m1"),
+        Facts(f"address: {first.address}", "truststore/m1.yaml"),
+        Facts(f"address: {second.address}", "truststore/m2.yaml"),
+        Facts("patch.global.sql", "UPDATE", first.address, second.address),
+        Facts("If this is a copy", "/var/snap/microovn/common/state"),
+    ]
+    assert list(product.steps_for_others(recovery)) == [
+        Facts(tmp_path / "truststore", "m2"),
+        Facts(f"address: {second.address}", "daemon.yaml", "m2"),
+    ]

@@ -49,7 +49,7 @@ def test_plans_know_who_is_evacuated_or_offline_and_the_failure_domains(lxd):
     lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(21)}, failure_domain_id = 1 WHERE name = 'm2'")
     view = poller_for_lxd(lxd.addresses).look_with_leader()
     assert [node.is_evacuated for node in view.nodes] == [True, False, False]
-    assert [node.is_offline_for_product for node in view.nodes] == [False, True, False]
+    assert [node.product_state.is_offline for node in view.nodes] == [False, True, False]
     assert [member.domain for member in view.members()] == [2, 1, 0]
 
 
@@ -67,7 +67,7 @@ def test_the_configured_threshold_decides_who_is_offline(lxd):
     lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(60)}")
     lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(121)} WHERE name = 'm3'")
     view = poller_for_lxd(lxd.addresses).look_with_leader()
-    assert [node.is_offline_for_product for node in view.nodes] == [False, False, True]
+    assert [node.product_state.is_offline for node in view.nodes] == [False, False, True]
 
 
 def test_the_table_is_read_again_only_after_some_time_and_a_failure_keeps_what_was_known(lxd, monkeypatch):

@@ -102,8 +102,7 @@ def test_facts_of_a_definition():
         "CHECK (length(b)) REFERENCES t ON DELETE SET DEFAULT) STRICT"
     )
     assert (table.has_autoincrement, table.has_foreign_keys, table.conflict_actions) == (True, True, {"REPLACE"})
-    assert table.functions_in_defaults == {"abs", "changes"}
-    assert "length" in table.functions
+    assert {"abs", "changes", "length"} <= table.functions
     assert table.options == ["STRICT"]
     assert Definition("CREATE TABLE t(a PRIMARY KEY) without /**/ rowid").is_without_rowid
     assert Definition("create /**/ virtual table t USING fts4").is_virtual
@@ -115,7 +114,7 @@ def test_comments_names_and_values_are_no_facts():
         changes DEFAULT 'changes() AUTOINCREMENT' CHECK (a OR fail OR replace(a, 1, 2)))"""
     )
     assert not any((table.is_virtual, table.is_without_rowid, table.has_autoincrement, table.has_foreign_keys))
-    assert table.conflict_actions == table.functions_in_defaults == set()
+    assert table.conflict_actions == set()
 
 
 @pytest.mark.parametrize(

@@ -182,7 +182,7 @@ def test_what_an_undo_knows_of_a_table(template, expected):
             present = Present(connection)
             table = present.table(*present.names())
         definition = Definition(sql)
-        assert not any((definition.is_virtual, definition.has_foreign_keys, definition.functions_in_defaults))
+        assert not any((definition.is_virtual, definition.has_foreign_keys))
         assert definition.is_without_rowid != table.is_keyed_by_rowid
         return table.counts_ids, table.has_conflict_clause
 

@@ -220,7 +220,10 @@ def _describe_log(inspection: Inspection) -> str:
     if not segments:
         return "empty"
     size = readable_size(sum(segment.end for segment in segments))
-    return f"entries {directory.first} to {directory.last.index}  {size} in {counted(len(segments), 'file')}"
+    span = f"entries {directory.first} to {directory.last.index}"
+    if directory.first > directory.last.index:  # all of them are behind a gap or damage
+        span = "no usable entries"
+    return f"{span}  {size} in {counted(len(segments), 'file')}"
 
 
 def _labelled_line(label: str, text: str) -> str:

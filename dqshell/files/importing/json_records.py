@@ -19,6 +19,7 @@ from ...driver import Value
 from ...errors import DataError, InterfaceError
 from ...sqltext.quoting import fold
 from ...system.shell_command import shell_command
+from ...wording import counted
 from .records import MAX_RECORD, Record, Records, RecordsInLines, Tell, text_of
 from .text import Text
 
@@ -248,7 +249,7 @@ class Objects:
         value = parse(content) if isinstance(content, str) else content
         if isinstance(value, list):
             if len(value) != self._in_arrays:
-                raise DataError(f"expected {self._in_arrays} values but found {len(value)}")
+                raise DataError(f"expected {counted(self._in_arrays, 'value')} but found {len(value)}")
             return [_as_value(item) for item in value] + [None] * (self._width - len(value))
         keys = list(value)
         if keys != self._keys:

@@ -129,9 +129,11 @@ def _only_member(source: ImportSource) -> BufferedIOBase:
             f"{name} is {kind} with {len(members)} files in it",
             advice="Unpack it, and import one of them. Save a spreadsheet as .xlsx or csv.",
         )
+    if members[0].flag_bits & 1:
+        raise InterfaceError(f"{name} is encrypted", advice="Unpack it, and import the file in it.")
     try:
         return archive.open(members[0])  # type: ignore[return-value]
-    except (RuntimeError, NotImplementedError, BadZipFile) as error:  # for example, it is encrypted
+    except (RuntimeError, NotImplementedError, BadZipFile) as error:  # for example, an unknown compression
         raise InterfaceError(f"{name} cannot be unpacked: {error}") from None
 
 

@@ -1,0 +1,30 @@
+"""A command whose words do not fit together is refused before it reads or writes anything."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.cli.program import within
+from tests.facts import Facts
+
+
+@pytest.mark.parametrize(
+    ("line", "fact"),
+    [
+        ("backup --verify a b", "one file"),
+        ("backup db file --at 5", "--at needs --directory"),
+        ("backup db file --directory data --node n1.invalid:1", "exclude each other"),
+        ("export db t --private", "needs a file"),
+        ("export db t -f xlsx", "must be a file"),
+        ("export db t -o .", "is a directory"),
+        ("archive --verify a b", "one folder"),
+        ("archive a b --keep 3x", "expected a duration"),
+        ("kube get -o json -f csv", "exclude each other"),
+        ("completion bash", 'eval "$(_DQSHELL_COMPLETE=bash_source dqshell)"'),
+        ("completion fish", "_DQSHELL_COMPLETE=fish_source dqshell | source"),
+    ],
+)
+def test_the_error_names_the_mistake(line: str, fact: str, tmp_path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    done = within(*line.split(), DQSHELL_CONFIG="")
+    assert (done.code, done.stderr, list(tmp_path.iterdir())) == (2, Facts(fact), [])

@@ -1,0 +1,80 @@
+"""An import of a bad file, or one that is cut off, says what is in the database, and how to go on."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.cli.conftest import Program
+from tests.cli.test_import_files import zipped
+from tests.driver.simulated import IO_ERROR, LEADERSHIP_LOST, SimulatedCluster
+from tests.facts import Facts
+
+ZIP = zipped(inside="a\n1\n")
+FLAGS = ZIP.index(b"PK\1\2") + 8  # of the member; the lowest bit means that it is encrypted
+
+
+@pytest.fixture(autouse=True)
+def _in_an_empty_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+
+def has_table(sim: SimulatedCluster, name: str) -> bool:
+    return bool(sim.sqlite.execute("SELECT 1 FROM sqlite_master WHERE name = ?", [name]).fetchall())
+
+
+@pytest.mark.parametrize(
+    ("line", "fact"),
+    [("5", "neither an object nor an array"), ('{"a": NaN}', "NaN is not"), ("[1, 2]", "1 value but found 2")],
+)
+def test_a_bad_line_of_json_is_named_and_can_be_left_out(on_sim: Program, sim, line: str, fact: str) -> None:
+    Path("t.jsonl").write_text(f'{{"a": 1}}\n{line}\n{{"a": 3}}\n')
+    done = on_sim("import", "db", "t.jsonl", "--table", "t")
+    assert (done.code, done.stderr, sim.rows) == (1, Facts("line 2", fact, "1 row", "--skip 2"), [1])
+    assert (on_sim("import", "db", "t.jsonl", "--table", "t", "--skip", "2").code, sim.rows) == (0, [1, 3])
+
+
+@pytest.mark.parametrize(
+    ("data", "options", "fact"),
+    [
+        (b'[{"a": 1} {"a": 2}]', "-f json", "a comma or ] was expected"),
+        (b'{"x": [{"a": 1}], "y": [{"a": 1}]}', "-f json --sheet z", "x, y"),
+        (b"a\n1\n", "-f csv --quote ab", "expected one character"),
+        (ZIP[:-9], "-f csv", "damaged zip archive"),
+        (ZIP[:FLAGS] + b"\1" + ZIP[FLAGS + 1 :], "-f csv", "file is encrypted"),
+        (zipped(mimetype="", content=""), "-f csv", "a document"),
+    ],
+    ids=["no comma", "no such key", "long quote", "cut zip", "encrypted zip", "ods"],
+)
+def test_a_file_that_cannot_be_read_changes_nothing(on_sim: Program, sim, data: bytes, options: str, fact: str) -> None:
+    Path("file").write_bytes(data)
+    done = on_sim("import", "db", "file", "--table", "t", *options.split())
+    assert (done.code, done.stderr, sim.rows) == (2, Facts(fact), [])
+
+
+def test_an_import_can_be_resumed_if_its_new_table_could_not_be_dropped_again(on_sim: Program, sim) -> None:
+    Path("new.csv").write_text("a\n1\n")
+    sim.fail('INSERT INTO "new"', IO_ERROR)
+    sim.fail('DROP TABLE "new"', IO_ERROR)
+    done = on_sim("import", "db", "new.csv", "--table", "new")
+    assert (done.stderr, "dropped" in done.stderr) == (Facts("0 rows", "--skip 1"), False)
+    assert on_sim("import", "db", "new.csv", "--table", "new", "--skip", "1").code == 0
+    assert sim.sqlite.execute("SELECT a FROM new").fetchall() == [(1,)]
+
+
+@pytest.mark.parametrize("runs", [False, True])
+def test_dot_import_tells_both_ways_to_resume_if_the_table_may_exist(on_sim: Program, sim, runs: bool) -> None:
+    Path("new.csv").write_text("a\n1\n")
+    sim.fail("CREATE TABLE", LEADERSHIP_LOST.but(runs=runs))
+    done = on_sim("db", ".import --csv new.csv new")
+    assert (done.code, done.stderr) == (5, Facts("--skip 1 if there is a table new", "--skip 0 if not"))
+    assert on_sim("db", f".import --csv --skip {int(has_table(sim, 'new'))} new.csv new").code == 0
+    assert sim.sqlite.execute("SELECT a FROM new").fetchall() == [("1",)]
+
+
+def test_dot_import_reads_rows_that_end_with_another_character(on_sim: Program, sim) -> None:
+    Path("t.csv").write_text('a\nb;"c;d";"";e')
+    assert on_sim("db", ".separator , ;", ".import t.csv t").code == 0
+    assert sim.rows == ["a\nb", "c;d", "", "e"]
+    assert on_sim("db", ".separator ; ;", ".import t.csv t").stderr == Facts("column separator cannot be ';'")

@@ -1,0 +1,55 @@
+"""A change of the members that has not shown in the list is called undone only if no request can still take effect."""
+
+from __future__ import annotations
+
+from unittest.mock import Mock
+
+import pytest
+
+from dqshell.cluster import member_change
+from dqshell.cluster.member_change import MemberChange
+from dqshell.cluster.plan import AddStep
+from dqshell.cluster.survey import PatientPoller
+from dqshell.cluster.target import Target
+from dqshell.errors import (
+    Abandoned,
+    AdministrationFailed,
+    Cancelled,
+    ConnectionLost,
+    Interrupted,
+    NodeUnreachable,
+    NoLeader,
+    OperationalError,
+    OutcomeUnknown,
+)
+from tests.cluster.views import voters
+from tests.driver.simulated import N1, N4, sim
+from tests.facts import Facts
+
+__all__ = ["sim"]
+
+VIEW = voters(3).view
+LOST = ConnectionLost("the connection was lost")
+REJECTED = AdministrationFailed("server ID already in use")
+
+
+@pytest.mark.parametrize(
+    ("answers", "looks", "kind", "fact"),
+    [
+        ([], [NoLeader("no leader")], NoLeader, "no leader"),
+        ([], [Cancelled()], Interrupted, "was not sent"),
+        ([NodeUnreachable("refused")], [VIEW, Cancelled()], Interrupted, "was not done"),
+        ([REJECTED], [VIEW, VIEW], OperationalError, "did not take effect"),
+        ([Cancelled()], [VIEW], Abandoned, "was about to"),
+        ([None], [VIEW, NoLeader("no leader")], OutcomeUnknown, "had accepted it"),
+        ([LOST], [VIEW, NoLeader("no leader")], ConnectionLost, "may still happen"),
+        ([LOST, REJECTED], [VIEW, VIEW, VIEW], ConnectionLost, "may still happen"),
+    ],
+)
+def test_the_error_says_whether_it_may_still_happen(sim, monkeypatch, answers, looks, kind, fact) -> None:
+    monkeypatch.setattr(member_change, "_send", Mock(side_effect=answers))
+    monkeypatch.setattr(PatientPoller, "look_with_leader", Mock(side_effect=looks))
+    monkeypatch.setattr(PatientPoller, "keep_waiting", lambda *_: True)
+    with pytest.raises(kind) as caught:
+        MemberChange(AddStep(4, N4), Target([N1], sim.network), sim.told, None).carry_out()
+    assert (type(caught.value), caught.value.message) == (kind, Facts(fact))

@@ -1,0 +1,90 @@
+"""What `inspect` and `health` say about a damaged or foreign file, and about directories that differ."""
+
+from __future__ import annotations
+
+import gzip
+import shlex
+from pathlib import Path
+
+import pytest
+
+from dqshell.datadir import causes
+from dqshell.datadir.data_places import DataPlace
+from dqshell.storage.configuration import StoredMember
+from tests.cli.program import within
+from tests.datadir.test_inspect import THREE, homes, look
+from tests.facts import Facts
+from tests.storage.build import ONE, Home, entries, flip
+
+
+@pytest.fixture
+def home(tmp_path: Path) -> Home:
+    [home] = homes(tmp_path, "one")
+    return home
+
+
+def inspected(*directories: Home) -> tuple[int, str]:
+    """The exit code and the report, whose paragraphs are not wrapped."""
+    done = within("inspect", *map(str, directories))
+    return done.code, " ".join(done.stdout.split())
+
+
+def test_damage_to_the_very_last_entry_is_explained_by_a_power_cut(home: Home) -> None:
+    flip(home.opened(1, 5, 7), -4097)
+    assert inspected(home) == (1, Facts("loses entry 7", "power cut", "just start the node"))
+
+
+def test_a_file_that_the_node_has_put_aside_is_to_be_kept(home: Home) -> None:
+    path = home.closed(5, 7)
+    path.rename(path.with_name(f"corrupt-1790000000000-{path.name}"))
+    assert inspected(home) == (0, Facts("renamed it", "3 transactions that the log lacks", "Keep it"))
+
+
+def test_a_compressed_segment_is_to_be_unpacked(home: Home) -> None:
+    path = home.closed(5, 7)
+    path.rename(path.with_suffix(".gz")).write_bytes(gzip.compress(entries(5, 7, 1)))
+    home.closed(8, 9)
+    assert inspected(home) == (1, Facts("Unpack it", "log no usable entries", "Lost: entries 5 to 9"))
+
+
+def test_a_node_that_has_forgotten_its_vote_starts_after_the_election(home: Home) -> None:
+    Home(home.path, term=1).closed(5, 7, term=3)
+    assert inspected(home) == (1, Facts("may vote twice", "when the other members have a leader"))
+
+
+@pytest.mark.parametrize(("members", "advice"), [(THREE, "Start this node when"), (ONE, "Do not start this node")])
+def test_a_node_without_its_newest_snapshot_starts_only_if_others_can_send_it(tmp_path: Path, members, advice) -> None:
+    home = Home(tmp_path)
+    home.snapshot(4, members=members)
+    home.snapshot(9, members=members).unlink()
+    assert inspected(home) == (1, Facts("incomplete", advice, "Lost: entries 5 to 9"))
+
+
+def test_a_damaged_snapshot_is_not_to_be_moved_away_if_the_log_ends_before_it(home: Home) -> None:
+    home.closed(5, 7)
+    flip(home.snapshot(9, members=THREE), 50)
+    assert inspected(home) == (1, Facts("Do not start this node", "Lost: entries 8 to 9"))
+
+
+def test_directories_are_compared_with_the_newest(tmp_path: Path) -> None:
+    deposed, newest, behind = homes(tmp_path, "deposed", "newest", "behind")
+    deposed.closed(5, 9)
+    newest.closed(5, 7)
+    newest.closed(8, 8, term=2)
+    behind.closed(5, 6)
+    facts = Facts(f"newest: {newest}", f"{deposed} has entries 8 to 9, which the newest lacks", f"{behind} has nothing")
+    assert inspected(deposed, newest, behind) == (0, facts)
+    flip(newest.path / "snapshot-1-4-77", 50)
+    assert inspected(deposed, newest, behind) == (1, Facts(f"newest: {newest}", f"newest without damage: {deposed}"))
+
+
+def test_health_says_how_to_move_a_node_whose_address_is_gone(home: Home, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(causes, "is_of_this_machine", lambda _: False)
+    address = THREE.members[1].address
+    (home.path / "info.yaml").write_text(f"Address: {address}\nID: 2\nRole: 0\n")
+    cause, missing = causes.causes(DataPlace(str(home), str(home)), None, None, str, str)
+    assert missing == Facts("cluster.yaml", f"dqshell inspect {home}")
+    words = shlex.split(cause.partition("run: dqshell ")[2].replace("NEW_ADDRESS", "new.invalid:1"))
+    done = within(*words, "--yes")
+    assert done.code == 0, done
+    assert look(home).member == StoredMember(2, "new.invalid:1", 0)
