@@ -137,13 +137,13 @@ def _prove(context: Context, view: View) -> Findings:
 
 def show_in_words(console: Console, checked: Checked) -> None:
     health = checked.health
-    console.line(health.summary)
+    console.paragraph(health.summary)
     for text in health.problems:
-        console.line(f"problem: {text}")
+        console.paragraph(f"problem: {text}")
     for text in health.warnings:
-        console.line(f"warning: {text}")
+        console.paragraph(f"warning: {text}")
     for text in checked.unchecked:
-        console.line(f"not checked: {text}")
+        console.paragraph(f"not checked: {text}")
     if checked.proof is not None and len(checked.proof.heard) > 1:
         console.line(
             f"quorum check: {len(checked.proof.heard)} voters have led in turn; {health.leader or 'none'} leads now"

@@ -139,6 +139,10 @@ class Console(Listener):
             text = safe(text)
         self.write(text + "\n")
 
+    def paragraph(self, text: str) -> None:
+        """Write sentences of our own. Only a terminal gets them in several lines."""
+        self.write(f"{self._for_terminal(text) if self.on_terminal else text}\n")
+
     def renderer(self, fits: bool = True) -> Renderer:
         """A renderer for one result set, in the selected mode. If it `fits`, tables are cut to a terminal's width."""
         self.settings.max_width = self.environment.width if fits and self.on_terminal else None

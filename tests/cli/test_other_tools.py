@@ -21,6 +21,8 @@ GUESSES = {
     "-d shop -f mig.sql": "shop --read mig.sql",
     "shop -At -c 'SELECT 1'": "shop -f list -e 'SELECT 1'",
     "shop -x 'SELECT 1'": "shop -f vertical 'SELECT 1'",
+    "-v ON_ERROR_STOP=1 -d shop -f mig.sql": "shop --read mig.sql",
+    "shop -F , -c 'SELECT 1'": "shop -f csv -e 'SELECT 1'",
     "-U admin shop": "shop",
     "shop --single-transaction --read mig.sql": "shop --transaction --read mig.sql",
     "-l": "DATABASE .databases",

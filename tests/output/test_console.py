@@ -139,3 +139,14 @@ def test_a_narrow_table_drops_empty_columns_first_and_moves_wide_ones_below_it()
     rows = [("1", "n1", "", ""), ("2", "n2", "", "connection refused")]
     assert fitted(names, rows, 40) == (["id", "address", "error"], [("1", "n1", ""), ("2", "n2", rows[1][3])], [])
     assert fitted(names, rows, 30) == (["id", "address"], [("1", "n1"), ("2", "n2")], ["n2: connection refused"])
+
+
+def test_a_paragraph_is_broken_between_words_only_on_a_terminal() -> None:
+    text = "problem: " + " ".join(["unreachable"] * 20)
+    piped, shown = console(), console(on_terminal=True)
+    piped.paragraph(text)
+    shown.paragraph(text)
+    lines = said(shown.environment.stdout).splitlines()
+    assert said(piped.environment.stdout) == text + "\n"
+    assert " ".join(lines).split() == text.split()
+    assert max(map(len, lines)) < shown.environment.width
