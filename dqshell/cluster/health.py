@@ -237,7 +237,8 @@ def for_a_majority(view: View) -> str:
     """How to get a majority of the voters back."""
     down = [node.address for node in view.voters if not node.is_online and not node.is_replaced]
     if sum(node.is_online for node in view.voters) + len(down) >= view.quorum:
-        return f"start {' and '.join(down)}. {if_lost(down)}"
+        remaining = [node.address for node in view.nodes if node.is_online and node.role is not None]
+        return f"start {' and '.join(down)}. {if_lost(down, remaining)}"
     recover = shell_command("dqshell", "recover")
     return f"run `{recover}` to form a new cluster, because too many voters have lost their data"
 

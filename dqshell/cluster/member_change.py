@@ -35,8 +35,8 @@ from .target import Target
 _log = Logger(__name__)
 
 _TRANSFER = (
-    "While the leader waits for a spare to catch up, for up to a minute, it accepts no other change. Transferring the "
-    "leadership ends the wait."
+    "While the leader waits for a spare to catch up, for up to a minute, it accepts no other change. Use --wait 90, or "
+    "transfer the leadership if there is another voter."
 )
 
 _NO_CONNECTION = "no connection to remote server available"

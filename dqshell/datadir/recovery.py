@@ -366,7 +366,8 @@ def next_steps(recovery: Recovery) -> Iterator[str]:
         here = ("dqshell", "-s", first.address)
         for member in others:
             yield f"When it has caught up, run: {shell_command(*here, 'assign', member.address, 'voter')}"
-        yield f"Add new nodes: {shell_command(*here, 'add', 'ADDRESS', '--id', 'ID', '--role', 'voter')}"
+        add = shell_command(*here, "add", "ADDRESS", "--id", "ID", "--role", "voter")
+        yield f"Start new nodes, and add each with the id that it was started with: {add}"
     else:
         how_to_add = " in the application's usual way"
         if command := product.add_command():

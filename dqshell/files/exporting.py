@@ -20,6 +20,7 @@ from ..render.settings import Settings
 from ..sql.schema import schema_of
 from ..sqltext.quoting import quoted
 from ..sqltext.statement import Statement
+from ..sqltext.tokens import tokens
 from ..system.atomic_file import AtomicFile, explained
 from ..system.environment import Writer
 from ..system.interrupts import look
@@ -53,7 +54,8 @@ def all_rows(session: Session, table: str) -> str:
     """The query for a whole table. Raises InterfaceError if it does not exist."""
     columns = TargetTable(session, table).ordinary_columns()
     if columns is None:
-        raise InterfaceError(f"there is no table {table}")
+        advice = "A query needs --query before it." if next(tokens(table), "") in ("SELECT", "WITH") else None
+        raise InterfaceError(f"there is no table {table}", advice=advice)
     return f"SELECT {', '.join(quoted(name) for name, _ in columns)} FROM {quoted(table)}"
 
 

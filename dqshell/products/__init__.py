@@ -87,7 +87,7 @@ def survey(variables: Mapping[str, str]) -> tuple[list[Profile], list[tuple[Prof
     return here, denied
 
 
-_NAME_IT = "This command reads a node's files. Run it on the node, and name its data directory, as --help shows."
+_NAME_IT = "This command reads a node's files. Run it on the node, and name its data directory: see DIR in its --help."
 
 
 def data_directories(variables: Mapping[str, str], name: str | None) -> list[str]:

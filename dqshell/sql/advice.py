@@ -6,6 +6,7 @@ from ..driver import Session
 from ..driver.sessions.transaction import RUN_AGAIN
 from ..errors import (
     Cancelled,
+    DatabaseError,
     Error,
     ExitCode,
     IntegrityError,
@@ -25,6 +26,20 @@ _ENFORCED = (
     "dqlite enforces foreign keys, and sqlite3 does not. To load a dump, put this line at its top, before BEGIN:\n"
     "PRAGMA foreign_keys=OFF;"
 )
+_NOT_FOR_ANYBODY = (
+    "No privilege is missing. dqlite allows nobody to use other files, or to change how a database is stored."
+)
+# For the habits of other databases, by the server's text in lower case.
+_HABITS = {
+    'near "ilike": syntax error': "SQLite has no ILIKE. Its LIKE ignores the case of ASCII letters.",
+    'unrecognized token: ":"': "SQLite has no :: for types. Write CAST(VALUE AS TYPE).",
+    "no such function: now": "Write datetime('now'), which is in UTC.",
+    'near "database": syntax error': "dqlite cannot drop a database, and creates one with its first CREATE TABLE.",
+    "no such table: information_schema.tables": "Use .tables, or query sqlite_master.",
+    "no such table: information_schema.columns": "Use .schema, or query pragma_table_info('TABLE').",
+    "not authorized": _NOT_FOR_ANYBODY,
+    "authorization denied": _NOT_FOR_ANYBODY,
+}
 
 
 def with_advice(error: Error, session: Session, console: Console, script: str) -> Error:
@@ -34,7 +49,7 @@ def with_advice(error: Error, session: Session, console: Console, script: str) -
     """
     # The most specific cause goes first.
     advice = _dialect_advice(error, script) or _foreign_key_advice(error, session, bool(script))
-    advice = advice or _name_advice(error, session, console) or error.advice
+    advice = advice or _habit_advice(error) or _name_advice(error, session, console) or error.advice
     # USAGE means a wrong command line, such as a missing --param. Anything else in the input is a failure.
     if error.exit_code is ExitCode.USAGE and not isinstance(error, NoValue):
         return error.amended(advice=advice, exit_code=ExitCode.FAILED)
@@ -47,6 +62,10 @@ def _dialect_advice(error: Error, script: str) -> str:
     from .other_dialects import advice_for
 
     return advice_for(script) or ""
+
+
+def _habit_advice(error: Error) -> str:
+    return _HABITS.get(error.reason.lower(), "") if isinstance(error, DatabaseError) else ""
 
 
 def _name_advice(error: Error, session: Session, console: Console) -> str:

@@ -103,7 +103,8 @@ class Parameters:
         first = missing[0]
         if first[0] == "?" or not first[1:].isdecimal():
             first = first.lstrip(_SIGNS)
-        return NoValue(message, statement=sql, advice=f"Use --param {first}=VALUE, or .parameter set.")
+        option = f"--param '{first}=VALUE'" if first[0] == "$" else f"--param {first}=VALUE"
+        return NoValue(message, statement=sql, advice=f"Use {option}, or .parameter set.")
 
 
 def _is_about_rows(sql: str) -> bool:

@@ -41,6 +41,7 @@ def run(cluster, database, tmp_path, monkeypatch):
         ("backup DB -o copy", "backup DB copy"),
         ("import DB books.csv books", "import DB books.csv --table books"),
         ("export DB books out.csv", "export DB books -o out.csv"),
+        ("export DB 'select * from books' out.csv", "export DB --query 'select * from books' -o out.csv"),
         ("import DB books books.csv", "import DB --table books books.csv"),
         ("nodes --endpoints=http://NODE", "nodes -s NODE"),
         ("DB --csv --header 'SELECT 1'", "DB -f csv -header 'SELECT 1'"),
@@ -127,6 +128,29 @@ def test_the_description_of_a_missing_table_is_an_error(phrase, run):
 )
 def test_a_mistyped_name_gets_the_nearest_one(sql, name, run):
     assert run(f"DB '{sql}'").stderr.endswith(f"hint: Did you mean {name}?\n")
+
+
+@pytest.mark.parametrize(
+    ("line", "hint"),
+    [
+        ("DB 'SELECT * FROM books WHERE title ILIKE 1'", "LIKE ignores the case"),
+        ("DB 'SELECT title::text FROM books'", "CAST("),
+        ("DB 'SELECT NOW()'", "datetime('now')"),
+        ("DB 'CREATE DATABASE other'", "first CREATE TABLE"),
+        ("DB 'SELECT * FROM information_schema.tables'", ".tables"),
+        ("DB 'SELECT $1'", "--param '$1=VALUE'"),
+        ("DB -o out.txt 'SELECT 1'", "dqshell export --help"),
+        ("DB .undo", "history"),
+        ("export DB 'select * from books'", "--query"),
+    ],
+)
+def test_a_habit_from_another_database_gets_a_hint(line, hint, run):
+    assert hint in run(line).stderr.partition("hint: ")[2]
+
+
+@pytest.mark.servers(since="1.18.3")
+def test_a_refusal_of_the_server_is_not_taken_for_a_missing_privilege(run):
+    assert run("DB \"ATTACH 'other.db' AS other\"").stderr == Facts("not authorized", "No privilege is missing")
 
 
 def test_a_command_of_the_command_line_is_known_at_the_prompt(run):

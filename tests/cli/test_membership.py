@@ -165,7 +165,7 @@ def test_a_member_that_never_catches_up_is_removed_after_a_transfer_as_the_hint_
     promoted = run(cluster, "assign", "--yes", "--force", "--wait", "1", "--timeout", "1", NOBODY, "voter")
     assert (promoted.code, "remove it. While the leader waits" in promoted.stderr) == (5, True)
     early = run(cluster, "remove", "--yes", "--wait", "0.5", NOBODY)
-    assert (early.code, "the leadership ends the wait" in early.stderr) == (124, True)
+    assert (early.code, "transfer the leadership" in early.stderr) == (124, True)
     assert run(cluster, "transfer", "--yes").code == 0
     assert run(cluster, "remove", "--yes", NOBODY).code == 0
 

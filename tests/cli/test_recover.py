@@ -79,11 +79,18 @@ def test_two_of_five_go_on(broken: Sandbox) -> None:
     assert within("-s", leader, "demo", "INSERT INTO t VALUES (3)").code == 0
 
 
-def test_without_a_majority_recover_is_named(broken: Sandbox) -> None:
+def test_without_a_majority_the_advised_recovery_works(broken: Sandbox) -> None:
+    first = broken.addresses[0]
+    recover = f"recover --keep {first} DATA_DIR"
     broken.start(1)
     for words in (["health"], ["nodes"], ["--wait", "1", "demo", "INSERT INTO t VALUES (3)"]):
         done = within("-s", ",".join(broken.addresses), *words)
-        assert done.stdout + done.stderr == Facts("lost for good", "dqshell recover")
+        assert done.stdout + done.stderr == Facts("lost for good", f"stop {first}", f"`dqshell {recover}`")
+    broken.stop(1)
+    done = within(*recover.replace("DATA_DIR", broken.nodes[0].home).split(), "--yes")
+    assert done.code == 0, done
+    broken.start(1)
+    assert within("-s", first, "demo", "CREATE TABLE afterwards (a)").code == 0
 
 
 def test_each_keep_counts(broken: Sandbox) -> None:

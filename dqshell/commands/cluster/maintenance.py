@@ -81,7 +81,7 @@ def _show_drain(operator: Operator, plan: Plan, node: Member, no_proof: bool) ->
     if no_proof:
         declined = "--no-proof"
     elif not (plan.steps or operator.dry_run or operator.console.can_confirm):
-        declined = "it needs --yes"  # a drain without steps asks nothing in a script
+        declined = "to get one, run this again with --yes"  # a drain without steps asks nothing in a script
     plan = operator.with_quorum_check(plan, node, declined)
     operator.show(plan)
     if node.role == VOTER and operator.is_proven and not needs_check:

@@ -37,7 +37,7 @@ _ENTRIES = (
     CommandEntry("Look", "nodes", "cluster.nodes", "list the nodes, including those that are down", at_prompt=True),
     CommandEntry("Look", "leader", "cluster.nodes", "print the leader's address", at_prompt=True),
     CommandEntry("Look", "size", "data.size", "show what fills a database: tables, indexes and free pages"),
-    CommandEntry("Look", "history", "past.history", "show which rows changed and when, with old and new values"),
+    CommandEntry("Look", "history", "past.history", "show which rows changed and when, and how to undo that"),
     CommandEntry("Look", "compare", "data.compare", "check whether all nodes hold the same data", at_prompt=True),
     CommandEntry("Look", "report", "cluster.report", "describe the cluster on one page, for a ticket"),
     CommandEntry("Maintain", "rolling-restart", "cluster.rolling", "restart the nodes, one at a time", at_prompt=True),

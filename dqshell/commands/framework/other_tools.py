@@ -38,6 +38,7 @@ _PHRASES = {
     "snapshot save": f"backup {DATABASE} *",
     "snapshot status": "backup --verify *",
     "top": "kube top",
+    "undo": "history --help",
     "wait": "leader --wait 60",
 }
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from ...errors import Cancelled, Error, InterfaceError
-from ...system.shell_command import GIVEN
+from ...system.shell_command import GIVEN, shell_command
 
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem
@@ -95,10 +95,14 @@ class Command(click.Command):
             near = [name for name in known if name.startswith(flag)]
         if flag in ("-s", "--servers") and "--cluster" in known:
             advice = f"This command reads a node's files, not a server. {command} --help explains it."
+        elif flag in ("-o", "--output") and "--execute" in known:
+            advice = f"Redirect the output with >, or type: {shell_command('dqshell', 'export', '--help')}"
         elif near:
             advice = f"Did you mean {' or '.join(near)}?"
         elif command.startswith("."):
             advice = f"Options: {', '.join(map(long, self.options))}."
+        elif "--execute" in known:  # the name of this command is usually left out
+            advice = f"{shell_command('dqshell', 'sql', '--help')} lists all options."
         else:
             advice = f"{command} --help lists all options."
         return InterfaceError(f"{command} has no option {flag}", advice=advice)

@@ -100,13 +100,21 @@ def _repaired(words: list[str], mistakes: int = _MOST_MISTAKES) -> list[str] | N
     name, rest = split(words)
     command = COMMANDS[name].load()
     if _accepts(command, rest):
-        return words
+        return _with_query_option(words) if name == "export" else words
     typed_name = name.split() if len(rest) < len(words) else []
     # Each guess mends one mistake. If the command still refuses it, there may be another one.
     guesses = [[*typed_name, *guess] for guess in _guesses(command, rest)]
     if name == "leader":  # it prints only an address; `nodes` has the formats, and --watch
         guesses.append(["nodes", *rest])
     return next(filter(None, (_repaired(guess, mistakes - 1) for guess in guesses)), None)
+
+
+def _with_query_option(words: list[str]) -> list[str]:
+    """The words of an export with --query before SQL, which would be taken for the name of a table."""
+    place = next((place for place, word in enumerate(words) if is_to_be_run(word)), None)
+    if place is None or any(word.startswith("--query") for word in words):
+        return words
+    return [*words[:place], "--query", *words[place:]]
 
 
 def _repaired_or_help(words: list[str], mistakes: int) -> list[str] | None:

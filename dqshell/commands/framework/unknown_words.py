@@ -30,6 +30,10 @@ FOREIGN_COMMANDS = {
 _HINTS = {
     **dict.fromkeys(("clear", "cls"), "Ctrl-L clears the screen."),
     "truncate": "SQLite has no TRUNCATE. DELETE FROM TABLE empties a table.",
+    "start": "A transaction starts with BEGIN.",
+    "copy": r"SQLite has no COPY. Use \copy or .import.",
+    "set": "SQLite has no SET. PRAGMA changes its settings, and .set those of the prompt.",
+    "dqshell": "Type that in a shell. Here, commands begin with a dot, as in .nodes, and SQL needs no quotes.",
     "source": "Did you mean .read? It runs a script.",
     **dict.fromkeys(("ls", "dir", "list"), "Did you mean .tables or .nodes? .help lists the commands."),
 }

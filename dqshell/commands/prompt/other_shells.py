@@ -140,7 +140,7 @@ def _tell(shell: Shell, message: str) -> None:
 def _timing(shell: Shell, rest: str) -> str:
     """Translate psql's command for the timer. Without an argument, it toggles."""
     timer = rest or on_or_off(not shell.options.timer)
-    _tell(shell, f"timing is {timer}")
+    _tell(shell, f"timing is {timer}; the line below each result has the time in any case")
     return f".timer {timer}"
 
 

@@ -109,4 +109,4 @@ class Shape(NamedTuple):
             effect = f"ends auto_vacuum, and {effect}"
             script = f"{_FIXED_SIZE}; {script}"
         command = shell_command("dqshell", "sql", "--yes", "--", database, script)
-        return f"This {effect}. It leaves 4 MB of free pages:\n  {command}"
+        return f"The following shell command {effect}. It leaves 4 MB of free pages:\n  {command}"

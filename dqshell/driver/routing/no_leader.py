@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from ...errors import Error, NoLeader, Unavailable
-from ...system.shell_command import shell_command
+from ...system.shell_command import GIVEN, shell_command
 from ...wire.messages import VOTER, Server, ServerInfo
 from ...wording import plural
 from ..transport.via import Via
@@ -111,7 +111,10 @@ class FailedSearch:
         down = [address for address in voters if address not in self._answers]
         if 2 * (len(present) + len(down)) <= len(voters):
             return text, ""  # starting them would not be enough
-        return text, f"Start {' and '.join(down)}. {if_lost(down)}."
+        remaining = [
+            one.address for one in self._members if one.address in self._answers and one.address in self._lists
+        ]
+        return text, f"Start {' and '.join(down)}. {if_lost(down, remaining)}."
 
 
 def believed(lists: Mapping[str, Sequence[ServerInfo]]) -> str | None:
@@ -151,12 +154,14 @@ def nobody_elected(voters: Sequence[str], lists: Mapping[str, Sequence[ServerInf
     return f"{cause} A restart does not help. Stop the nodes, and run `{recover}` on their directories."
 
 
-def if_lost(down: Sequence[str]) -> str:
-    """The alternative to starting these voters."""
-    recover = shell_command("dqshell", "recover", "--keep", "NODE,NODE")
+def if_lost(down: Sequence[str], remaining: Sequence[str]) -> str:
+    """The alternative to starting these voters. `remaining` are the members that answer."""
+    directory = [] if GIVEN.values.get("cluster") else ["DATA_DIR"]  # -C finds an application's directory
+    recover = shell_command("dqshell", "recover", "--keep", ",".join(remaining) or "NODE,NODE", *directory)
     return (
-        f"If {plural(len(down), 'it is', 'they are')} lost for good, stop the remaining nodes, and run `{recover}` on "
-        "one of their machines, naming them all. The last changes may be lost"
+        f"If {plural(len(down), 'it is', 'they are')} lost for good, stop {' and '.join(remaining) or 'the others'}, "
+        f"and run `{recover}` on {'its machine' if len(remaining) == 1 else 'one of their machines'}. The last changes "
+        "may be lost"
     )
 
 
