@@ -7,6 +7,7 @@ result, as for round(2.675, 2). So these count as not checked:
     what this SQLite does                          what is still checked
     it cannot read a view or a trigger             everything else; they have no pages
     it finds a CHECK or a virtual column wrong     everything else
+    it takes a stored text for a number            everything else
     it computes other values for an index          the pages of the index, and the number of its entries
     it finds a full-text index out of date         its pages; only for one with content=, which the user must update
     it cannot read or compute an index or a table  its pages, in a temporary copy where it gets a simple definition
@@ -54,6 +55,7 @@ _COMPLAINT = r"""(?xs)
     | unable\ to\ validate\ .*?\ table\ main\.(?P<module>.*?):\ .*
     | malformed\ inverted\ index\ for\ \w+\ table\ main\.(?P<searched>.*)
     | row\ not\ in\ PRIMARY\ KEY\ order\ for\ (?P<ordered>.*)
+    | TEXT\ value\ in\ (?P<numeric>.*)\..*
     | \S+\ value\ in\ (?P<column>.*)"""
 
 

@@ -155,6 +155,13 @@ def test_a_full_text_index_that_differs_from_its_own_rows_is_damage(path: Path) 
     assert verdict_on(path).flaws == [Facts("inverted index", "x")]
 
 
+def test_a_text_that_only_another_sqlite_would_store_as_a_number_is_no_damage(path: Path) -> None:
+    """SQLite 3.46 keeps this text in a column for integers, and 3.53 converts it."""
+    typed = "PRAGMA writable_schema=ON; UPDATE sqlite_master SET sql = 'CREATE TABLE x(n INTEGER)' WHERE name = 'x'"
+    write(path, f"CREATE TABLE t(a, b); CREATE TABLE x(n); INSERT INTO x VALUES ('12' || char(0)); {typed}")
+    assert verdict_on(path).flaws == []
+
+
 def test_the_tables_of_an_unknown_module_are_checked_as_ordinary_ones(path: Path) -> None:
     module = "INSERT INTO sqlite_master VALUES ('table', 'x', 'x', 0, 'CREATE VIRTUAL TABLE x USING later(a)')"
     write(path, f"{SCHEMAS['unknown function'].replace(' x ', ' i ')}; PRAGMA writable_schema=ON; {module}")
