@@ -97,9 +97,8 @@ class Run:
                 self._state.link.listener.waiting("")
         except BaseException as error:
             # A signal handler can raise anywhere, also in the clauses above. So this one is around them.
-            is_reported = isinstance(error, (Error, OSError))
-            if isinstance(error, Exception) and not is_reported and self._endangers_outcome(error):
-                raise self.settlement.after_unexpected(error) from error  # a bug in one of those clauses
+            if isinstance(error, Exception) and not isinstance(error, Error) and self._endangers_outcome(error):
+                raise self.settlement.after_unexpected(error) from error  # from one of those clauses
             if not is_from_handler(error):
                 raise
             raise with_outcome(error, self._interrupted(has_succeeded=result is not None)) from None

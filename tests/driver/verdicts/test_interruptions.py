@@ -11,7 +11,8 @@ from dqshell.driver.sessions.counters import Counters
 from dqshell.driver.sessions.transaction import TransactionState
 from dqshell.errors import Cancelled, Effect, Outcome
 from dqshell.system import interrupts
-from tests.driver.simulated import BUG, BUSY, CTRL_C, N1, NEWEST, NOT_LEADER, OLDEST, Fault
+from dqshell.wire.rows import RowDecoder
+from tests.driver.simulated import BUG, BUSY, CRASH, CTRL_C, N1, NEWEST, NOT_LEADER, OLDEST, Fault
 from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, OTHER_INSERT, SELECT, failure
 from tests.facts import Facts
 
@@ -179,12 +180,31 @@ def test_a_failure_of_the_terminal_gets_an_outcome_only_during_a_commit(sim, mon
     assert failure(session, INSERT).outcome is not Outcome.NOT_APPLIED
 
 
+@pytest.mark.parametrize("raised", [ZeroDivisionError(), BrokenPipeError()], ids=repr)
+def test_an_exception_while_a_failure_is_reported_does_not_hide_an_unknown_outcome(sim, raised):
+    session = sim.session()
+    sim.fail(INSERT, CRASH)
+    sim.told.waiting = raising(raised)
+    error = failure(session, INSERT)
+    assert (error.outcome, error.statement, error.__cause__) == (Outcome.UNKNOWN, INSERT, raised)
+
+
 @pytest.mark.parametrize("script", [[], ["BEGIN"]])
 def test_ctrl_c_in_a_long_result_closes_the_connection_and_leaves_nothing_unknown(sim, script):
     session = sim.session(*script)
     sim.fail(MANY_ROWS, CTRL_C.but(pages=1))
     error = failure(session, MANY_ROWS)
     assert (type(error), error.has_lost_transaction, session.node) == (errors.Interrupted, bool(script), None)
+    assert errors.GOES_ON not in error.details, "it has begun to answer"
+
+
+def test_ctrl_c_between_two_pages_closes_the_connection(sim, monkeypatch):
+    session = sim.session()
+    result = session.run(MANY_ROWS)
+    monkeypatch.setattr(RowDecoder, "decode", raising(Cancelled()))
+    with pytest.raises(errors.Interrupted):
+        result.fetchall()
+    assert session.node is None
 
 
 def test_a_reader_that_stops_early_is_no_interrupt(sim):
