@@ -226,10 +226,10 @@ def _is_passing(error: Error) -> bool:
     return isinstance(error, (Busy, NotApplied, OutcomeUnknown)) and not isinstance(error, Abandoned)
 
 
-def _has(address: str, database: str, name: bytes, network: Network, reply_timeout: float | None = None) -> bool:
+def _has(address: str, database: str, name: bytes, network: Network, reply_timeout: float) -> bool:
     """Whether the node has the database with this name in it. Opens and stores nothing."""
-    with network.connect(address, reply_timeout and min(reply_timeout, network.timeout)) as connection:
-        connection.timeout = reply_timeout or connection.timeout
+    with network.connect(address) as connection:
+        connection.timeout = reply_timeout
         end = b""  # of the last piece, because the name may be split between two
         try:
             for event in connection.dump(database):

@@ -61,7 +61,7 @@ class Copies:
             yield FileEnd()
 
     def has(self, mark: bytes) -> bool:
-        return _has("a.invalid:1", "x", mark, cast("Network", self))
+        return _has("a.invalid:1", "x", mark, cast("Network", self), self.timeout)
 
 
 def test_a_mark_is_found_wherever_it_is_and_however_the_copy_is_cut() -> None:

@@ -1,5 +1,6 @@
 """What dqshell concludes about voters and leaders, on a simulated cluster."""
 
 from tests.driver.simulated import sim
+from tests.driver.verdicts.conftest import no_search_for_lost_packets
 
-__all__ = ["sim"]
+__all__ = ["no_search_for_lost_packets", "sim"]

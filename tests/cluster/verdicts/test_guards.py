@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from dqshell import errors
@@ -9,6 +11,7 @@ from dqshell.cluster.policy import Policy
 from dqshell.cluster.target import Target
 from dqshell.cluster.transfer_guards import between_writes, is_stuck, must_not_lead_again
 from dqshell.cluster.write_probe import TABLE, has_database, needs_own_database, prove_write, wait_until_caught_up
+from dqshell.driver import Network
 from dqshell.driver.node.restart_marker import RestartMark, split_weight
 from dqshell.driver.quirks.releases import KINDS
 from tests.cluster.views import voters
@@ -179,7 +182,13 @@ def test_a_test_write_whose_commit_is_not_confirmed_is_a_problem(sim, fault):
 def test_a_test_write_without_a_leader_is_a_problem(sim):
     sim.fail("BEGIN IMMEDIATE", CRASH.but(then=lambda: sim.down.update([N1, N2, N3])))
     target = Target([N1], sim.network, wait=0)
-    assert prove_write("db", voters(3).view, target, sim.told, False)[1] == Facts("db")
+    assert prove_write("db", voters(3).view, target, sim.told, False)[1] == Facts("no write", "db")
+
+
+def test_a_test_write_starts_at_the_given_node_if_no_leader_is_known(sim):
+    cluster = voters(3)
+    cluster.nodes[0].is_leader = False
+    assert (problem_of(sim, view=cluster.view), sim.count("COMMIT")) == ("", 1)
 
 
 def test_a_test_write_tells_how_long_the_write_took_without_the_time_to_connect(sim):
@@ -196,6 +205,7 @@ def test_a_lock_is_a_problem_that_names_the_leader_if_it_may_need_a_restart(sim,
     problem = prove_write("db", voters(3).view, Target([N2], sim.network), sim.told, False)[1]
     assert (problem, N1 in problem) == (Facts("db", 5), kind in (V1_18_2, NEWEST))
     assert ("hide" in problem) == (kind is V1_18_2)
+    assert problem.lower() == Facts("transfer the leadership")
 
 
 @pytest.mark.parametrize(("database", "readonly"), [("missing", False), ("db", True)])
@@ -278,6 +288,24 @@ def test_a_node_that_comes_back_with_a_newer_server_gets_no_request_for_a_copy(s
 def test_another_node_tells_the_release_of_one_that_is_down(sim, down, expected):
     sim.kind, sim.down = NEWEST, set(down)
     assert needs_own_database(N2, Target([N1], sim.network)) is expected
+
+
+@pytest.mark.parametrize(("timeout", "seconds"), [(5, 2), (1, 1)])
+def test_a_node_gets_at_most_two_seconds_to_tell_its_release(sim, monkeypatch, timeout, seconds):
+    sim.network.timeout, connect, timeouts = timeout, Network.connect, []
+    monkeypatch.setattr(Network, "connect", lambda self, node, limit: timeouts.append(limit) or connect(self, node))
+    needs_own_database(N2, Target([N1], sim.network))
+    assert timeouts == [seconds]
+
+
+def test_our_own_tables_and_databases_get_random_names_and_need_no_consent(sim):
+    sim.kind = NEWEST
+    sim.told.creates = lambda *_: pytest.fail("the user is asked")
+    for _ in range(2):
+        catch_up(sim)
+        is_stuck(N1, sim.members, sim.network, Policy())
+    names = set(re.findall(r"dqshell_(undrain|probe)_([0-9a-f]+)", str(sim.requests)))
+    assert sorted((kind, 4 * len(digits)) for kind, digits in names) == [("probe", 64)] * 2 + [("undrain", 128)] * 4
 
 
 def test_a_read_only_session_makes_no_test_table(sim):

@@ -108,6 +108,7 @@ def test_a_node_that_goes_down_with_one_of_an_even_number_of_votes_needs_a_check
         ("V* Vd V S", "drain 1", "4 V, check 4 3, 1 P"),
         # Too few voters can take part before the vote goes, but enough before the node goes down.
         ("V* Vd V- S", "drain 3", "3 P, 4 V, check 1 4"),
+        ("V* Va", "drain 1", "lead 2, 1 P, check 2"),
         ("V* Vd V", "drain 3", None),
         ("V* V- V", "drain 3", None),
         ("V* Vr V", "remove 3", None),
@@ -141,6 +142,7 @@ def test_a_check_relies_first_on_voters_that_have_led_and_then_on_those_that_it_
     assert (brief(plan), list(map(number_of, plan.next_leaders))) == (steps, next_leaders)
     assert [one.id for one in plan.after if one.leads] == (next_leaders[-1:] or [1])
     assert str(plan.steps[0]).count("invalid") == 4 + len(next_leaders)
+    assert (str(plan.steps[0]) == Facts("move the leadership")) == bool(next_leaders)
 
 
 def test_more_voters_that_have_led_than_are_needed_leave_the_others_in_their_order():
@@ -154,7 +156,7 @@ def test_more_voters_that_have_led_than_are_needed_leave_the_others_in_their_ord
 def test_the_reason_against_a_check_names_the_voters_that_it_would_need_but_should_not_lead(words, named):
     members = members_of(words)
     reason = why_impossible(members, members[2])
-    assert ([one.id for one in members if one.address in reason], bool(reason)) == (named, True)
+    assert ([one.id for one in members if one.address in reason], reason == Facts("drained")) == (named, not named)
 
 
 def test_a_check_of_all_voters_leaves_out_those_that_must_not_lead_and_ends_on_the_best():
@@ -173,7 +175,7 @@ def test_a_check_of_all_voters_leaves_out_those_that_must_not_lead_and_ends_on_t
         ("V* Vd Vd V", "remove 4", []),
         ("V* V V Sd", "remove 3", []),
         ("V* S", "S 1", [Facts(address(1)), Facts(address(1))]),
-        ("V* Vr Vr", "remove 1", [Facts(address(1))]),
+        ("V* Vr Vr", "remove 1", [Facts(address(1), "no other voter")]),
         ("V* V V S", "V 4", []),
         ("V* V V S S-", "V 4", []),
         ("V* V V S-", "V 4", [Facts(address(4))]),
@@ -215,6 +217,10 @@ def test_a_plan_is_refused_for_each_of_its_dangers_and_for_nothing_else(words, c
 )
 def test_a_step_is_refused_if_the_cluster_has_changed_since_the_plan(words, step, is_refused):
     assert step.dangers(members_of(words)) == [Facts(step.address)] * is_refused
+
+
+def test_the_leader_is_told_to_hand_over_first_if_another_voter_can_take_over():
+    assert AssignStep(1, address(1), SPARE).dangers(members_of("V* V V")) == [Facts("has to move")]
 
 
 def test_a_danger_of_two_steps_is_listed_once():

@@ -65,14 +65,14 @@ def test_a_voter_that_does_not_hear_the_next_leader_fails_the_check_and_the_lead
     assert (refusal.exit_code, refusal.advice) == (7, Facts(CHECK_THE_NETWORK.rstrip("."), N3, "--force"))
     assert (step.failure, refusal.reason) == (Facts(N1, N2), Facts(step.failure))
     assert step.failure.count(N1) == step.failure.count(N2) == 1
-    assert (cluster.leader, refusal.details) == (2, (Facts(N2),)), "1 cannot be asked, since it hears no leader"
+    assert (cluster.leader, refusal.details) == (2, (Facts("moved", N2),)), "1 hears no leader, so it is not asked"
 
 
 def test_after_a_failed_check_the_leadership_goes_back_to_the_node_that_most_voters_hear(cluster_of):
     cluster = cluster_of(3)
     cluster.broken = {(3, 2)}
     refusal = cluster.check(1)
-    assert (cluster.asked, refusal.details) == ([3, 1], (Facts(N1),))
+    assert (cluster.asked, refusal.details) == ([3, 1], (Facts(N1, "again"),))
 
 
 def test_a_voter_that_cannot_take_over_fails_the_check_and_no_other_is_asked_in_its_place(cluster_of):
@@ -80,7 +80,14 @@ def test_a_voter_that_cannot_take_over_fails_the_check_and_no_other_is_asked_in_
     cluster.errors[2] = DOES_NOT_TAKE_OVER
     refusal = cluster.check(3)
     assert (refusal.reason, refusal.advice) == (Facts(N2), Facts(likely_causes(N2).rstrip(".")))
-    assert (cluster.asked, refusal.details) == ([2], ())
+    assert (cluster.asked, refusal.details, DOES_NOT_TAKE_OVER.reason in refusal.reason) == ([2], (), False)
+
+
+def test_a_voter_that_cannot_take_over_is_not_also_listed_as_deaf(cluster_of):
+    cluster = cluster_of(5)
+    cluster.errors[3], cluster.broken = DOES_NOT_TAKE_OVER, {(2, 3), (2, 4)}
+    reason = cluster.check(5).reason
+    assert (reason, reason.count(N3)) == (Facts(f"{N4} gets no messages from {N2}"), 1)
 
 
 def test_another_voter_stands_in_for_one_that_cannot_take_over_and_the_user_is_told(sim, cluster_of):
@@ -148,6 +155,13 @@ def test_a_voter_that_is_never_seen_to_lead_fails_after_the_wait(sim, cluster_of
     assert 1 < sim.clock.elapsed < 1.6
 
 
+def test_a_voter_gets_no_second_try_after_the_wait(cluster_of):
+    cluster = cluster_of(3)
+    cluster.target.wait = 0.001
+    cluster.instead[2] = [1]
+    assert (cluster.check(3).reason, cluster.asked) == (Facts(N2, "somebody else"), [2])
+
+
 def test_each_voter_gets_one_try_even_after_the_wait(cluster_of):
     cluster = cluster_of(5)
     cluster.target.wait = 0.001
@@ -184,6 +198,19 @@ def test_a_voter_that_has_taken_the_leadership_since_the_plan_is_part_of_the_pro
     step = cluster.step(5, earlier={one: {N1, N2, N3, N4, N5} for one in (N1, N2, N3)})
     cluster.leader = 4
     assert (cluster.run(step), cluster.asked) == (None, [])
+
+
+def test_no_transfer_is_added_if_somebody_has_given_the_leadership_to_the_node_that_is_to_go(cluster_of):
+    cluster = cluster_of(5)
+    step = cluster.step(5, earlier={one: {N1, N2, N3, N4, N5} for one in (N1, N2, N3)})
+    cluster.leader = 5
+    assert (cluster.run(step).reason, cluster.asked) == (Facts("somebody else"), [])
+
+
+def test_a_group_without_the_present_leader_passes_if_one_of_it_has_yet_to_lead(cluster_of):
+    cluster = cluster_of(5)
+    assert cluster.check(5, earlier={one: {N2, N3, N4, N5} for one in (N2, N3)}) is None
+    assert (cluster.asked, cluster.said, N1 in cluster.said) == ([4], Facts(N2, N3, N4), False)
 
 
 def test_a_leader_that_does_not_fit_hands_over_to_a_group_that_does(cluster_of):
