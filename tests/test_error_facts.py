@@ -8,6 +8,7 @@ import pytest
 
 from dqshell import errors
 from dqshell.errors import Effect, Error, Outcome, Partial
+from dqshell.errors.base import LateAdvice
 
 
 def raised(error):
@@ -97,3 +98,15 @@ def test_codes_have_the_names_that_sqlite_gives_them():
     extended = ("SQLITE_ERROR_", "SQLITE_BUSY_", "SQLITE_CONSTRAINT_")
     names |= {getattr(sqlite3, name): name for name in dir(sqlite3) if name.startswith(extended)}
     assert {code: Error("why", code=code).sqlite_errorname for code in names} == names
+
+
+def test_the_only_argument_of_an_error_is_its_message():
+    assert errors.LeaderElsewhere("why", "n", 5).args == ("why",)
+
+
+def test_the_log_gets_the_class_and_the_code_but_never_the_message():
+    assert [errors.Busy("secret", code=code).for_log for code in (None, 5)] == ["Busy", "Busy (code 5)"]
+
+
+def test_advice_has_a_plain_command_until_it_is_read_from_an_error():
+    assert LateAdvice(lambda command: command("dqshell", "health", "--", "db")) == "dqshell health db"

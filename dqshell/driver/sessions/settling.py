@@ -166,8 +166,7 @@ class Settlement:
         state.lose(error)
         cause = state.link.lost
         state.link.is_told = True  # by the message below that has the outcome
-        if was_open:
-            state.transaction.ended(connected=False)
+        state.transaction.ended(connected=False)
         result = self._once.settle(verdict, cause, state.ready)
         if result is not None:
             return result
@@ -205,8 +204,7 @@ class Settlement:
         if phase is not Phase.UNSENT or not state.link.is_open:
             state.drop("interrupted", quietly=True)
         if phase is Phase.COMMITTING:
-            if state.transaction.is_lost:  # it was not lost, but may have been committed
-                state.transaction.ended(connected=False)
+            state.transaction.ended(connected=False)  # it is not lost, because it may have been committed
             advice = advice or self._how_to_find_out(node, may_arrive=True)
             return Abandoned(_STOPPED_WAITING, node=node, statement=sql, advice=advice)
         is_running = self._sender.phase is not Phase.UNSENT

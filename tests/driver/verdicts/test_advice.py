@@ -1,0 +1,164 @@
+"""What the user is advised and told after a failure, and what the log says about it."""
+
+from __future__ import annotations
+
+import logging
+from contextlib import suppress
+
+import pytest
+
+from dqshell import errors
+from dqshell.driver import SPARE, VOTER, ServerInfo
+from dqshell.errors import Error
+from dqshell.wire.messages import Failure
+from tests.driver.simulated import (
+    BUG,
+    BUSY,
+    CRASH,
+    CTRL_C,
+    DROPPED,
+    FROZEN,
+    IO_ERROR,
+    LEADERSHIP_LOST,
+    N1,
+    N2,
+    N3,
+    NOT_LEADER,
+    STUCK,
+    SYNTAX,
+    Fault,
+)
+from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, SELECT, failure, session_of
+from tests.facts import Facts
+
+TEST_WRITE = "dqshell health --write db"
+TRANSFER = f"dqshell transfer --away-from {N1}"
+
+
+@pytest.mark.parametrize(("script", "sql"), [([], INSERT), (["BEGIN", INSERT], "COMMIT")])
+@pytest.mark.parametrize(
+    ("fault", "may_still_arrive"),
+    [(LEADERSHIP_LOST, False), (CRASH, False), (FROZEN, False), (DROPPED, True), (STUCK, True), (CTRL_C, True)],
+)
+def test_a_write_that_may_still_arrive_needs_a_transfer_before_the_test_write(
+    sim, script, sql, fault, may_still_arrive
+):
+    session = session_of(sim, *script)
+    sim.fail(sql, fault)
+    advice = failure(session, sql).advice
+    assert (advice, TRANSFER in advice) == (Facts(TEST_WRITE), may_still_arrive)
+
+
+@pytest.mark.parametrize(("second", "step"), [(SPARE, f"restart {N1}"), (VOTER, TRANSFER)])
+def test_the_only_voter_must_be_restarted_because_it_cannot_hand_over(sim, second, step):
+    sim.members = [ServerInfo(1, N1, VOTER), ServerInfo(2, N2, second), ServerInfo(3, N3, SPARE)]
+    session = sim.session()
+    sim.fail(INSERT, DROPPED)
+    assert failure(session, INSERT).advice == Facts(step, TEST_WRITE)
+
+
+def test_a_program_that_must_end_at_once_gets_the_same_advice_as_after_ctrl_c(sim):
+    session = sim.session()
+    seen = []
+    sim.fail(INSERT, CTRL_C.but(then=lambda: seen.append(session.in_flight().advice)))
+    assert [failure(session, INSERT).advice] == seen
+
+
+@pytest.mark.parametrize(("fault", "advice"), [(DROPPED, "safe"), (FROZEN, "slow"), (CRASH, "stopped the node")])
+def test_the_advice_for_a_read_says_whether_it_may_be_the_cause(sim, fault, advice):
+    session = sim.session()
+    sim.fail(SELECT, fault, fault)
+    assert failure(session, SELECT).advice == Facts(advice)
+
+
+# The notice about the next connection.
+
+
+@pytest.mark.parametrize("fault", [CRASH, STUCK], ids=["crash", "time limit"])
+def test_the_next_notice_does_not_repeat_the_cause_that_an_error_has_told(sim, fault):
+    session = session_of(sim)
+    sim.fail(SELECT, fault)
+    error = failure(session, SELECT)
+    session.connect()
+    assert (sim.told.notices, error.reason in sim.told.notices[0]) == ([Facts(sim.leader)], False)
+
+
+def test_the_next_notice_has_the_cause_of_a_loss_that_no_error_has_told(sim):
+    session = sim.session("BEGIN")
+    sim.fail("BEGIN", CRASH)  # our question whether the error has ended the transaction
+    assert (type(failure(session, "SELEC")), session.transaction.is_lost) == (errors.ProgrammingError, True)
+    session.run("ROLLBACK")
+    session.connect()
+    assert sim.told.notices == [Facts(N1, "closed", N2)]
+
+
+@pytest.mark.parametrize("has_run", [False, True])
+def test_the_cause_of_a_doubt_is_told_once_and_together_with_the_outcome(sim, has_run):
+    session = sim.session(exactly_once=True)
+    sim.fail(INSERT, CRASH.but(runs=has_run))
+    session.run(INSERT)
+    outcome = "applied" if has_run else "not applied"
+    assert sim.told.notices == [Facts(N2), Facts(N1, "closed", "INSERT", outcome)]
+    assert N1 not in sim.told.notices[0]
+
+
+@pytest.mark.parametrize(("sql", "said"), [(SELECT, "query"), (INSERT, "not applied")])
+def test_the_user_is_told_what_is_run_again(sim, sql, said):
+    session = sim.session()
+    sim.fail(sql, NOT_LEADER)
+    session.run(sql)
+    assert sim.told.notices == [Facts(N1, N2, said, "again")]
+
+
+def test_the_user_is_told_that_an_error_in_a_late_row_has_ended_the_transaction(sim):
+    session = sim.session("BEGIN", INSERT)
+    full = Fault(Failure(13, "database or disk is full"), pages=1, then=sim.streams[0].database.rollback)
+    sim.fail(MANY_ROWS, full)
+    failure(session, MANY_ROWS)
+    assert (sim.told.notices, session.transaction.is_lost) == ([Facts("rolled back")], True)
+
+
+# The log.
+
+
+def log_of(sim, caplog, sql, fault, *script):
+    session = session_of(sim, *script)
+    session.limits.busy = 1
+    sim.fail(sql, fault)
+    with caplog.at_level(logging.INFO, "dqshell.driver.sessions"), suppress(Error):
+        session.run(sql)
+    return caplog.messages
+
+
+@pytest.mark.parametrize(
+    ("sql", "fault", "facts"),
+    [
+        (INSERT, BUSY, ["write", "Busy (code 5)", "refused"]),
+        (INSERT, NOT_LEADER, ["write", "NotLeader (code 10250)", "refused"]),
+        (SELECT, DROPPED, ["read", "ConnectionDropped from", "cannot have committed"]),
+        ("BEGIN", CRASH, ["BEGIN", "ConnectionLost from", "cannot have committed"]),
+    ],
+)
+def test_the_log_says_why_a_retry_is_safe(sim, caplog, sql, fault, facts):
+    assert Facts("retrying", N1, *facts) in log_of(sim, caplog, sql, fault)
+
+
+@pytest.mark.parametrize(
+    ("script", "sql", "fault", "why"),
+    [
+        ([], INSERT, LEADERSHIP_LOST, "may have been applied"),
+        ([], INSERT, STUCK, "may have been applied"),
+        ([], INSERT, SYNTAX, "would not help"),
+        ([], SELECT, IO_ERROR, "would not help"),
+        ([], SELECT, CRASH, "may have crashed"),
+        (["BEGIN"], INSERT, NOT_LEADER, "transaction"),
+    ],
+)
+def test_the_log_says_why_there_is_no_retry(sim, caplog, script, sql, fault, why):
+    assert Facts("not retrying", why) in log_of(sim, caplog, sql, fault, *script)
+
+
+@pytest.mark.parametrize("fault", [CRASH, CTRL_C, BUG], ids=["crash", "ctrl-c", "bug"])
+@pytest.mark.parametrize(("script", "facts"), [([], ["unknown"]), (["BEGIN"], ["not applied", "transaction lost"])])
+def test_the_log_has_the_outcome_of_a_failed_statement(sim, caplog, script, facts, fault):
+    assert log_of(sim, caplog, INSERT, fault, *script)[-1] == Facts("write", "outcome", *facts)
