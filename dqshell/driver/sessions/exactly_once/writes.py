@@ -32,8 +32,7 @@ class Send(Protocol):
     def __call__(self, before: str = "", *, then_commit: bool = False) -> Result: ...
 
 
-# Statements that SQLite cannot run inside a transaction, or not with the same effect.
-_BY_ITSELF = ("ATTACH", "DETACH", "PRAGMA", "VACUUM")
+_BY_ITSELF = ("DETACH", "VACUUM")  # SQLite cannot run them inside a transaction
 _GOODBYE = 1.0  # seconds for a session's last statement, which delays the user's exit
 
 
@@ -85,9 +84,9 @@ class ExactlyOnce:
 
         After an error nothing was applied, unless the transaction is `in_doubt`.
         """
+        self._prepare(connection, transaction)
         if transaction.is_open:
             return self._commit_open(connection, statement, send)
-        self._prepare(connection)
         if statement.control:
             return send()
         try:
@@ -159,11 +158,16 @@ class ExactlyOnce:
         self.in_doubt = None
         return answer
 
-    def _prepare(self, connection: Connection) -> None:
-        """Create the table and the session's row if necessary. Raises NotSent, Busy, Refused."""
+    def _prepare(self, connection: Connection, transaction: Transaction) -> None:
+        """Create the table and the session's row if necessary. Raises NotSent, Busy, Refused.
+
+        That happens inside a transaction only if it has begun before its database existed. If it is lost, so is the
+        row, and a claim cannot tell its outcome.
+        """
         if self._session:
             return
-        self.look_back(connection)  # an earlier doubt may have been postponed because the server was busy
+        if not transaction.is_open:  # a claim is final only when it is committed
+            self.look_back(connection)  # an earlier doubt may have been postponed because the server was busy
         if not self._has_rows(connection, TABLE_EXISTS):
             if self._consent is not None:
                 self._consent(f"exactly_once creates a table of its own, {TABLE}, in the database {self._database!r}")
