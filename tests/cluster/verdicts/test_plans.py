@@ -223,6 +223,10 @@ def test_the_leader_is_told_to_hand_over_first_if_another_voter_can_take_over():
     assert AssignStep(1, address(1), SPARE).dangers(members_of("V* V V")) == [Facts("has to move")]
 
 
+def test_a_leader_that_gets_a_vote_keeps_the_leadership():
+    assert brief(plan_of("S* V V", "V 1")[0]) == "1 V"
+
+
 def test_a_danger_of_two_steps_is_listed_once():
     steps = [AssignStep(4, address(4), VOTER), AssignStep(5, address(5), VOTER)]
     assert Plan(members_of("V* V V- S S"), steps).dangers == [Facts(address(3))]

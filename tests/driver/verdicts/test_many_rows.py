@@ -62,7 +62,7 @@ def test_a_batch_is_given_up_after_six_leaders_or_two_crashes(sim, faults, is_ap
     sim.fail(INSERT, *faults)
     if is_applied:
         load(bulk, [1])
-        assert len(sim.clock.pauses) == len(faults)
+        assert sim.clock.pauses == pytest.approx([0.02, 0.04, 0.06, 0.08, 0.1][: len(faults)])
     else:
         assert type(failed_load(bulk, [1])) is errors.TransactionLost
     assert (sim.rows, counts(bulk)) == (([1], (1, 1, 0, 0)) if is_applied else ([], (0, 0, 0, 0)))
@@ -203,12 +203,14 @@ def test_a_value_that_the_server_or_the_protocol_refuses_is_a_bad_row(sim, fault
     sim.fail(INSERT, fault, fault)
     load(bulk, [1 if fault else 1 << 70])
     assert (len(rejected), counts(bulk), sim.count("COMMIT")) == (1, (0, 1, 0, 0), 0)
+    assert (sim.count("SAVEPOINT") > 0) == (fault is not None), "only a row that can be sent needs one"
 
 
-def test_a_careful_batch_that_is_sent_again_counts_no_row_twice(sim):
+@pytest.mark.parametrize("faults", [["COMMIT", NOT_LEADER], [INSERT, None, NOT_LEADER]], ids=["commit", "insert"])
+def test_a_careful_batch_that_is_sent_again_counts_no_row_twice(sim, faults):
     rejected = []
     bulk = bulk_of(sim.session(), reject=rejected.append)
-    sim.fail("COMMIT", NOT_LEADER)
+    sim.fail(*faults)
     load(bulk, [1, 1, 2])
     assert (sim.rows, len(rejected), counts(bulk)) == ([1, 2], 1, (2, 3, 0, 0))
 

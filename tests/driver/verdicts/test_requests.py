@@ -68,6 +68,7 @@ def test_only_a_commit_delays_ctrl_c_and_no_commit_may_arrive_after_its_connecti
     [
         ([], SELECT, False, False),
         ([], INSERT, False, False),
+        ([], "DROP TABLE t", False, False),
         ([], f"{INSERT} RETURNING a", False, True),
         ([], "INSERT INTO t VALUES (?)", True, True),
         ([], INSERT, True, False),

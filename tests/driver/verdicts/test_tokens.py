@@ -226,7 +226,7 @@ def test_a_constraint_of_the_user_is_not_taken_for_a_lost_row(sim, once):
 def test_a_connection_whose_transaction_cannot_be_rolled_back_is_closed(sim, once):
     session = once(INSERT)
     sim.fail("ROLLBACK", BUSY)
-    assert (type(failure(session, INSERT)), sim.is_locked) == (errors.IntegrityError, False)
+    assert (type(failure(session, INSERT)), sim.is_locked, sim.count(INSERT)) == (errors.IntegrityError, False, 1)
 
 
 @pytest.mark.parametrize("damage", [f"DELETE FROM {TABLE}", f"DROP TABLE {TABLE}", f"UPDATE {TABLE} SET sequence = 99"])
@@ -239,8 +239,8 @@ def test_a_session_whose_row_is_gone_gets_a_new_one(sim, once, damage):
 
 def test_a_transaction_is_not_committed_without_its_token(sim, once):
     session = once("BEGIN", INSERT, f"DELETE FROM {TABLE}")
-    assert type(failure(session, "COMMIT")) is errors.TransactionLost
-    assert (sim.rows, sim.is_locked) == ([], False)
+    error = failure(session, "COMMIT")
+    assert (type(error), error.node, sim.rows, sim.is_locked) == (errors.TransactionLost, N1, [], False)
 
 
 def test_a_commit_that_a_foreign_key_refuses_can_be_repeated(sim, once):

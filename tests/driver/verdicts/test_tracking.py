@@ -91,6 +91,7 @@ def test_the_next_transaction_has_its_own_beginning_and_is_not_known_to_only_add
         ("SAVEPOINT a; ROLLBACK TO a", ['SAVEPOINT "a"']),
         ("SAVEPOINT a; COMMIT; BEGIN", ["BEGIN"]),
         ("SAVEPOINT a; RELEASE unknown", ['SAVEPOINT "a"']),
+        ('SAVEPOINT ""; DELETE FROM t', ['SAVEPOINT ""']),
     ],
 )
 def test_the_open_savepoints_are_known(script, openers):
@@ -105,6 +106,7 @@ def test_a_loss_is_not_overwritten_and_is_forgotten_when_the_user_knows(lose):
     transaction.did_not_begin("busy")
     transaction.disconnected() if lose == "disconnected" else transaction.connected()
     assert (transaction.is_lost, transaction.unbegun, transaction.openers) == (True, "", [])
+    assert transaction.loss == Effect.TRANSACTION_LOST.value
     transaction.is_inherited = True
     assert Effect.NOTHING_OF_IT_APPLIED not in transaction.refusal(Statement("COMMIT"), "").effects, "its parent may"
     transaction.ended()

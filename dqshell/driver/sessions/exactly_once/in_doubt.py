@@ -90,7 +90,6 @@ class Doubts:
             except OperationalError as error:
                 _log.debug("claiming the commit token on %s failed: %s", connection.address, error.for_log)
                 if not isinstance(error, Busy):
-                    connection.close()
                     self._link.drop(f"{error.node}: {error.message}")
                 if monotonic() + pause >= deadline:
                     raise
