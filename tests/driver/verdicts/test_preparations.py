@@ -66,8 +66,10 @@ def test_a_new_database_is_not_filled_if_that_is_forbidden(sim):
         assert (type(failure(session, "CREATE TABLE u (a)")), sim.count("CREATE")) == (errors.Refused, 0)
 
 
-def test_a_value_that_would_crash_later_readers_is_refused(sim):
-    session = sim.session("CREATE TABLE u (a BOOLEAN)")
+@pytest.mark.parametrize("create", [True, None])
+def test_a_value_that_would_crash_later_readers_is_refused(sim, create):
+    sim.sqlite.execute("CREATE TABLE u (a BOOLEAN)")
+    session = sim.session(create=create)
     assert failure(session, "INSERT INTO u VALUES ('maybe')").outcome is Outcome.NOT_APPLIED
     assert sim.sqlite.execute("SELECT * FROM u").fetchall() == []
 

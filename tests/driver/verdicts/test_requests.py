@@ -7,6 +7,7 @@ import pytest
 from dqshell import errors
 from dqshell.driver.node.exchange import Exchange
 from dqshell.driver.node.restart_marker import RestartMark, split_weight
+from dqshell.driver.sessions.counters import Counters
 from dqshell.sqltext.statement import Statement
 from dqshell.system.interrupts import MOMENT
 from dqshell.wire.messages import Failure
@@ -24,6 +25,7 @@ from tests.driver.simulated import (
     Fault,
 )
 from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, OTHER_INSERT, SELECT, failure, session_of
+from tests.driver.verdicts.test_interruptions import raising
 
 TEMP = "CREATE TEMP TABLE u (a)"
 LARGE_INSERT = f"INSERT INTO t {MANY_ROWS}"
@@ -139,6 +141,15 @@ def test_a_node_is_marked_during_a_large_commit_and_no_longer(sim, script):
     sim.weights.clear()
     failure(session, script[-1]) if "FAIL" in script[-1] else session.run(script[-1])
     assert (sim.weights, sim.is_locked) == ({N1: 0}, False)
+
+
+def test_the_mark_of_an_interrupted_commit_is_not_removed_in_the_middle_of_a_result(sim, monkeypatch):
+    sim.kind = NEWEST
+    session = sim.session()
+    with monkeypatch.context() as patch:
+        patch.setattr(Counters, "succeeded", raising(errors.Cancelled()))
+        failure(session, LARGE_INSERT)
+    assert len(session.run(MANY_ROWS).fetchall()) == 700
 
 
 def test_the_mark_of_a_large_commit_is_not_set_by_many_small_ones(sim):

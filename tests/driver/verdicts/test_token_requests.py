@@ -10,7 +10,8 @@ from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.driver.routing.link import Link
 from dqshell.driver.sessions.counters import Counters
 from dqshell.driver.sessions.exactly_once.in_doubt import settle_later
-from dqshell.driver.sessions.exactly_once.token import TABLE
+from dqshell.driver.sessions.exactly_once.journal import Doubt
+from dqshell.driver.sessions.exactly_once.token import TABLE, CommitToken
 from dqshell.errors import Outcome
 from dqshell.wire.messages import Failure
 from tests.driver.simulated import (
@@ -118,6 +119,12 @@ def test_a_transaction_that_is_lost_together_with_the_sessions_row_stays_unknown
     assert failure(creating, "COMMIT").outcome is Outcome.UNKNOWN
 
 
+def test_no_earlier_doubt_is_claimed_inside_a_transaction(sim, creating, journal):
+    journal.add(Doubt(CommitToken("ff", 1), INSERT, "missing", [N1], [(1, N1)]))
+    creating.run("COMMIT")
+    assert (sim.count(CLAIM), stored(journal)) == (0, [INSERT])
+
+
 def test_a_doubt_that_the_session_has_stored_is_reported_once(sim, creating):
     sim.fail("COMMIT", CTRL_C.but(runs=True))
     failure(creating, "COMMIT")
@@ -200,7 +207,7 @@ def test_a_session_that_has_only_read_ends_without_a_write(sim):
 
 def test_a_session_ends_soon_and_shows_no_wait_if_its_rollback_gets_no_answer(sim, once):
     session = once("BEGIN", INSERT)
-    session.limits.step = 0.5
+    sim.told.pausing = lambda: pytest.fail("the wait is shown")
     sim.fail("ROLLBACK", STUCK)
     session.close()
-    assert (sim.clock.elapsed < 0.6, any(sim.told.waits)) == (True, False)
+    assert sim.clock.elapsed < 1.1
