@@ -116,6 +116,7 @@ def test_a_token_goes_with_its_statement_unless_there_are_parameters(sim, once, 
         ("PRAGMA user_version = 7", True),
         ("PRAGMA user_version", False),
         ("PRAGMA foreign_keys = ON", False),
+        ("PRAGMA unknown_to_all = 1", False),
         (SELECT, False),
         ("CREATE TEMP TABLE u (a)", False),
         ("ATTACH ':memory:' AS other", False),
@@ -186,6 +187,13 @@ def test_a_commit_that_was_not_applied_loses_the_transaction(sim, once):
     assert (type(error), error.advice) == (errors.TransactionLost, RUN_AGAIN)
     assert (error.effects, error.outcome) == ((Effect.SETTLED_AS_NOT_APPLIED,), Outcome.NOT_APPLIED)
     assert (sim.rows, session.transaction.state) == ([], TransactionState.IDLE)
+
+
+@pytest.mark.parametrize("begin", ["BEGIN", "SAVEPOINT a"])
+def test_the_first_transaction_of_a_session_can_be_settled_as_not_applied(sim, begin):
+    session = sim.session(begin, INSERT, exactly_once=True)
+    sim.fail("COMMIT", LEADERSHIP_LOST)
+    assert (failure(session, "COMMIT").effects, sim.rows) == ((Effect.SETTLED_AS_NOT_APPLIED,), [])
 
 
 def test_a_commit_that_was_refused_is_not_in_doubt(sim, once):
