@@ -24,7 +24,7 @@ def note(line: str) -> None:
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
     if hasattr(config, "workerinput"):  # xdist's main process has the reports of all
         return
-    if config.getoption("lf"):
+    if config.getoption("lf", False):
         for report in terminalreporter.stats.get("passed", []):
             note(f"FLAKY: {report.nodeid}")
     reasons = Counter(_reason(report) for report in terminalreporter.stats.get("skipped", []))
