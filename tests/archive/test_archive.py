@@ -25,6 +25,8 @@ from tests.facts import Facts
 from tests.limits import LIMIT
 from tests.storage.build import flip
 
+pytestmark = pytest.mark.thorough
+
 
 @pytest.fixture
 def node(tmp_path: Path) -> RecordedNode:
@@ -46,7 +48,6 @@ def check(node: RecordedNode, to: Path, first: int = 2, count: int = 12) -> None
         assert rows_at(to, index) == node.states[index], index
 
 
-@pytest.mark.thorough
 def test_every_moment_stays_after_the_node_has_removed_it(node: RecordedNode, to: Path) -> None:
     for begin in range(1, 80, 13):
         node.fill(13)
@@ -364,7 +365,6 @@ def test_an_archive_does_not_lie_in_what_it_protects(node: RecordedNode) -> None
     assert not (node.path / "inside").exists()
 
 
-@pytest.mark.thorough
 def test_every_goes_on_after_errors(node: RecordedNode, to: Path) -> None:
     node.fill(5)
     node.save()

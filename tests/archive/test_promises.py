@@ -20,6 +20,8 @@ from tests.cli.program import within
 from tests.facts import Facts
 from tests.storage.build import flip
 
+pytestmark = pytest.mark.thorough
+
 # ruff: noqa: F811
 
 HOUR, DAY = 3600, 86400

@@ -51,6 +51,7 @@ def find(addresses: list[str], timeout: float = 100.0, wait: float = 100.0) -> s
         return connection.address
 
 
+@pytest.mark.thorough
 def test_a_search_ends_in_time_though_answers_come_just_before_it_wakes_up(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Search, "_next_wakeup", lambda *_: 1e-6)  # once, a search waited forever after such an answer
     network = Network(dial_=Mock(side_effect=NodeUnreachable("gone")))

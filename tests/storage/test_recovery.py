@@ -71,6 +71,7 @@ def test_too_many_members_are_refused(tmp_path: Path) -> None:
     covered=st.integers(0, 6),
     hit=st.none() | st.integers(0, 100_000),
 )
+@pytest.mark.thorough
 def test_what_could_be_read_is_kept_and_sound(
     closed: list[int], still_open: list[int], covered: int, hit: int | None
 ) -> None:

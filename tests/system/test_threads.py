@@ -5,6 +5,8 @@ from __future__ import annotations
 import threading
 import time
 
+import pytest
+
 from dqshell.system.threads import Inbox
 
 
@@ -33,6 +35,7 @@ def test_however_short_the_time_is_it_ends() -> None:
     assert time.monotonic() - begun < 60.0
 
 
+@pytest.mark.thorough
 def test_a_long_wait_is_cut_and_lasts_as_long_all_the_same() -> None:
     begun = time.monotonic()
     inbox = Inbox()

@@ -168,8 +168,8 @@ def with_our_meanings(words: Sequence[str]) -> list[str]:
             words[place + 1] = value.removesuffix("s")
         elif flag == "-F" and value == ",":
             words[place : place + 2] = ["-f", "csv"]
-    if (place := _place(words, ("-v", "--set"), r"ON_ERROR_STOP=(1|on)")) is not None:  # dqshell stops by default
-        del words[place : place + 2]
+    if (stop_at := _place(words, ("-v", "--set"), r"ON_ERROR_STOP=(1|on)")) is not None:  # dqshell stops by default
+        del words[stop_at : stop_at + 2]
     if words[-1:] == ["--cluster"]:  # for etcdctl, it means all members
         words.pop()
     return words
