@@ -261,7 +261,7 @@ def _assign_owners(homes: Sequence[Home], kept: Sequence[StoredMember], before: 
     unknown = [home for home in homes if not home.id]
     taken = {home.id for home in homes}
     free = [member for member in kept if member.id not in taken]
-    if unknown and len(unknown) > len(free):
+    if len(unknown) > len(free):
         raise InterfaceError(
             f"{unknown[-1].shown} does not say which node it belongs to",
             advice="Name as many nodes with --keep as directories, in the same order.",

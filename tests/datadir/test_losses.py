@@ -7,6 +7,7 @@ import pytest
 from dqshell.datadir.diagnosis import UNCHECKED
 from dqshell.datadir.losses import describe_losses, lacks_of_a_backup, unused_files
 from dqshell.driver import SPARE, STANDBY, VOTER
+from dqshell.storage.description import Position
 from dqshell.storage.misplaced import ASIDE
 from tests.datadir.described import (
     BAD_PAGES,
@@ -134,6 +135,14 @@ def test_the_entries_of_a_newer_log_that_is_passed_over_are_lost(newer, entries)
 
 def test_the_entries_of_a_longer_log_of_an_older_term_were_not_committed():
     assert verdicts(n1=log(10, new_term_at=9), n2=log(13)) == [says(NOTHING), says("dropped", "9 to 13", "n2")]
+
+
+def test_a_sound_log_of_the_same_age_is_not_called_damaged():
+    recovered = log(10, new_term_at=5)
+    recovered.last = Position(1, 10)  # dqlite's own recovery ends the log with an entry of term 1
+    recovered.terms.append(recovered.last)
+    *_, (_, line) = verdicts(n1=recovered, n2=log(10, new_term_at=5))
+    assert (line, "damaged" in line) == (Facts("10", "n2"), False)
 
 
 def test_a_single_voter_cannot_show_that_its_last_segment_is_there():
