@@ -121,7 +121,14 @@ def test_a_row_with_autoincrement_is_the_same_whatever_became_of_its_parent(tmp_
 
 
 @pytest.mark.parametrize(
-    ("value", "is_compared"), [("'2026-01-01 10:00:00'", False), (repr("x" * 998), True), (repr("x" * 1001), False)]
+    ("value", "is_compared"),
+    [
+        ("'2026-01-01 10:00:00'", False),
+        ("hex(zeroblob(500))", True),
+        ("hex(zeroblob(500)) || 'x'", False),
+        ("zeroblob(1000)", True),
+        ("zeroblob(1001)", False),
+    ],
 )
 def test_times_and_long_values_of_a_parent_may_change_after_the_log(tmp_path, value, is_compared):
     end = undo_of(tmp_path, (*USERS, f"UPDATE users SET n = {value}"), REVOKE, since=["UPDATE users SET n = 1"])

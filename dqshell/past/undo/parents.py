@@ -12,7 +12,6 @@ from typing import NamedTuple
 
 from ...driver import Value
 from ...products import Product
-from ...render.literals import expression
 from ..changes import Fields
 from ..clock import time_of
 from .current_schema import CurrentTable, Present, Reference
@@ -89,7 +88,7 @@ class Parents:
             name: value
             for name, value in fields.items()
             if not time_of(value)
-            and len(expression(value)) <= _LONGEST_COMPARED
+            and not (isinstance(value, (str, bytes)) and len(value) > _LONGEST_COMPARED)
             and not (self._product and self._product.is_secret(row.table, name, fields))
         }
 
