@@ -48,12 +48,12 @@ class History:
         self.home, self.database = Home(path / "home"), Recorded(path / "library")
         self.connection = self.database.connection
         self.connection.execute("PRAGMA synchronous=OFF")
-        commands = [entry for transaction in transactions for entry in self._entries(transaction)]
+        self.commands = [entry for transaction in transactions for entry in self._entries(transaction)]
         term, entries = 1, []
-        for data in commands:
+        for data in self.commands:
             term += data == ELECTION
             entries.append((term, BARRIER if data == ELECTION else COMMAND, data))
-        self.home.write(1, commands).write_bytes(segment(entries))
+        self.home.write(1, self.commands).write_bytes(segment(entries))
 
     def _entries(self, transaction):
         if isinstance(transaction, bytes):

@@ -72,7 +72,7 @@ class Checks:
             if reference.parent == table.name:
                 yield from self._check_children(table, reference, row)
                 yield from self._check_successor(table, reference, row)
-        if self._partial and row.before:
+        if self._partial:
             self._guess_parents(table, row)
 
     def _check_life(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
@@ -81,7 +81,7 @@ class Checks:
         found = self._identity.broken(table, row, row.entry, until)
         if found:
             yield Check(found.why, self._unless_back(table, row, "1"), found.is_doubt)
-        if row.after and (found is None or found.is_doubt):
+        if found is None or found.is_doubt:
             self._parents.follow_all(self._label(row), table, row, row.entry)
 
     def _check_as_left(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
@@ -143,7 +143,7 @@ class Checks:
             if lost := self._identity.lost(reference, parent, row.entry, parent.entry):
                 yield Check(f"it refers to {name}, and {lost.why}", is_doubt=lost.is_doubt)
             return
-        goes = table.name in self._plan.created or self._rows_with(table.name, reference.to, key, after=True)
+        goes = self._rows_with(table.name, reference.to, key, after=True)
         if goes or not self._parents.follow(self._label(row), reference, key, row.entry):
             yield Check(f"it refers to {name}, which is gone")
 
@@ -194,7 +194,7 @@ class Checks:
         declared = {column for reference in references for column in reference.columns}
         for column in row.changed:
             value = (row.before or {})[column]
-            if value is None or column in declared or (table.is_keyed_by_rowid and column in table.keys):
+            if column in declared or (table.is_keyed_by_rowid and column in table.keys):
                 continue
             for name, other in self._tables.items():
                 if _REFERRING.search(fold(column)) or fold(name).removesuffix("s") in fold(column):
@@ -203,7 +203,7 @@ class Checks:
 
     def _depend(self, row: UndoneRow, others: Sequence[UndoneRow]) -> None:
         """Note that a row can be taken back only if these others are, too."""
-        self._needs += [(row, other) for other in others if other is not row]
+        self._needs += [(row, other) for other in others]
 
     def _rows_with(
         self, table: str, columns: tuple[str, ...], values: Sequence[Value], *, after: bool

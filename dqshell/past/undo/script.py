@@ -246,7 +246,7 @@ class UndoScript:
             why = "a trigger, a constraint or a column's type keeps it from getting its old values"
             for row in table_plan.rows:
                 back = is_back(table, row)
-                if self._partial and row.after is None and table.rowid in key_of(table, row):
+                if self._partial and row.after is None:  # it may have got another rowid
                     back = exists(table.name, has_values(table, row.before or {}))
                 yield _differs(label(table, row), why, f"NOT ({back})")
         for table_plan in plan.shadows:
