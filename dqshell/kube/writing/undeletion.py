@@ -132,12 +132,12 @@ def _before_deletion(source: Kine, name: str) -> _Former | None:
     """The object before its last deletion began. With finalizers or a grace period, that was before its tombstone."""
     earliest: Row | None = None
     for row in source.past(name, backwards=True):
-        if earliest is None and _is_active(row):
+        if _is_active(row):
             continue  # it was created again after the deletion
         if earliest is not None and row.id != earliest.prev_revision:
             break  # compacted
         earliest = row
-        if row.created or not is_being_deleted(peek(row.old_value)):
+        if not is_being_deleted(peek(row.old_value)):
             break
     if earliest is None:
         return None
@@ -172,10 +172,10 @@ def _companions(kine: Kine, source: Kine, former: _Former) -> list[ObjectState]:
     contents, others = [], []
     for head, other in lasting(source.heads(ROOT)):
         # What an owner took with it is gone by now, or is a claim that waits for its pods.
-        may_be_gone = head.id > former.since and (head.name not in living or other.path == CLAIMS.path)
+        may_be_gone = head.name not in living or other.path == CLAIMS.path
         if _contains(key, other):
             contents.append(head)
-        elif may_be_gone and other != key and key.namespace in ("", other.namespace):
+        elif may_be_gone and key.namespace in ("", other.namespace):
             others.append(head)
     inside = list(_states_before(source, contents, former.since))
     owned = _owned([former.state, *inside], _states_before(source, others, former.since))
