@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import sqlite3
 from types import SimpleNamespace
 
@@ -84,6 +85,11 @@ def table_with(*objects):
 
 def state(obj):
     return ObjectState(key_of(obj), encode(obj))
+
+
+def as_json(obj):
+    """The value of an object in JSON, as the API server writes it."""
+    return json.dumps(obj, ensure_ascii=False, separators=(",", ":")).encode()
 
 
 def keys(*objects):

@@ -17,6 +17,7 @@ from tests.facts import Facts
 from tests.kube.memory import CAT, CATS, config, keys, made_again, state, table_with, with_metadata
 from tests.kube.table import ENCRYPTED, key_of, owned_by, terminating, thing
 from tests.kube.test_controllers import DB, SHOP, claim, volume
+from tests.kube.test_stall import renew, workload
 
 A, TOM = config("a"), thing(CAT, "shop/tom")
 DATA, DISK = claim(), volume(claim())
@@ -416,3 +417,33 @@ def test_only_workloads_without_pods_in_a_cancelled_namespace_are_written_anew()
         [(Action.REPLACE, key_of(stuck))],
         1,
     )
+
+
+# Large plans, and a cluster that does not react.
+
+
+def test_a_plan_holds_only_the_values_that_its_warnings_need():
+    table = table_with()
+    draft = table.draft(create=[A, DATA, DISK, SERVICE])
+    assert list(draft.written) == keys(DATA, DISK, SERVICE)
+    draft.create(state(A), load=lambda: b"read again")
+    assert draft.steps[key_of(A)].new_value(b"") == b"read again"
+
+
+def test_ten_volumes_or_ports_are_named_and_the_others_counted():
+    disks = [volume(claim(f"c{number}", f"d{number}")) for number in range(1, 13)]
+    plan = table_with().plan(create=[*disks, service("a", *range(30001, 30013))])
+    assert plan.warnings == [Facts("d1", "d10", "2 more"), Facts("30001", "30010", "2 more")]
+
+
+def test_a_volume_comes_before_a_workload_that_may_look_for_it():
+    free = thing("PersistentVolume", "free", spec={"storageClassName": "fast"})
+    assert order(table_with().plan(create=[DB, free])) == keys(free, DB)
+
+
+def test_the_plan_warns_if_the_controllers_do_not_react():
+    table = table_with(workload(1, 0))
+    renew(table, 0, 0)
+    table.put(workload(2, 1, 1))
+    renew(table, 10, 250)
+    assert table.plan(create=[A]).warnings == [Facts("stalled", "this plan")]

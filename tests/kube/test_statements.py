@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from itertools import count
+from unittest.mock import Mock, call
 
 import pytest
 
@@ -450,3 +451,39 @@ def test_a_field_that_is_left_to_a_controller_changes_no_verdict(ours, end):
     written = table.carry_out(plans.plan(draft, may_erase=False))
     table.put(cat("white" if ours else "black", 3))
     assert counts(second_look(table.kine, written.done)) == end
+
+
+@pytest.mark.parametrize(
+    ("present", "action", "obj", "theirs", "words"),
+    [
+        ([A], "delete", A, made_again(A), "created again"),
+        ([A], "change", EDITED, THEIRS, "changed again"),
+        ([A], "change", EDITED, A, "changed back"),
+        ([], "create", A, None, "is deleted"),
+        ([], "create", A, terminating(A), "being deleted"),
+        ([], "create", A, made_again(A), "replaced"),
+    ],
+)
+def test_the_second_look_says_what_kubernetes_has_done(present, action, obj, theirs, words):
+    table = table_with(*present)
+    written = table.carry_out(table.plan(**{action: [obj]}))
+    table.write(key_of(obj), theirs and encode(theirs))
+    look = second_look(table.kine, written.done)
+    assert look.remarks + look.undone == [Facts(words)]
+
+
+def test_the_second_look_reads_only_what_others_have_written_since():
+    table = table_with(D)
+    written = table.carry_out(table.plan(create=[A]))
+    table.carry_out(table.plan(create=[B, C]), written)
+    table.put(EDITED, D)
+    kine = Mock(wraps=table.kine)
+    second_look(kine, written.done)
+    assert kine.mock_calls == [call.outline(after=written.done[0].revision), call.latest(key_of(A))]
+
+
+def test_the_protection_of_a_volume_counts_as_its_old_and_its_new_value():
+    disks = [with_metadata(volume(claim(name, name)), annotations={"a": "x" * 5_000}) for name in "abc"]
+    table = table_with(*disks)
+    table.carry_out(table.plan(delete=disks))
+    assert table.statements[0] == keys(*disks[:2])

@@ -12,7 +12,7 @@ from ..built_in import OF_MACHINES, is_kept_by_control_plane
 from ..kine import Kine, NewestRow, Row
 from ..protobuf import Object, Undecodable
 from ..resources import BUILT_IN, FLEETING, INTERNAL, SERVICES, ObjectKey, split
-from ..values import PROTOBUF, Decoded, decode, dig, is_being_deleted, peek, records
+from ..values import Decoded, decode, dig, is_being_deleted, peek, records
 from .editing import FINALIZERS, STATUS, Path, with_field
 
 CLAIMS, VOLUMES = BUILT_IN["persistentvolumeclaims"], BUILT_IN["persistentvolumes"]
@@ -93,7 +93,7 @@ class ObjectState:
             return sha256(self.value).digest()
         paths = (STATUS, *self._undeclared_fields(), *ignored)
         digest = sha256(json.dumps(_declared_part(self.object, paths), sort_keys=True).encode())
-        if self._decoded.lacks and self.value.startswith(PROTOBUF):  # fields that we cannot decode count, too
+        if self._decoded.lacks:  # fields that we cannot decode count, too
             rest = self.value
             for path in (*paths, ("metadata",)):
                 rest = with_field(rest, path, None)

@@ -5,6 +5,8 @@ from tests.mutants.area import Area
 UNDO = "checks parents later identity script plan".split()
 KUBE = "statements order second_look volumes obstacles steps draft plans deletion restoration undeletion".split()
 KUBE += "declared references editing".split()
+UNDO_TESTS = "identity references script triggers later reasons".split()
+KUBE_TESTS = "statements plans choices write controllers editing malformed restoration undeletion".split()
 
 AREAS = {
     "losses": Area(
@@ -13,10 +15,10 @@ AREAS = {
     ),
     "undo": Area(
         sources={f"dqshell/past/undo/{name}.py": "*" for name in UNDO},
-        tests=[f"tests/past/test_undo{name}.py" for name in ("", "_identity", "_references", "_script", "_triggers")],
+        tests=["tests/past/test_undo.py", *(f"tests/past/test_undo_{name}.py" for name in UNDO_TESTS)],
     ),
     "kube": Area(
         sources={f"dqshell/kube/writing/{name}.py": "*" for name in KUBE},
-        tests=[f"tests/kube/test_{name}.py" for name in ("statements", "plans", "choices", "write", "controllers")],
+        tests=[f"tests/kube/test_{name}.py" for name in KUBE_TESTS],
     ),
 }
