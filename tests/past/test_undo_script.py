@@ -417,8 +417,9 @@ def test_a_row_that_a_trigger_has_taken_back_is_not_written_twice(tmp_path, tabl
     assert end == undone(*UPDATED, *BACK, "+copy(1, 0)", "-copy(1, 1)", "+copy(2, 0)")
 
 
-def test_no_child_comes_back_to_a_row_that_a_trigger_has_put_in_its_parents_place(tmp_path):
-    first = *ROWS, *OTHER, CHILD, "INSERT INTO c VALUES (2)", "CREATE TABLE d(id REFERENCES other)"
+@pytest.mark.parametrize("more", [[], ["CREATE TABLE d(id REFERENCES other)"]], ids=["one parent", "two parents"])
+def test_no_child_comes_back_to_a_row_that_a_trigger_has_put_in_its_parents_place(tmp_path, more):
+    first = *ROWS, *OTHER, CHILD, "INSERT INTO c VALUES (2)", *more
     later = trigger("AFTER INSERT", "INSERT INTO t VALUES (2, 'stranger', 0)", "other")
     end = undo_of(tmp_path, first, (DELETE, "DELETE FROM other"), later, partial=True)
     assert "+c(2)" not in end.changes
