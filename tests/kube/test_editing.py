@@ -31,6 +31,7 @@ in_both_forms = pytest.mark.parametrize("stored", [encode, as_json])
         (with_metadata(A, finalizers=["z"]), FINALIZERS, [], A),
         (labelled(A), LABELS, None, A),
         (A, LABELS, None, A),
+        (A, ("immutable",), True, A | {"immutable": True}),
     ],
 )
 def test_an_edited_value_is_as_the_api_server_would_store_it(stored, obj, path, content, result):

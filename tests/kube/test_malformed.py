@@ -14,7 +14,7 @@ from dqshell.kube.writing.restoration import restoration
 from dqshell.kube.writing.steps import policy_of
 from tests.facts import Facts
 from tests.kube.memory import as_json, config, table_with, with_metadata
-from tests.kube.table import ENCRYPTED, key_of, owned_by, thing
+from tests.kube.table import ENCRYPTED, key_of, owned_by, terminating, thing
 from tests.kube.test_choices import DATA, DISK, FREE, TOM, A, Gone, after, chosen, labelled, undeleting, with_spec
 from tests.kube.test_controllers import DB, SHOP
 
@@ -57,11 +57,8 @@ def test_a_field_of_the_wrong_type_refers_to_nothing(wrong, empty):
 
 def test_a_field_of_the_wrong_type_binds_no_volume_and_sets_no_policy():
     disk = in_json(with_spec(FREE, claimRef={"name": WRONG}, persistentVolumeReclaimPolicy=WRONG))
-    assert (claim_of(disk), policy_of(disk), volume_of(in_json(with_spec(DATA, volumeName=WRONG)))) == (
-        "",
-        "Retain",
-        "",
-    )
+    claim = in_json(with_spec(DATA, volumeName=WRONG))
+    assert (claim_of(disk), policy_of(disk), volume_of(claim)) == ("", "Retain", "")
 
 
 @pytest.mark.parametrize(
@@ -69,6 +66,12 @@ def test_a_field_of_the_wrong_type_binds_no_volume_and_sets_no_policy():
 )
 def test_an_owner_is_gone_if_its_name_or_uid_is_malformed(field, warnings):
     assert warnings_of_creating(config("b", {"ownerReferences": [OWNER | {field: WRONG}]})) == warnings
+
+
+def test_a_number_is_not_the_name_of_an_owner():
+    draft = Draft(table_with(config("7")).kine)
+    [owner] = owned_by(config("7"))["ownerReferences"]
+    assert [draft.has_owner_afterwards("shop", owner | {"name": name}) for name in ("7", 7)] == [True, False]
 
 
 def test_an_owner_without_a_uid_is_not_taken_for_an_encrypted_object():
@@ -102,6 +105,11 @@ def test_an_object_with_a_malformed_owner_does_not_come_back_with_another(metada
 def test_a_deletion_with_a_malformed_time_can_be_cancelled():
     table = with_json(table_with(SHOP), with_metadata(A, deletionTimestamp=WRONG))
     assert chosen(undeleting(table, A)) == ["cancel a"]
+
+
+def test_the_contents_of_a_namespace_with_a_malformed_time_of_deletion_are_cancelled_too():
+    table = with_json(table_with(terminating(A)), with_metadata(SHOP, deletionTimestamp=WRONG))
+    assert chosen(undeleting(table, SHOP, table_with())) == ["cancel a", "cancel shop"]
 
 
 def test_only_a_claim_brings_its_volume_back():

@@ -10,7 +10,7 @@ from dqshell.kube.writing.restoration import restoration
 from tests.facts import Facts
 from tests.kube.memory import made_again, table_with, with_metadata
 from tests.kube.table import ENCRYPTED, encode, key_of, terminating, thing
-from tests.kube.test_choices import DISK, TOM, WEB, as_stored, chosen, labelled, restored, restoring, with_spec
+from tests.kube.test_choices import DATA, DISK, TOM, WEB, as_stored, chosen, labelled, restored, restoring, with_spec
 from tests.kube.test_controllers import SHOP, deployment
 
 TARGET = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
@@ -53,9 +53,9 @@ def test_an_object_whose_deletion_is_cancelled_is_set_back_too():
     ("value", "steps"), [(encode(DISK)[:30], []), (ENCRYPTED, ["change"])], ids=["damaged", "encrypted"]
 )
 def test_a_volume_that_cannot_be_read_in_the_backup_is_not_said_to_get_retain(value, steps):
-    source = table_with(SHOP)
+    source = table_with(SHOP, DATA)
     source.write(key_of(DISK), value)
-    plan = plans.plan(restoration(table_with(SHOP, DISK).kine, source.kine, None), may_erase=True)
+    plan = plans.plan(restoration(table_with(SHOP, DATA, DISK).kine, source.kine, None), may_erase=True)
     assert [step.action.value for step in plan.steps] == steps
 
 

@@ -95,9 +95,8 @@ def test_a_virtual_table_is_named_although_the_table_behind_it_is_gone(tmp_path)
 
 def test_no_trigger_runs_if_a_whole_undo_has_a_conflict(tmp_path):
     guard = trigger("BEFORE DELETE", "SELECT RAISE(ABORT, 'no')")
-    assert undo_of(tmp_path, (*ROWS, guard), (INSERT, UPDATE), since=["UPDATE t SET v = 5 WHERE id = 1"]) == refused(
-        "t 1"
-    )
+    end = undo_of(tmp_path, (*ROWS, guard), (INSERT, UPDATE), since=["UPDATE t SET v = 5 WHERE id = 1"])
+    assert end == refused("t 1")
 
 
 def test_a_parent_whose_key_a_trigger_has_taken_is_named_and_not_inserted(tmp_path):

@@ -117,7 +117,7 @@ class Draft:
 
     def owner_name(self, namespace: str, owner: Object) -> str:
         """Return the key of an owner of an object in this namespace; "" if its kind is unknown."""
-        resource = self.catalog.of_kind(dig(owner, "apiVersion", of=str), dig(owner, "kind", of=str))
+        resource = self.catalog.of_kind(dig(owner, "apiVersion", of=str), dig(owner, "kind"))
         if resource is None:
             return ""
         return resource.key(namespace if resource.is_namespaced else "", dig(owner, "name", of=str))
