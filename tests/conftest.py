@@ -209,7 +209,7 @@ def _shared_cluster_is_as_it_was(request: pytest.FixtureRequest) -> Iterator[Non
     """Fail the file that changes it, and not whichever file happens to run later."""
     from dqshell.driver import VOTER, Connection
 
-    is_used = any(item.module is request.module and "cluster" in item.fixturenames for item in request.session.items)
+    is_used = any("cluster" in item.fixturenames and item.module is request.module for item in request.session.items)
     addresses = request.getfixturevalue("cluster").addresses if is_used else []
     yield
     for address in addresses:
