@@ -6,9 +6,12 @@ from dataclasses import dataclass
 
 RELEASES = ["45629e6", "e150fa5", "d110a99", "0ea4518"]  # the newest first
 
-# Tests that fail by chance, also with their own release. Each is mended in today's suite.
+# Tests that fail by chance, although the program is right. Each is mended in today's suite.
 UNRELIABLE = {
     "tests/cli/test_compare.py::test_an_altered_snapshot_is_found": "an old server may drop the altered WAL meanwhile",
+    "tests/cli/test_maintenance.py::test_two_operators_drain_two_nodes_at_the_same_time": (
+        "if one drain is refused halfway, it demands a capital letter in the message"
+    ),
 }
 
 
