@@ -88,6 +88,13 @@ def test_a_row_does_not_come_back_to_another_holder_of_its_value(tmp_path):
     assert undo_of(tmp_path, (*tables, NOTE), "DELETE FROM notes", RENAME, ANN_IS_BOB) == refused("users 1")
 
 
+def test_a_parent_is_followed_by_its_own_column_whatever_the_child_calls_it(tmp_path):
+    users = schema(user_key="AUTOINCREMENT")[0]
+    notes = "CREATE TABLE notes(id INTEGER PRIMARY KEY, author REFERENCES users(name))"
+    end = undo_of(tmp_path, (users, notes, USERS[2], NOTE), "DELETE FROM notes", RENAME, ANN_IS_BOB)
+    assert end == refused("users 1")
+
+
 def test_each_row_follows_its_parent_from_its_own_entry(tmp_path):
     transactions = REVOKE, (BOB, EVE, GUEST), "UPDATE grants SET role = 'other'"
     assert undo_of(tmp_path, USERS, *transactions, back=[2, 4]) == in_doubt("users 2")
@@ -354,6 +361,13 @@ def test_children_keep_a_value_that_goes_back_to_its_earlier_holder(tmp_path):
 )
 def test_a_value_does_not_go_back_while_a_later_row_refers_to_its_new_holder(tmp_path, later, verdict):
     assert undo_of(tmp_path, by_name(), (RENAME, ANN_IS_BOB), *later).verdict == verdict
+
+
+def test_a_child_of_the_old_holder_does_not_hide_an_older_row_that_has_moved_to_the_new_one(tmp_path):
+    tables = [statement.replace("PRIMARY KEY", "PRIMARY KEY AUTOINCREMENT") for statement in by_name()]
+    older, moves = "INSERT INTO notes VALUES (4, NULL)", "UPDATE notes SET name = 'bob' WHERE id = 4"
+    end = undo_of(tmp_path, tables, CY, older, NOTE, (RENAME, ANN_IS_BOB), moves, back=[2, 5])
+    assert end == refused("users 2")
 
 
 @pytest.mark.parametrize(("partial", "changes"), [(False, 0), (True, 4)])

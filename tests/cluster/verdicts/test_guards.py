@@ -11,7 +11,7 @@ from dqshell.cluster.policy import Policy
 from dqshell.cluster.target import Target
 from dqshell.cluster.transfer_guards import between_writes, is_stuck, must_not_lead_again
 from dqshell.cluster.write_probe import TABLE, has_database, needs_own_database, prove_write, wait_until_caught_up
-from dqshell.driver import Network
+from dqshell.driver import Connection, Network
 from dqshell.driver.node.restart_marker import RestartMark, split_weight
 from dqshell.driver.quirks.releases import KINDS
 from tests.cluster.views import voters
@@ -253,6 +253,14 @@ def test_a_node_that_does_not_catch_up_times_out_and_leaves_no_table(sim, is_dow
     with pytest.raises(errors.TimedOut) as caught:
         catch_up(sim)
     assert (round(sim.clock.elapsed), tables(sim), "refused" in caught.value.reason) == (15, ["t"], is_down)
+
+
+def test_the_table_of_an_earlier_test_write_does_not_show_that_a_node_has_caught_up(sim, monkeypatch):
+    old_copy = f"CREATE TABLE {TABLE}{'0' * 32} (x)".encode()
+    monkeypatch.setattr(Connection, "dump", lambda *_: [old_copy])
+    sim.kind = OLDEST
+    with pytest.raises(errors.TimedOut):
+        catch_up(sim)
 
 
 @pytest.mark.parametrize(("wait", "rest"), [(60, 10), (5, 3)])

@@ -316,6 +316,12 @@ def test_a_member_that_is_cut_off_answers_but_is_not_online():
     assert down.absence != cut_off.absence
 
 
+def test_no_voter_is_added_while_another_one_is_cut_off():
+    members = members_of("V* V V- S")
+    members[2].cut_off = True
+    assert assign(members, members[3], VOTER).dangers == [Facts(address(3), "does not follow")]
+
+
 def test_a_node_is_drained_by_others_if_it_has_a_marker_that_is_not_ours():
     [member] = members_of("V")
     cases = [(None, False), (None, True), (object(), True), (object(), False)]

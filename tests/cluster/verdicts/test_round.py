@@ -68,6 +68,18 @@ def test_a_voter_that_does_not_hear_the_next_leader_fails_the_check_and_the_lead
     assert (cluster.leader, refusal.details) == (2, (Facts("moved", N2),)), "1 hears no leader, so it is not asked"
 
 
+def test_a_voter_that_still_names_the_former_leader_has_not_heard_the_next_one(cluster_of, monkeypatch):
+    def view_with_stale_name(awaited):
+        view = Voters.view(cluster, awaited)
+        if cluster.leader == 2:
+            view.nodes[0].named_leader = N3
+        return view
+
+    cluster = cluster_of(5)
+    monkeypatch.setattr(cluster, "view", view_with_stale_name)
+    assert cluster.check_all(3, 2).problems == [Facts(N1, N2)]
+
+
 def test_after_a_failed_check_the_leadership_goes_back_to_the_node_that_most_voters_hear(cluster_of):
     cluster = cluster_of(3)
     cluster.broken = {(3, 2)}
