@@ -78,8 +78,10 @@ def test_a_row_that_refers_to_nothing_needs_no_parent(tmp_path):
     assert end == undone("+grants(7, None, 'guest')")
 
 
-def test_a_row_does_not_come_back_to_a_value_that_the_undo_takes_from_its_holder(tmp_path):
-    transactions = (*by_name(), NOTE), "DELETE FROM notes", RENAME, ANN_IS_BOB
+@pytest.mark.parametrize("column", ["name", "author"])
+def test_a_row_does_not_come_back_to_a_value_that_the_undo_takes_from_its_holder(tmp_path, column):
+    tables = [statement.replace("name REFERENCES", f"{column} REFERENCES") for statement in by_name()]
+    transactions = (*tables, NOTE), "DELETE FROM notes", RENAME, ANN_IS_BOB
     assert undo_of(tmp_path, *transactions, back=[2, 4]) == refused("notes 5")
 
 
@@ -169,6 +171,7 @@ TIME = "'2026-01-01 10:00:00'"
     ("columns", "row", "update", "is_certain"),
     [
         ("id INTEGER PRIMARY KEY, a, b", "2, 'x', 0", "a = 'y'", False),
+        ("id INTEGER PRIMARY KEY, a, b", "2, 'x', 0", "a = NULL", False),
         ("id INT PRIMARY KEY, a, b", "2, 'x', 0", "a = 'y'", False),
         ("id INTEGER PRIMARY KEY AUTOINCREMENT, a, b", "2, 'x', 0", "a = 'y'", True),
         ("id TEXT PRIMARY KEY, a, b", "2, 'x', 0", "a = 'y'", True),
@@ -179,6 +182,7 @@ TIME = "'2026-01-01 10:00:00'"
         ("id INTEGER PRIMARY KEY, a, b", f"2, 'x', {TIME}", "b = NULL", True),
         ("id INTEGER PRIMARY KEY, a UNIQUE, b", "2, 5, 'x'", "b = 'y'", True),
         ("id INTEGER PRIMARY KEY, a UNIQUE, b", "2, 5, 'x'", "a = 6", False),
+        ("id INTEGER PRIMARY KEY, a UNIQUE, b", "2, 5, 'x'", "a = NULL", False),
         ("id INTEGER PRIMARY KEY, a UNIQUE, b", "2, NULL, 'x'", "b = 'y'", False),
         ("id INTEGER PRIMARY KEY, a UNIQUE, b UNIQUE", "2, 5, 5", "a = 6", True),
         ("id INTEGER PRIMARY KEY, a UNIQUE, b UNIQUE", "2, 5, 5", "a = 6, b = 6", False),

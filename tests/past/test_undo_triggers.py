@@ -98,6 +98,28 @@ def test_a_trigger_that_replaces_a_row_by_its_id_has_not_only_added_one(tmp_path
     assert said == [Facts("last", "replaces")]
 
 
+@pytest.mark.parametrize("column", ["a", "b"])
+def test_a_trigger_is_noticed_whichever_row_gets_its_column_back(tmp_path: Path, column: str) -> None:
+    tables = "CREATE TABLE t(a, b)", "INSERT INTO t VALUES (1, 1), (2, 2)", "CREATE TABLE other AS SELECT 0 n"
+    change = "UPDATE t SET a = 0 WHERE a = 1", "UPDATE t SET b = 0 WHERE a = 2"
+    trigger = f"CREATE TRIGGER g AFTER UPDATE OF {column} ON t BEGIN DELETE FROM other; END"
+    said, _ = taken_back(tmp_path, tables, change, trigger, back=[2])
+    assert said == [Facts("other 1", "changes it")]
+
+
+def test_a_trigger_that_moves_a_digit_to_the_next_column_has_changed_the_row(tmp_path: Path) -> None:
+    tables = "CREATE TABLE t(a)", "CREATE TABLE other AS SELECT 1 a, 23 b"
+    trigger = "CREATE TRIGGER g AFTER DELETE ON t BEGIN UPDATE other SET a = 12, b = 3; END"
+    said, _ = taken_back(tmp_path, (*tables, trigger), "INSERT INTO t VALUES (1)")
+    assert said == [Facts("other 1", "changes it")]
+
+
+def test_a_row_of_a_log_is_not_gone_if_a_second_entry_has_used_its_id_again(tmp_path: Path) -> None:
+    first, second = (f"INSERT INTO machines VALUES ('{uuid}', 0)" for uuid in "cd")
+    said, _ = taken_back(tmp_path, (*schema(""), PRUNE), first, PRUNE, second, back=[2, 4])
+    assert said == [Facts("changes 1", "not undone")]
+
+
 @pytest.mark.slow
 def test_a_node_takes_rows_back_whose_log_it_has_emptied(fresh_cluster: ClusterFactory) -> None:
     [node] = fresh_cluster(1).nodes
