@@ -51,6 +51,17 @@ def tables(sim):
     return [name for (name,) in sim.sqlite.execute("SELECT name FROM sqlite_master WHERE type = 'table'")]
 
 
+def upgrade_only(node, kind, sim, monkeypatch):
+    """The other nodes stay on the oldest release."""
+    connect = Network.connect
+
+    def connect_to_its_kind(network, address, *arguments, **options):
+        sim.kind = kind if address == node else OLDEST
+        return connect(network, address, *arguments, **options)
+
+    monkeypatch.setattr(Network, "connect", connect_to_its_kind)
+
+
 @pytest.mark.parametrize("kind", KINDS, ids=str)
 def test_only_a_node_on_1_18_2_must_not_lead_again(sim, kind):
     sim.kind, sim.down = kind, {N2}
@@ -113,6 +124,13 @@ def test_a_leader_is_stuck_and_marked_only_if_it_is_to_blame(sim, kind, request_
     assert is_stuck(N1, sim.members, sim.network, Policy(database="db")) is expected
     assert split_weight(sim.weights.get(N1, 0))[1] is (RestartMark.CUT_RESULT if expected else None)
     assert (databases(sim), sim.count("delete_database"), sim.is_locked) == (["db"], 0, False)
+
+
+def test_a_leader_is_judged_by_its_own_release(sim, monkeypatch):
+    upgrade_only(N2, NEWEST, sim, monkeypatch)
+    sim.leader = N2
+    sim.fail("SELECT 1", STUCK)
+    assert is_stuck(N2, sim.members, sim.network, Policy(database="db"))
 
 
 def test_a_leader_that_does_not_answer_at_all_is_not_stuck(sim):
@@ -217,6 +235,12 @@ def test_no_test_write_goes_to_a_missing_database_or_from_a_read_only_session(si
     assert (sim.count("user_version ="), sim.count("OPEN missing") if kind is V1_18_1 else 0) == (0, 0)
 
 
+def test_the_release_of_the_leader_decides_whether_opening_is_a_risk(sim, monkeypatch):
+    upgrade_only(N1, V1_18_1, sim, monkeypatch)
+    prove_write("db", voters(3).view, Target([N2], sim.network), sim.told, False)
+    assert sim.count("DUMP") > 0
+
+
 def test_where_opening_is_a_risk_a_follower_that_answers_is_asked_for_the_database(sim):
     sim.kind, sim.down = V1_18_1, {N2}
     cluster = voters(3)
@@ -285,11 +309,17 @@ def test_a_node_that_dies_of_a_copy_is_not_asked_again(sim):
     assert (sim.count("DUMP"), tables(sim)) == (1, ["t"])
 
 
-def test_a_node_that_comes_back_with_a_newer_server_gets_no_request_for_a_copy(sim):
-    sim.fail("DUMP", SYNTAX.but(then=lambda: setattr(sim, "kind", NEWEST)))
+def test_a_node_that_comes_back_with_a_newer_server_gets_no_request_for_a_copy(sim, monkeypatch):
+    sim.fail("DUMP", SYNTAX.but(then=lambda: upgrade_only(N2, NEWEST, sim, monkeypatch)))
     with pytest.raises(errors.Refused):
         catch_up(sim)
     assert sim.count("DUMP") == 1
+
+
+@pytest.mark.parametrize("upgraded", [N1, N2])
+def test_a_node_that_answers_tells_its_own_release(sim, monkeypatch, upgraded):
+    upgrade_only(upgraded, NEWEST, sim, monkeypatch)
+    assert needs_own_database(N2, Target([N1], sim.network)) is (upgraded == N2)
 
 
 @pytest.mark.parametrize(("down", "expected"), [([], True), ([N2], True), ([N1], True), ([N1, N2], False)])

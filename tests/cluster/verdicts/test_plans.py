@@ -1,7 +1,7 @@
 """Which plans are refused, which need a quorum check, and which voters that check relies on.
 
 A cluster is written as one word for each member. Its letter is the role: V voter, S stand-by, P spare. Then come facts:
-* leads, - is down, d was drained, r needs a restart, a should not lead.
+* leads, - is down, c is cut off, x was replaced, d was drained, r needs a restart, a should not lead.
 """
 
 from __future__ import annotations
@@ -26,7 +26,9 @@ def members_of(words):
             address(number),
             ROLES[word[0]],
             leads="*" in word,
-            online="-" not in word,
+            online=not set("-cx") & set(word),
+            cut_off="c" in word,
+            replaced="x" in word,
             drained="d" in word,
             needs_restart="r" in word,
             avoided="is evacuated" if "a" in word else "",
@@ -64,6 +66,7 @@ def brief(plan):
     [
         ("V* V V", "drain 3", True),
         ("V* V V", "remove 3", True),
+        ("V* V Vd", "remove 3", True),
         ("V* V V V V", "S 3", True),
         ("V* V V S", "drain 4", False),
         ("V* V V P", "remove 4", False),
@@ -74,6 +77,7 @@ def brief(plan):
         ("V* V V S", "drain 3", False),
         # But a drained voter may help with the change, and then go down.
         ("V* V Vd V", "remove 4", True),
+        ("V*d V V V", "remove 4", True),
         ("V* V V Vd", "remove 4", False),
         ("V* V V V Pd", "remove 4", False),
         ("V* V V- S", "drain 3", True),
@@ -145,6 +149,17 @@ def test_a_check_relies_first_on_voters_that_have_led_and_then_on_those_that_it_
     assert (str(plan.steps[0]) == Facts("move the leadership")) == bool(next_leaders)
 
 
+def test_a_vote_that_goes_down_with_its_node_still_counts_for_the_size_of_the_majority():
+    members = members_of("V* V V V")
+    assert brief(with_check(Plan(members, [], leaves=4), members[3])) == "check 1 3 2"
+
+
+@pytest.mark.parametrize("word", ["V-", "Vc", "Vd", "Vr"])
+def test_a_check_does_not_rely_on_a_voter_that_has_led_but_has_become_unfit(word):
+    plan = with_check(*plan_of(f"V* {word} V V V", "drain 5"), earlier={address(2): set()})
+    assert brief(plan) == "check 1 4 3"
+
+
 def test_more_voters_that_have_led_than_are_needed_leave_the_others_in_their_order():
     heard = {address(number): set() for number in (2, 3, 4, 5)}
     assert brief(with_check(*plan_of("V* V V V V V V V", "remove 8"), earlier=heard)) == (
@@ -169,6 +184,8 @@ def test_a_check_of_all_voters_leaves_out_those_that_must_not_lead_and_ends_on_t
         ("V* V V", "remove 3", []),
         ("V* V V-", "remove 3", []),
         ("V* V V-", "remove 2", [Facts("quorum")]),
+        ("V* V Vc", "remove 2", [Facts("quorum")]),
+        ("V* V Vx", "remove 2", [Facts("quorum")]),
         ("V* V V-", "S 2", [Facts("quorum")]),
         ("V* V- V-", "remove 3", []),
         ("V* V Vd", "remove 2", [Facts(address(3))]),
@@ -180,6 +197,8 @@ def test_a_check_of_all_voters_leaves_out_those_that_must_not_lead_and_ends_on_t
         ("V* V V S S-", "V 4", []),
         ("V* V V S-", "V 4", [Facts(address(4))]),
         ("V* V V- S", "V 4", [Facts(address(3))]),
+        ("V* V Vd- S", "V 4", [Facts(address(3))]),
+        ("V* V Vx S", "V 4", [Facts(address(3))]),
         ("V* S-", "V 2", [Facts("quorum"), Facts(address(2))]),
         ("V* Sd", "V 2", [Facts(address(2))]),
         ("V* V V- P-", "S 4", []),
@@ -187,6 +206,7 @@ def test_a_check_of_all_voters_leaves_out_those_that_must_not_lead_and_ends_on_t
         ("V* V V-", "drain 2", [Facts("quorum")]),
         ("V* V Vd", "drain 2", [Facts(address(3))]),
         ("V* V Vd S", "drain 4", []),
+        ("V* Vd Vd S", "drain 4", [Facts(address(2), address(3))]),
         ("V* V- V-", "drain 3", []),
         ("V*", "drain 1", [Facts("quorum")]),
         # If the leader goes down without a transfer, any voter may be elected.
@@ -206,6 +226,7 @@ def test_a_plan_is_refused_for_each_of_its_dangers_and_for_nothing_else(words, c
         ("V* V Vr", TransferStep(2, address(2), 1), False),
         ("V* Vr V", TransferStep(2, address(2), 1), True),
         ("V* V- V", TransferStep(2, address(2), 1), True),
+        ("V* Vc V", TransferStep(2, address(2), 1), True),
         ("V* S V", TransferStep(2, address(2), 1), True),
         ("V*", TransferStep(2, address(2), 1), True),
         ("V* V V", AssignStep(1, address(1), SPARE), True),
@@ -251,6 +272,7 @@ def test_a_new_node_that_does_not_answer_is_refused_as_a_member_and_as_a_voter()
         ("V* Va Va S", "drain 3", "4 V, 3 P"),
         ("V* S", "drain 1", "2 V, lead 2, 1 P"),
         ("V* V V- S", "drain 3", "3 P, 4 V"),
+        ("V* V Vc S", "drain 3", "3 P, 4 V"),
         ("V* V V V S", "drain 4", "4 P"),
         ("V* V V V", "drain 1", "lead 2, 1 P"),
         ("V* Vr", "drain 1", ""),
@@ -272,6 +294,8 @@ def test_a_drain_keeps_the_leadership_from_a_node_that_is_drained_next(words):
     [
         ("V* V V P", {3: STANDBY, 4: VOTER}, "4 V, 3 S"),
         ("V* V V- P", {3: STANDBY, 4: VOTER}, "3 S, 4 V"),
+        ("V* V Vc P", {3: STANDBY, 4: VOTER}, "3 S, 4 V"),
+        ("V V V V* P", {1: STANDBY, 4: SPARE, 5: VOTER}, "5 V, lead 1, 4 P, lead 2, 1 S"),
         ("V* V P- P V", {3: STANDBY, 4: VOTER}, "4 V, 3 S"),
         ("V* V P P", {3: VOTER, 4: VOTER}, "4 V, 3 V"),
         ("V* V P P", {3: VOTER, 4: STANDBY}, "3 V, 4 S"),
@@ -333,8 +357,9 @@ def test_the_quorum_is_kept_also_if_it_already_depends_on_a_drained_voter():
     assert plan_of("V* Vd V-", "remove 2")[0].dangers == [Facts("quorum")]
 
 
-def test_only_nodes_that_need_a_restart_speak_against_an_election():
-    assert Plan(members_of("V* V Vr"), [], leaves=1).dangers == [Facts(address(3))]
+@pytest.mark.parametrize("words", ["V* V Vr", "V* V Vrd V V", "V* V Vrc V V"])
+def test_only_nodes_that_need_a_restart_speak_against_an_election(words):
+    assert Plan(members_of(words), [], leaves=1).dangers == [Facts(address(3))]
 
 
 def test_a_new_spare_needs_no_second_step_and_its_plan_can_be_made_anew():

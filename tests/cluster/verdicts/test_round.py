@@ -205,6 +205,28 @@ def test_a_leader_that_serves_nobody_does_not_count(cluster_of, monkeypatch):
     assert set(cluster.check_all(2).failed) == {N2}
 
 
+@pytest.mark.parametrize("leads_and_hangs", [False, True])
+def test_a_voter_that_has_led_no_longer_counts_if_it_fails_on_its_return(cluster_of, monkeypatch, leads_and_hangs):
+    def hand_over(*arguments):
+        if cluster.leader == 2 and leads_and_hangs:
+            cluster.leader, cluster.marks[1] = 1, RestartMark.CUT_RESULT
+        return cluster.hand_over(*arguments)
+
+    cluster = cluster_of(3)
+    cluster.prefer(1)
+    cluster.errors[1] = DOES_NOT_TAKE_OVER
+    monkeypatch.setattr("dqshell.cluster.transfer.hand_over", hand_over)
+    assert cluster.check(3).reason == Facts(N1)
+
+
+def test_the_check_fails_if_a_drained_voter_leads_in_the_end(cluster_of):
+    cluster = cluster_of(5)
+    cluster.drained = {4}
+    step = cluster.step(5, earlier={one: {N1, N2, N3, N4, N5} for one in (N1, N2, N3)})
+    cluster.leader = 4
+    assert cluster.run(step) is not None
+
+
 def test_a_voter_that_has_taken_the_leadership_since_the_plan_is_part_of_the_proven_group(cluster_of):
     cluster = cluster_of(5)
     step = cluster.step(5, earlier={one: {N1, N2, N3, N4, N5} for one in (N1, N2, N3)})
@@ -266,6 +288,12 @@ def test_a_first_leader_that_has_fallen_mute_fails_the_check(cluster_of):
     assert cluster.check(3).reason == Facts(N1)
 
 
+def test_a_first_leader_that_never_handed_over_fails_the_check_if_it_cannot_be_asked_again(cluster_of):
+    cluster = cluster_of(3)
+    cluster.errors[2], cluster.instead[2] = errors.TimedOut("no majority"), [2]
+    assert (cluster.check(3) is not None, cluster.asked) == (True, [2])
+
+
 def test_a_first_leader_that_is_gone_fails_the_check_and_is_not_asked(sim, cluster_of):
     cluster = cluster_of(3)
     cluster.delays[1], sim.down = 4000, {N1}
@@ -303,13 +331,13 @@ def test_on_1_18_2_a_slow_first_leader_gets_more_time_but_never_leads_again(sim,
 
 
 @pytest.mark.parametrize(
-    ("delay", "has_passed_before", "counts"), [(499, True, True), (500, True, False), (499, False, False)]
+    ("delay", "have_passed", "counts"), [(499, [N1], True), (500, [N1], False), (499, [], False), (499, [N3], False)]
 )
-def test_a_first_leader_that_has_just_passed_a_check_gets_more_time(sim, cluster_of, delay, has_passed_before, counts):
+def test_a_first_leader_that_has_just_passed_a_check_gets_more_time(sim, cluster_of, delay, have_passed, counts):
     sim.kind = NEWEST
     cluster = cluster_of(3)
     cluster.delays[1], cluster.latencies[1] = delay, 0.0
-    earlier = {N1: {N1, N2, N3}} if has_passed_before else {}
+    earlier = {one: {N1, N2, N3} for one in have_passed}
     assert (cluster.check(3, earlier=earlier), cluster.asked) == (None, [2] if counts else [2, 1])
 
 
@@ -403,6 +431,12 @@ def test_the_leadership_leaves_a_node_that_should_never_lead(cluster_of):
     cluster = cluster_of(3)
     cluster.policy.never = [N2]
     assert cluster.check_all(3, 2).leader == N3
+
+
+def test_the_leadership_does_not_return_to_a_node_that_should_never_lead_even_if_more_voters_hear_it(cluster_of):
+    cluster = cluster_of(3)
+    cluster.policy.never, cluster.broken = [N1], {(2, 3)}
+    assert (cluster.check(3), cluster.asked) == (None, [2])
 
 
 def test_the_leadership_does_not_return_to_a_node_that_needs_a_restart(sim, cluster_of, monkeypatch):
