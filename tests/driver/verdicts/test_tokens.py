@@ -172,6 +172,16 @@ def test_a_write_that_arrives_after_it_was_settled_is_not_applied(sim, once):
     assert sim.rows == [2]
 
 
+def test_a_write_that_was_given_up_is_not_applied_if_it_arrives_before_any_later_one(sim, once):
+    session = once()
+    sim.fail(INSERT, CRASH, CRASH)
+    assert failure(session, INSERT).outcome is Outcome.NOT_APPLIED
+    *_, late = (request for _, request in sim.requests if INSERT in request)
+    with pytest.raises(sim.sqlite.IntegrityError):
+        sim.sqlite.executescript(late)
+    assert sim.rows == []
+
+
 @pytest.mark.parametrize(("begin", "commit"), [("BEGIN", "COMMIT"), ("SAVEPOINT a", "RELEASE a")])
 def test_a_commit_that_was_applied_succeeds(sim, once, begin, commit):
     session = sim.session(begin, INSERT, exactly_once=True)
