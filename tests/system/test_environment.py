@@ -42,7 +42,7 @@ def test_everything_can_be_replaced() -> None:
 def test_a_terminal_has_a_width(terminal: TextIO) -> None:
     environment = Environment(BytesIO(), terminal, StringIO(), {})
     assert environment.stdout_is_terminal
-    os.system(f"stty columns 123 </proc/{os.getpid()}/fd/{terminal.fileno()}")
+    subprocess.run(["stty", "columns", "123"], stdin=terminal, check=True)
     assert environment.width == 123
 
 
