@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ctypes
 import os
 import sqlite3
 from contextlib import ExitStack, closing, contextmanager
@@ -20,6 +21,8 @@ LXD = "/var/lib/lxd"
 
 ADDRESSES = ("n1.invalid:19001", "n2.invalid:19001")
 
+_PR_SET_DUMPABLE = 4
+
 
 @contextmanager
 def public() -> Iterator[Path]:
@@ -34,14 +37,24 @@ def public() -> Iterator[Path]:
 
 
 @contextmanager
+def as_another_user() -> Iterator[None]:
+    """For root only. The change closes our files in /proc to our children, so they are opened again afterwards."""
+    os.seteuid(65534)
+    try:
+        yield
+    finally:
+        os.seteuid(0)
+        ctypes.CDLL(None).prctl(_PR_SET_DUMPABLE, ctypes.c_ulong(1))
+
+
+@contextmanager
 def closed(path: Path) -> Iterator[None]:
     """Nobody lets us look at this path."""
     with ExitStack() as afterwards:
         path.chmod(0)
         afterwards.callback(path.chmod, 0o700)
         if os.geteuid() == 0:  # who may read everything
-            os.seteuid(65534)
-            afterwards.callback(os.seteuid, 0)
+            afterwards.enter_context(as_another_user())
         yield
 
 

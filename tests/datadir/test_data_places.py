@@ -12,6 +12,7 @@ import pytest
 from dqshell.datadir.data_places import find_data
 from dqshell.errors import Error
 from dqshell.storage.directory import read_directory
+from tests.config.machines import as_another_user
 from tests.storage.build import Home
 
 
@@ -130,10 +131,6 @@ def test_who_may_not_read_is_told_to_use_sudo(name: str) -> None:
         with tarfile.open(Path(directory, "node.tar"), "w") as tar:
             tar.add(home(Path(directory, "node")).path, "node")
         os.chmod(Path(directory, name), 0o700)
-        os.seteuid(65534)
-        try:
-            with pytest.raises(Error, match="permission denied") as caught:
-                shown(Path(directory, name))
-        finally:
-            os.seteuid(0)
+        with as_another_user(), pytest.raises(Error, match="permission denied") as caught:
+            shown(Path(directory, name))
     assert "sudo" in caught.value.advice
