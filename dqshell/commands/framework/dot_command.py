@@ -247,6 +247,6 @@ _ELSEWHERE = {
     "open": "The databases belong to the cluster: .use switches to another one.",
     "reconfigure": "go-dqlite's shell has it, for nodes that are stopped.",
     "status": ".show shows the connection, and .nodes the cluster.",
-    "undo": "ROLLBACK undoes an open transaction. In a shell, the command history undoes what is committed.",
+    "undo": "Use ROLLBACK before a commit. Afterwards, the subcommand `history` writes the SQL that undoes a change.",
     "views": r".tables lists the views with the tables, and \dv lists only them.",
 }

@@ -30,7 +30,7 @@ FOREIGN_COMMANDS = {
 _HINTS = {
     **dict.fromkeys(("clear", "cls"), "Ctrl-L clears the screen."),
     "truncate": "SQLite has no TRUNCATE. DELETE FROM TABLE empties a table.",
-    "start": "A transaction starts with BEGIN.",
+    "start": "A transaction starts with BEGIN. In a temporary sandbox, .start starts a node.",
     "copy": r"SQLite has no COPY. Use \copy or .import.",
     "set": "SQLite has no SET. PRAGMA changes its settings, and .set those of the prompt.",
     "dqshell": "Type that in a shell. Here, commands begin with a dot, as in .nodes, and SQL needs no quotes.",
