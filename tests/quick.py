@@ -9,9 +9,9 @@ import pytest
 
 from dqshell.sandbox.local import Sandbox
 
-_FOLDERS_WITH_NODES = {"aftermath", "partitions", "peers", "soak"}
+_FOLDERS_WITH_NODES = {"aftermath", "partitions", "peers", "soak", "twin"}
 _FIXTURES_FOR_NODES = {"launcher", "free_port"}  # all fixtures for clusters use one of these
-_MARKS = {"slow", "thorough", "peers", "servers"}
+_MARKS = {"slow", "thorough", "peers", "servers", "mixed"}
 
 
 def pytest_ignore_collect(collection_path: Path) -> bool | None:

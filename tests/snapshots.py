@@ -2,7 +2,8 @@
 
     python snapshots.py THRESHOLD TRAILING python -IS node.py ID ADDRESS DIRECTORY ...
 
-A snapshot is made after THRESHOLD entries; TRAILING ones before it stay in the log, which must not be fewer.
+A snapshot is made after THRESHOLD entries; TRAILING ones before it stay in the log, which must not be fewer. With 0
+for both, libdqlite decides, also on the releases for which a sandbox postpones snapshots.
 """
 
 from __future__ import annotations
@@ -16,9 +17,9 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
 
-def launcher(before: Sequence[str], threshold: int, trailing: int) -> list[str]:
+def launcher(before: Sequence[str], threshold: int = 0, trailing: int = 0) -> list[str]:
     """`before`: the words that run another build of libdqlite."""
-    return [*before, sys.executable, __file__, str(threshold), str(trailing)]
+    return [*before, sys.executable, "-IS", __file__, str(threshold), str(trailing)]
 
 
 def main(threshold: int, trailing: int, command: list[str]) -> int:
@@ -33,11 +34,12 @@ def main(threshold: int, trailing: int, command: list[str]) -> int:
     start = library.dqlite_node_start
 
     def start_with_snapshots(handle: object) -> int:
-        if library.dqlite_node_set_snapshot_params(handle, threshold, trailing):
+        if threshold and library.dqlite_node_set_snapshot_params(handle, threshold, trailing):
             raise SystemExit("error: libdqlite refuses these parameters")
         return int(start(handle))
 
     library.dqlite_node_start = start_with_snapshots
+    node.FATAL_SNAPSHOTS = ()
     node.load = lambda: library
     return int(node.main(command[script + 1 :]))
 

@@ -19,9 +19,9 @@ import shlex
 import shutil
 import tempfile
 import time
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from dqshell.sandbox import processes
 from dqshell.sandbox.local import LAUNCHER_VARIABLE, Sandbox
@@ -49,18 +49,30 @@ class Damage(AssertionError):
     """The cluster is not sound."""
 
 
-@contextmanager
-def running_cluster(*, tls: bool = False, latency_ms: int = UNHURRIED_MS) -> Iterator[Sandbox]:
-    """Three voters on which the check is quick: they take snapshots often, and have their files in memory if there is
-    room. The check also works on other sandboxes, but for those on 1.17.0 to 1.18.1, which postpone snapshots."""
-    has_room = os.access(_MEMORY, os.W_OK) and shutil.disk_usage(_MEMORY).free > 2 << 30
-    directory = os.path.realpath(tempfile.mkdtemp(prefix="dqshell-sandbox-", dir=_MEMORY if has_room else None))
+def running_cluster(*, tls: bool = False, latency_ms: int = UNHURRIED_MS) -> AbstractContextManager[Sandbox]:
+    """Three voters on which the check is quick, because they take snapshots often.
+
+    The check also works on other sandboxes, but for those on 1.17.0 to 1.18.1, which postpone snapshots.
+    """
     launcher = snapshots.launcher(shlex.split(os.environ.get(LAUNCHER_VARIABLE, "")), _SNAPSHOT_AFTER, _SNAPSHOT_AFTER)
+    return cluster_in_memory(3, launcher, latency_ms=latency_ms, tls=tls)
+
+
+def place_in_memory() -> str | None:
+    """Where temporary directories are in memory, if there is room."""
+    has_room = os.access(_MEMORY, os.W_OK) and shutil.disk_usage(_MEMORY).free > 2 << 30
+    return _MEMORY if has_room else None
+
+
+@contextmanager
+def cluster_in_memory(voters: int, launcher: Sequence[str], **options: Any) -> Iterator[Sandbox]:
+    """A sandbox that has its files in memory if there is room. The options are those of `Sandbox.create`."""
+    directory = os.path.realpath(tempfile.mkdtemp(prefix="dqshell-sandbox-", dir=place_in_memory()))
     janitor = processes.Janitor(directory)
     try:
         with (
             reserved_ports() as port,
-            Sandbox.create(directory, port=port, latency_ms=latency_ms, launcher=launcher, tls=tls) as cluster,
+            Sandbox.create(directory, voters, port=port, launcher=launcher, **options) as cluster,
         ):
             yield cluster
     finally:
