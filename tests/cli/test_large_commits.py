@@ -1,16 +1,17 @@
-"""A large commit that loses its leader does not come back, or its node is known to need a restart.
+"""A large commit that loses its leader may come back, so its node is known to need a restart.
 
 The referee is the node itself: it gets the leadership again, and must show what the other nodes have shown.
 """
 
 from __future__ import annotations
 
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.driver import Connection, Limits, Session
-from dqshell.driver.bulk.insert import Bulk
 from dqshell.driver.sessions import large_commits
 from dqshell.errors import Error, IntegrityError, ProgrammingError
 from tests.aftermath.check import check, newest_snapshot, on_leader
@@ -21,7 +22,7 @@ from tests.driver.nodes import Notices, leader_of, transfer
 from tests.facts import Facts
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
     from pathlib import Path
 
     from dqshell.sandbox.local import Sandbox
@@ -53,20 +54,25 @@ class Accident:
         for number in self.others:
             self.cluster.kill(number)
 
-    def lose(self, statements: list[str], accident: Callable[[], None] | None = None, **options: object) -> None:
-        """Run the statements. The accident happens just before the request that really commits, or vacuums."""
+    @contextmanager
+    def before_the_commit(self, accident: Callable[[], None]) -> Iterator[None]:
+        """The accident happens just before the request that really commits, or vacuums."""
         send = large_commits.LargeCommits._send
 
         def send_after_accident(commits: large_commits.LargeCommits, *arguments: object) -> object:
-            (accident or self.kill_followers)()
+            accident()
             return send(commits, *arguments)
 
+        with self._patch.context() as patch:
+            patch.setattr(large_commits.LargeCommits, "_send", send_after_accident)
+            yield
+
+    def lose(self, statements: list[str], accident: Callable[[], None] | None = None) -> None:
         limits = Limits(step=1.0, wait=0.5)
-        with Session(self.cluster.addresses, "d", limits=limits, listener=self.notices, **options) as session:
+        with Session(self.cluster.addresses, "d", limits=limits, listener=self.notices) as session:
             for sql in statements[:-1]:
                 session.run(sql)
-            with self._patch.context() as patch, pytest.raises(Error):  # noqa: PT012
-                patch.setattr(large_commits.LargeCommits, "_send", send_after_accident)
+            with self.before_the_commit(accident or self.kill_followers), pytest.raises(Error):
                 session.run(statements[-1])
 
     def go_on_without_it(self) -> None:
@@ -110,37 +116,29 @@ def test_a_bare_client_damages_the_node(accident: Accident) -> None:
     assert accident.content_when_it_leads() != accident.before
 
 
-@pytest.mark.parametrize(
-    "statements",
-    [
-        ["BEGIN", "UPDATE t SET v = 2", "SELECT 1", "COMMIT"],
-        ["UPDATE t SET v = 2"],
-        ["INSERT INTO t VALUES (1, zeroblob(5000000)) RETURNING v"],
-        ["CREATE INDEX i ON t (b)"],
-        ["SAVEPOINT s", "ALTER TABLE t DROP COLUMN b", "RELEASE s"],
-    ],
-    ids=["transaction", "alone", "one large row", "index", "savepoint"],
-)
-def test_the_commit_does_not_come_back(accident: Accident, statements: list[str]) -> None:
-    accident.lose(statements)
-    accident.go_on_without_it()
-    assert accident.notices.heard.count(Facts("Restart")) == 0
+def test_a_commit_that_its_token_shows_as_applied_leaves_a_sound_node_without_a_mark(accident: Accident) -> None:
+    """One follower comes back. Only the old leader can win its vote, and so commits the entry after all."""
+    cluster = accident.cluster
+
+    class Restarts(Notices):
+        def waiting(self, message: str) -> None:
+            if message.startswith("no leader") and len(accident.others) == 2:
+                cluster.start(accident.others.pop())
+
+    notices = Restarts()
+    with Session(cluster.addresses, "d", exactly_once=True, listener=notices, limits=Limits(wait=60)) as session:
+        session.run("BEGIN")
+        session.run("UPDATE t SET v = 2")
+        with accident.before_the_commit(accident.kill_followers):
+            session.run("COMMIT")
+    assert (Facts("it was applied") in notices.heard, Facts("Restart") in notices.heard) == (True, False)
+    cluster.start(accident.others[0])
+    check(cluster, "d")
     assert accident.health()[0] == 0
-    assert accident.content_when_it_leads() == accident.before
-
-
-def test_nor_does_it_with_a_commit_token(accident: Accident) -> None:
-    accident.lose(["UPDATE t SET v = 0 WHERE 0", "UPDATE t SET v = 2"], exactly_once=True)
-    accident.go_on_without_it()
-    before = accident.content()
-    assert accident.content_when_it_leads() == before
 
 
 @pytest.mark.parametrize("sql", ["UPDATE t SET v = 2", "VACUUM"])
-def test_a_node_that_could_not_be_protected_does_not_lead_before_its_restart(
-    accident: Accident, monkeypatch: pytest.MonkeyPatch, sql: str
-) -> None:
-    monkeypatch.setattr(large_commits, "LARGEST_PROTECTED", 1000)
+def test_the_node_does_not_lead_before_its_restart(accident: Accident, sql: str) -> None:
     node, servers = accident.node, accident.servers
     assert within("-s", servers, "weight", node, "7").code == 0
     accident.lose([sql])
@@ -166,32 +164,6 @@ def test_a_node_that_could_not_be_protected_does_not_lead_before_its_restart(
     check(accident.cluster, "d")
 
 
-@pytest.mark.parametrize(
-    ("table", "is_protected"),
-    [("(id INTEGER PRIMARY KEY, b)", True), ("(id UNIQUE, b)", False), ("(id PRIMARY KEY, b) WITHOUT ROWID", False)],
-)
-@pytest.mark.parametrize("first", [10_000, -10_000], ids=["at the end", "at the beginning"])
-def test_in_a_large_database_a_batch_is_protected_only_if_it_is_appended(
-    cluster: Sandbox, database: str, monkeypatch: pytest.MonkeyPatch, table: str, is_protected: bool, first: int
-) -> None:
-    monkeypatch.setattr(large_commits, "LARGEST_PROTECTED", 200)
-    readers, send = [], large_commits.LargeCommits._send
-
-    def note_reader(commits: large_commits.LargeCommits, *arguments: object) -> object:
-        readers.append(commits._is_reading)
-        return send(commits, *arguments)
-
-    with Session(cluster.addresses, database, create=True) as session:
-        session.run(f"CREATE TABLE t {table}")
-        session.run("INSERT INTO t VALUES (0, zeroblob(1000000))")
-        monkeypatch.setattr(large_commits.LargeCommits, "_send", note_reader)
-        bulk = Bulk(session, '"t"', width=2)
-        for number in range(600):
-            bulk.add((first + number, "x"))
-        bulk.flush()
-    assert readers == [is_protected and first > 0]
-
-
 def test_a_node_that_may_have_kept_a_vacuum_is_not_asked_for_a_copy(accident: Accident, tmp_path: Path) -> None:
     accident.lose(["DELETE FROM t WHERE rowid > 1100", "VACUUM"])
     accident.go_on_without_it()
@@ -203,10 +175,7 @@ def test_a_node_that_may_have_kept_a_vacuum_is_not_asked_for_a_copy(accident: Ac
     assert within("-s", accident.servers, "compare", "d").code == 0
 
 
-def test_after_a_snapshot_compare_shows_that_a_restart_was_not_enough(
-    accident: Accident, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(large_commits, "LARGEST_PROTECTED", 1000)
+def test_after_a_snapshot_compare_shows_that_a_restart_was_not_enough(accident: Accident) -> None:
     cluster, node, servers = accident.cluster, accident.node, accident.servers
     accident.lose(["UPDATE t SET v = 2"])
     accident.go_on_without_it()
@@ -227,7 +196,6 @@ def test_after_a_snapshot_compare_shows_that_a_restart_was_not_enough(
 def test_a_commit_that_a_failed_transfer_refuses_is_not_repeated_on_that_node(
     accident: Accident, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(large_commits, "LARGEST_PROTECTED", 1000)
     cluster, send = accident.cluster, large_commits.LargeCommits._send
     cluster.kill(accident.others[0])
 
@@ -247,14 +215,9 @@ def test_a_commit_that_a_failed_transfer_refuses_is_not_repeated_on_that_node(
     assert accident.content_when_it_leads() == accident.before
 
 
-def test_a_node_that_freezes_during_the_commit_is_marked_all_the_same(accident: Accident) -> None:
+def test_a_node_that_freezes_during_the_commit_is_named_as_unmarked(accident: Accident) -> None:
     accident.lose(["UPDATE t SET v = 2"], lambda: accident.cluster.pause(accident.number))
-    assert Facts(f"Restart {accident.node}") in accident.notices.heard
-    accident.cluster.resume(accident.number)
-    leader_of(accident.cluster)
-    assert accident.health() == (6, Facts(accident.node, "must be restarted"))
-    accident.restart()
-    assert accident.health()[0] == 0
+    assert Facts("could not be marked", f"Restart {accident.node}") in accident.notices.heard
 
 
 def test_a_node_that_dies_during_the_commit_needs_nothing(accident: Accident) -> None:
@@ -262,68 +225,24 @@ def test_a_node_that_dies_during_the_commit_needs_nothing(accident: Accident) ->
     assert accident.notices.heard.count(Facts("Restart")) == 0
 
 
-def test_protected_commits_leave_no_wal_and_no_mark(fresh_cluster: ClusterFactory) -> None:
-    """Each one's reader prevents a checkpoint. Together, they have more pages than a node survives without one."""
-    cluster = fresh_cluster(latency_ms=STEADY_LATENCY_MS)
-    with Session(cluster.addresses, "d", create=True) as session:
-        session.run("CREATE TABLE t (v, b)")
-        session.run("PRAGMA user_version=5")
-        assert session.run(FILL.format(1200)).rows_affected == 1200
-        for _ in range(8):
-            assert session.run("UPDATE t SET v = v + 2").rows_affected == 1200
-        node = session.node
-    with Client(cluster, node, "d") as client:
-        assert client.query("SELECT sum(v), user_version FROM t, pragma_user_version") == [(1200 * 16, 5)]
-    with Connection.connect(node) as connection:
-        assert connection.describe().weight == 0
-
-
-def test_the_write_that_changes_nothing_disturbs_neither_history_nor_undo(fresh_cluster: ClusterFactory) -> None:
+def test_the_large_commits_of_several_clients_do_not_add_up(fresh_cluster: ClusterFactory) -> None:
+    """Together, they have more pages than a node survives without a checkpoint."""
     cluster = fresh_cluster(2, latency_ms=STEADY_LATENCY_MS)
-    servers, home = ",".join(cluster.addresses), cluster.nodes[0].home
-    numbers = "WITH s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s LIMIT 600)"
-    script = f"CREATE TABLE t (n INTEGER PRIMARY KEY); {numbers} INSERT INTO t SELECT i FROM s; DELETE FROM t WHERE n"
-    assert within("-s", servers, "d", script).code == 0
-    last = within("history", "d", "--directory", home, "--last", "1", "-f", "list").stdout.splitlines()
-    assert (len(last), last[0]) == (600, Facts("delete"))
-    entry = int(last[0].partition("|")[0])
-    undo = within("history", "d", "--directory", home, "--undo", f"{entry}..{entry + 1}")
-    assert within("-s", servers, "d", stdin=undo.stdout).code == 0
-    assert within("-s", servers, "d", "SELECT count(*) FROM t").stdout == "600\n"
+    on_leader(cluster, "d", lambda client: client.execute(f"CREATE TABLE t (v, b); {FILL.format(4200)}"), "fill")
 
+    def update(_: int) -> None:
+        with Session(cluster.addresses, "d", limits=Limits(step=30, busy=60)) as session:
+            session.run("UPDATE t SET v = v + 2")
 
-def test_a_commit_too_large_for_a_reader_gets_none(fresh_cluster: ClusterFactory) -> None:
-    cluster = fresh_cluster(2, latency_ms=STEADY_LATENCY_MS)
-    with Session(cluster.addresses, "d", create=True, limits=Limits(step=30)) as session:
-        session.run("CREATE TABLE t (v, b)")
-        commits = session._state.commits
-        commits.finish = lambda connection: None  # what another client finds right after the commit
-        session.run(FILL.format(8300))
-        with Client(cluster, session.node, "d") as client:
-            assert client.query("SELECT count(*) FROM t") == [(8300,)]
-
-
-def test_small_commits_take_one_request(cluster: Sandbox, database: str) -> None:
-    with Session(cluster.addresses, database, create=True) as session:
-        session.run("CREATE TABLE t (v, b)")
-        session.run(FILL.format(400))
-        session.reconnect("test")
-        for _ in range(5):
-            assert session.run("UPDATE t SET v = v + 1").rows_affected == 400
-        assert session._state.commits._second is None
-
-
-def test_a_large_value_that_replaces_one_of_its_size_is_noticed(cluster: Sandbox, database: str) -> None:
-    with Session(cluster.addresses, database, create=True) as session:
-        session.run("CREATE TABLE t AS SELECT zeroblob(1000000) AS b")
-        session.reconnect("test")
-        session.run("UPDATE t SET b = ?", [b"x" * 1_000_000])
-        assert session._state.commits._second is not None
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(update, range(3)))
+    assert on_leader(cluster, "d", lambda client: client.query("SELECT sum(v) FROM t"), "read") == [(4200 * 6,)]
 
 
 def test_large_statements_fail_as_small_ones_do(cluster: Sandbox, database: str) -> None:
     with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (v PRIMARY KEY, b REFERENCES t DEFERRABLE INITIALLY DEFERRED)")
+        session.run("CREATE TABLE ballast AS SELECT zeroblob(500000)")
         rows = "WITH s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s LIMIT 900) INSERT {} INTO t SELECT {} FROM s"
         with pytest.raises(IntegrityError):
             session.run(rows.format("", "i, -1"))

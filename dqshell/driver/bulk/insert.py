@@ -97,7 +97,6 @@ class Bulk:
     ) -> None:
         self.applied = self.settled = self.pending = self.doubtful = 0
         self.stopped_at: Rejected | None = None
-        self._table = table
         self._careless = careless
         self._is_view = is_view
         self._session = session
@@ -273,9 +272,6 @@ class Bulk:
             if self._marker is not None:
                 self._marker.advance()
             if batch.sent:
-                # This lets the driver protect the commit even in a large database (see large_commits.py).
-                if self._table and not careful:
-                    session.transaction.only_adds_to = self._table
                 try:
                     session.run(COMMIT, meanwhile=self._meanwhile)
                 except IntegrityError as error:

@@ -26,8 +26,7 @@ DETAILED_DRAIN_MARKERS = range(8_100_000_000_000_000, 8_700_000_000_000_000)
 class RestartMark(Enum):
     """Why a node must be restarted. The values are arbitrary, and unlikely to be a part of anybody's weight."""
 
-    # Set before a large commit, and removed after it. It counts only on a node that does not lead, and so covers the
-    # cases in which the node cannot be told afterwards: it is frozen or cut off, or the client was killed.
+    # Only earlier versions set this one, for the time of a large commit. It counts only on a node that does not lead.
     COMMITTING = 0x2D1
     LOST_COMMIT = 0x2D2
     CUT_RESULT = 0x2D3
@@ -72,10 +71,10 @@ def _joined(weight: int, mark: RestartMark | None) -> int:
     return (mark.value << _WEIGHT_BITS) + min(weight, (1 << _WEIGHT_BITS) - 1)
 
 
-def set_mark(connection: Connection, mark: RestartMark | None) -> None:
-    """Mark the node, or remove COMMITTING (None). The other marks stay until it restarts. Raises DatabaseError."""
+def set_mark(connection: Connection, mark: RestartMark) -> None:
+    """Mark the node until it restarts, unless it has such a mark already. Raises DatabaseError."""
     weight, present = _split(connection.describe().weight)
-    if present is not mark and present in (None, RestartMark.COMMITTING):
+    if present in (None, RestartMark.COMMITTING):
         connection.weight(_joined(weight, mark))
 
 

@@ -36,6 +36,7 @@ from ..routing.reply import ReplyTimeout, Result
 from .autocommit import delete_database, in_own_transaction
 from .background import Keeper
 from .creation import Creation
+from .large_commits import REWRITING
 from .state import State
 
 if TYPE_CHECKING:
@@ -273,6 +274,8 @@ class Sender:
         limit = ReplyTimeout(state.link, moment=moment)
         self._enter(phase, connection)
         state.transaction.sent(statement)
+        if statement.verb in REWRITING:
+            state.commits.rewrites = True
         if statement.returning or (self._once is not None and statement.lasts and not before):
             state.transaction.may_hold_lock = True  # a transaction was begun for it
         if isinstance(params, BulkWork):
@@ -315,7 +318,7 @@ class Sender:
         if statement.changes_rows:  # after other statements, the server repeats the numbers of an earlier one
             result.rows_affected = answer.rows_affected
             result.last_insert_id = answer.last_insert_id
-            state.commits.count(answer.rows_affected)
+            state.commits.rows += answer.rows_affected
         return result
 
     def _query(self, connection: Connection, params: Params, limit: ReplyTimeout, is_confirmed: bool) -> Result:

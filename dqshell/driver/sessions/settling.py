@@ -67,6 +67,7 @@ class Settlement:
         was_open = state.transaction.is_open
 
         state.drop_if_closed(error)
+        state.commits.settled(Outcome.UNKNOWN)
         if isinstance(verdict, Busy):
             verdict = self._after_busy(verdict, is_taken_back)
         if was_open:
@@ -167,7 +168,12 @@ class Settlement:
         cause = state.link.lost
         state.link.is_told = True  # by the message below that has the outcome
         state.transaction.ended(connected=False)
-        result = self._once.settle(verdict, cause, state.ready)
+        outcome = Outcome.UNKNOWN
+        try:
+            result = self._once.settle(verdict, cause, self._sound_leader)
+            outcome = Outcome.NOT_APPLIED if result is None else Outcome.APPLIED
+        finally:
+            state.commits.settled(outcome)
         if result is not None:
             return result
 
@@ -183,6 +189,12 @@ class Settlement:
         self._was_run_again = True
         sender.phase = Phase.UNSENT
         return None
+
+    def _sound_leader(self) -> Connection:
+        """Connect to the leader. Raises Refused if it may have kept the failed commit, and so would show its token."""
+        connection = self._state.ready()
+        self._state.commits.check_node(connection)
+        return connection
 
     # Interrupts, and exceptions that nobody expected.
 

@@ -58,7 +58,7 @@ class State:
         rows         those of the last query, while the server may still be sending them
         reads        the chance to confirm that they were current
 
-    `declared` knows which values the server converts, and `commits` protects large commits. `unsafe`: do not check
+    `declared` knows which values the server converts, and `commits` watches large commits. `unsafe`: do not check
     whether a statement crashes the server. `look_back` is called with each new connection.
     """
 
@@ -67,7 +67,7 @@ class State:
         self.unsafe = unsafe
         self.declared = DeclaredTypes(partial(ReplyTimeout, link), unsafe or readonly)
         self.transaction = transaction = Transaction()
-        self.commits = commits = LargeCommits(link, transaction, is_off=unsafe)
+        self.commits = commits = LargeCommits(link, is_off=unsafe)
         link.questions = lambda members: FIRST_LOOK + commits.questions(members)
         link.has_lock = lambda: transaction.may_hold_lock
         self.temporary = TemporaryObjects()
@@ -180,7 +180,6 @@ class State:
         """Close the connection. `quietly`: we chose to, so it needs no notice."""
         connection = self.link.connection
         self.has_written = False
-        self.commits.close()
         self.link.drop(reason, quietly)
         if connection is not None and connection.is_orphaned and self.transaction.may_hold_lock:
             _log.info("%s may keep the write lock of the lost connection", connection.address)

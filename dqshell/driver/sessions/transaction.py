@@ -11,8 +11,6 @@ from ...sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, 
 
 RUN_AGAIN = "It is safe to run the whole transaction again."
 
-_REWRITING = ("ALTER", "REINDEX")
-
 
 class TransactionState(Enum):
     DISCONNECTED = "disconnected"
@@ -41,9 +39,6 @@ class Transaction:
         blocks_others     such a statement has succeeded, so no other connection can write
         only_reads        it has done nothing that a rollback would undo, and holds no lock
         has_read          it has run a query, so it may hold a snapshot
-        rewrites          it has run a statement that may write pages anew without changing rows
-        only_adds_to      the table, as SQL, into which it has only inserted rows; "" if it has only created things.
-                          Whoever knows that sets it just before the COMMIT (see large_commits.py)
 
     A transaction can be lost although its leader is not. Then one of these says why:
 
@@ -60,7 +55,6 @@ class Transaction:
         self.blocks_others = False
         self.only_reads = False
         self.has_read = False
-        self.rewrites = False
         self.only_adds_to: str | None = None
         self.unbegun = ""
         self.undone = ""
@@ -152,15 +146,11 @@ class Transaction:
             self.may_have_written = statement.control == BEGIN and statement.takes_write_lock
             self.only_reads = not self.may_have_written
             self.has_read = False
-            self.rewrites = False
-            self.only_adds_to = None
         elif statement.reads:
             self.has_read = True
         elif not statement.control:
             self.only_reads = False
             self.may_have_written = self.may_have_written or statement.lasts
-        if statement.verb in _REWRITING:
-            self.rewrites = True
         self.may_hold_lock = self.may_have_written
 
     def succeeded(self, statement: Statement) -> None:

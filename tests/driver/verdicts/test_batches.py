@@ -12,7 +12,7 @@ from dqshell.driver.sessions.counters import Counters
 from dqshell.errors import Outcome
 from dqshell.sqltext.statement import Statement
 from dqshell.system import interrupts
-from tests.driver.simulated import BUSY, CRASH, CTRL_C, LEADERSHIP_LOST, N2
+from tests.driver.simulated import CRASH, CTRL_C, LEADERSHIP_LOST, N2
 from tests.driver.verdicts.test_many_rows import (
     FULL,
     INSERT,
@@ -66,17 +66,6 @@ def test_the_caller_can_work_while_the_rows_and_their_commit_are_awaited(sim):
     awaited = []
     load(bulk_of(sim.session(), meanwhile=lambda: awaited.append(sim.requests[-1][1].split()[0])), [1])
     assert awaited == ["INSERT", "COMMIT"]
-
-
-@pytest.mark.parametrize(("table", "values", "expected"), [("t", [1], "t"), ("t", [1, 1], None), ("", [1], None)])
-def test_a_commit_is_said_to_only_add_rows_if_its_table_is_known_and_no_row_was_taken_back(
-    sim, table, values, expected
-):
-    session = sim.session()
-    seen = []
-    sim.fail("COMMIT", BUSY.but(then=lambda: seen.append(session.transaction.only_adds_to)))
-    load(Bulk(session, table, around=(f"{INSERT} VALUES", ""), width=1, reject=bool), values)
-    assert seen == [expected]
 
 
 # Bad rows.

@@ -6,8 +6,6 @@ import pytest
 
 from dqshell import errors
 from dqshell.driver.node.exchange import Exchange
-from dqshell.driver.node.restart_marker import RestartMark, split_weight
-from dqshell.driver.sessions.counters import Counters
 from dqshell.sqltext.statement import Statement
 from dqshell.system.interrupts import MOMENT
 from dqshell.wire.messages import Failure
@@ -24,11 +22,9 @@ from tests.driver.simulated import (
     V1_18_2,
     Fault,
 )
-from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, OTHER_INSERT, SELECT, failure, session_of
-from tests.driver.verdicts.test_interruptions import raising
+from tests.driver.verdicts.test_failures import INSERT, OTHER_INSERT, SELECT, failure, session_of
 
 TEMP = "CREATE TEMP TABLE u (a)"
-LARGE_INSERT = f"INSERT INTO t {MANY_ROWS}"
 
 
 @pytest.mark.parametrize("fault", [LEADERSHIP_LOST, DROPPED, STUCK])
@@ -123,53 +119,6 @@ def test_what_crashes_the_server_is_sent_only_if_the_user_insists(sim, unsafe):
         assert type(failure(session, "VACUUM")) is errors.EndangersServer
     session.run(TEMP)
     assert (sim.count("VACUUM"), sim.count("temp_store")) == (unsafe, not unsafe)
-
-
-@pytest.mark.parametrize(
-    "script",
-    [
-        [LARGE_INSERT],
-        ["BEGIN", LARGE_INSERT, "COMMIT"],
-        ["INSERT INTO t VALUES (zeroblob(500000))", "VACUUM"],
-        [f"INSERT OR FAIL INTO t {MANY_ROWS} UNION ALL SELECT 1"],
-    ],
-    ids=["alone", "commit", "vacuum", "fail"],
-)
-def test_a_node_is_marked_during_a_large_commit_and_no_longer(sim, script):
-    sim.kind = NEWEST
-    session = sim.session(*script[:-1])
-    sim.weights.clear()
-    failure(session, script[-1]) if "FAIL" in script[-1] else session.run(script[-1])
-    assert (sim.weights, sim.is_locked) == ({N1: 0}, False)
-
-
-def test_the_mark_of_an_interrupted_commit_is_not_removed_in_the_middle_of_a_result(sim, monkeypatch):
-    sim.kind = NEWEST
-    session = sim.session()
-    with monkeypatch.context() as patch:
-        patch.setattr(Counters, "succeeded", raising(errors.Cancelled()))
-        failure(session, LARGE_INSERT)
-    assert len(session.run(MANY_ROWS).fetchall()) == 700
-
-
-def test_the_mark_of_a_large_commit_is_not_set_by_many_small_ones(sim):
-    sim.kind = NEWEST
-    session = sim.session(f"INSERT INTO t {MANY_ROWS.replace('700', '400')}")
-    session.run("UPDATE t SET a = -a")
-    assert (sim.weights, sim.count("COMMIT")) == ({}, 1)
-
-
-def test_a_node_that_may_have_kept_a_refused_commit_gets_reads_but_no_write(sim):
-    sim.kind = NEWEST
-    session = sim.session("BEGIN", LARGE_INSERT)
-
-    def end_the_reader():
-        sim.streams[-1].close()
-
-    sim.fail("COMMIT", None, NOT_LEADER.but(deposes=False, then=end_the_reader))
-    failure(session, "COMMIT")
-    assert split_weight(sim.weights[N1])[1] is RestartMark.LOST_COMMIT
-    assert (session.run(SELECT).fetchall(), type(failure(session, INSERT))) == ([], errors.Refused)
 
 
 @pytest.mark.parametrize("once", [False, True])

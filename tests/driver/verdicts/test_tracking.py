@@ -8,7 +8,7 @@ from dqshell.driver.sessions.transaction import Transaction, TransactionState
 from dqshell.errors import Effect
 from dqshell.sqltext.statement import Statement
 
-FLAGS = ("may_have_written", "may_hold_lock", "blocks_others", "only_reads", "has_read", "rewrites")
+FLAGS = ("may_have_written", "may_hold_lock", "blocks_others", "only_reads", "has_read")
 WRITER = {"may_have_written", "may_hold_lock", "blocks_others"}
 
 
@@ -41,8 +41,8 @@ def flags(transaction):
         ("BEGIN; DELETE FROM t", WRITER),
         ("BEGIN; CREATE TEMP TABLE u (a)", set()),
         ("BEGIN; DELETE FROM t; CREATE TEMP TABLE u (a)", WRITER),
-        ("BEGIN; REINDEX", WRITER | {"rewrites"}),
-        ("BEGIN; ALTER TABLE t DROP a; DELETE FROM t", WRITER | {"rewrites"}),
+        ("BEGIN; REINDEX", WRITER),
+        ("BEGIN; ALTER TABLE t DROP a; DELETE FROM t", WRITER),
     ],
 )
 def test_the_flags_describe_only_the_open_transaction(earlier, script, expected):
@@ -69,16 +69,15 @@ def test_a_single_statement_leaves_no_lock_although_a_transaction_was_begun_for_
     assert not transaction.may_hold_lock
 
 
-def test_the_next_transaction_has_its_own_beginning_and_is_not_known_to_only_add(sim):
+def test_the_next_transaction_has_its_own_beginning(sim):
     transaction = after("BEGIN")
-    transaction.only_adds_to = "t"
     sim.clock.sleep(5)
     for statement in map(Statement, ["COMMIT", "BEGIN"]):
         transaction.sent(statement)
         transaction.succeeded(statement)
     sim.clock.sleep(2)
     transaction.succeeded(Statement("SAVEPOINT a"))
-    assert (transaction.only_adds_to, sim.clock.monotonic() - transaction.began) == (None, 2)
+    assert sim.clock.monotonic() - transaction.began == 2
 
 
 @pytest.mark.parametrize(

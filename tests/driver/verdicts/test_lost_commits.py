@@ -1,0 +1,129 @@
+"""Which commits count as large, and what is said and marked when one of them fails."""
+
+from __future__ import annotations
+
+import pytest
+
+from dqshell import errors
+from dqshell.driver.bulk.insert import Bulk
+from dqshell.driver.node.restart_marker import RestartMark, split_weight
+from dqshell.wire.messages import Failure
+from tests.driver.simulated import CRASH, CTRL_C, DROPPED, FROZEN, LEADERSHIP_LOST, N1, NEWEST, NOT_LEADER, Fault
+from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, SELECT, failure
+from tests.facts import Facts
+
+LARGE_INSERT = f"INSERT INTO t {MANY_ROWS}"
+LARGE = {
+    "rows": [LARGE_INSERT],
+    "transaction": ["BEGIN", LARGE_INSERT, "COMMIT"],
+    "growth": ["INSERT INTO t VALUES (zeroblob(500000)) RETURNING 1"],
+    "shrinking": ["DELETE FROM ballast"],
+    "same size": [f"UPDATE ballast SET b = '{'x' * 500_000}'"],
+    "index": ["CREATE INDEX i ON ballast (b)"],
+    "alter": ["ALTER TABLE ballast ADD c"],
+}
+
+
+@pytest.fixture(autouse=True)
+def large_database(sim):
+    sim.kind = NEWEST
+    sim.sqlite.execute("CREATE TABLE ballast AS SELECT zeroblob(500000) AS b")
+
+
+def is_marked(sim):
+    return split_weight(sim.weights.get(N1, 0))[1] is RestartMark.LOST_COMMIT
+
+
+@pytest.mark.parametrize("name", LARGE)
+def test_a_commit_that_succeeds_sets_no_weight_and_needs_no_other_connection(sim, name):
+    session = sim.session()
+    for sql in LARGE[name]:
+        session.run(sql)
+    assert (sim.weights, sim.count("OPEN"), sim.requests[-1][1], sim.is_locked) == ({}, 0, "COMMIT", False)
+
+
+@pytest.mark.parametrize("name", LARGE)
+def test_a_large_commit_that_loses_its_leader_marks_the_node_and_keeps_its_weight(sim, name):
+    *first, last = LARGE[name]
+    session = sim.session(*first)
+    sim.weights[N1] = 7
+    sim.fail("COMMIT", None, LEADERSHIP_LOST)
+    assert failure(session, last).outcome is errors.Outcome.UNKNOWN
+    assert (split_weight(sim.weights[N1]), sim.told.warnings) == ((7, RestartMark.LOST_COMMIT), [Facts("Restart", N1)])
+
+
+@pytest.mark.parametrize("is_small", [False, True])
+def test_a_vacuum_is_as_large_as_what_it_keeps(sim, is_small):
+    session = sim.session(f"DELETE FROM ballast WHERE {is_small}")
+    sim.fail("VACUUM", LEADERSHIP_LOST)
+    failure(session, "VACUUM")
+    assert is_marked(sim) is not is_small
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        ["DELETE FROM ballast", LARGE_INSERT],
+        [LARGE_INSERT.replace("700", "400"), "UPDATE t SET a = -a"],
+        [LARGE_INSERT, "DELETE FROM t WHERE a = 1"],
+        ["ALTER TABLE ballast ADD c", INSERT],
+        [*LARGE["same size"], INSERT],
+    ],
+    ids=["small database", "two small ones", "after many rows", "after alter", "after a large value"],
+)
+def test_other_commits_take_one_request(sim, script):
+    sim.session(*script[:-1]).run(script[-1])
+    assert sim.count("COMMIT") == 1
+
+
+def test_a_node_that_has_lost_the_leadership_before_the_commit_is_not_marked(sim):
+    session = sim.session("BEGIN", LARGE_INSERT)
+    sim.depose()
+    assert (type(failure(session, "COMMIT")), sim.weights, sim.told.warnings) == (errors.TransactionLost, {}, [])
+
+
+@pytest.mark.parametrize(
+    ("fault", "marks", "warning"),
+    [(CRASH, False, ""), (CTRL_C, False, "goes on"), (DROPPED, False, "goes on"), (FROZEN, True, "may keep")],
+)
+def test_without_an_answer_only_a_node_that_was_deposed_is_marked(sim, fault, marks, warning):
+    session = sim.session()
+    sim.fail("COMMIT", None, fault)
+    failure(session, LARGE_INSERT)
+    assert (is_marked(sim), sim.told.warnings) == (marks, [Facts(warning)] if warning else [])
+
+
+def test_a_node_that_may_have_kept_a_refused_commit_gets_no_write_before_its_restart(sim):
+    session = sim.session("BEGIN", LARGE_INSERT)
+    sim.fail("COMMIT", None, NOT_LEADER.but(deposes=False))
+    failure(session, "COMMIT")
+    assert (session.run(SELECT).fetchall(), type(failure(session, INSERT))) == ([], errors.Refused)
+    sim.weights.clear()
+    session.run(INSERT)
+
+
+def batch_of_an_import(sim, fault):
+    bulk = Bulk(sim.session(exactly_once=True), "t", width=1)
+    for number in range(600):
+        bulk.add([number])
+    sim.fail("COMMIT", None, fault)
+    return bulk
+
+
+@pytest.mark.parametrize("is_applied", [False, True])
+def test_an_import_marks_the_node_only_if_the_cluster_lacks_the_batch(sim, is_applied):
+    bulk = batch_of_an_import(sim, LEADERSHIP_LOST.but(runs=is_applied))
+    bulk.flush()
+    assert (bulk.applied, len(sim.rows), is_marked(sim)) == (600, 600, not is_applied)
+
+
+def test_a_node_that_leads_again_and_lacks_the_token_has_kept_nothing(sim):
+    batch_of_an_import(sim, LEADERSHIP_LOST.but(deposes=False)).flush()
+    assert (len(sim.rows), sim.weights, sim.told.warnings) == (600, {}, [])
+
+
+def test_a_token_is_not_believed_on_a_node_that_may_be_alone_in_having_it(sim):
+    bulk = batch_of_an_import(sim, Fault(Failure(9, "interrupted"), runs=True))
+    with pytest.raises(errors.OutcomeUnknown):
+        bulk.flush()
+    assert (bulk.applied, bulk.doubtful, is_marked(sim)) == (0, 600, True)
