@@ -179,7 +179,7 @@ def _check_states(found: ProductFindings, product: Product, view: View) -> None:
         found.problems.append(_count_as_offline(down, product))
     answering = [member for member in found.offline if member not in down]
     if answering:
-        found.problems.append(f"{_count_as_offline(answering, product)}. {_why_offline(answering, view)}")
+        found.problems.append(f"{_count_as_offline(answering, product)}. {_why_offline(answering, found, view)}")
     # Somebody has evacuated them on purpose, so this is only a warning, as for a drained node.
     for member in found.evacuated:
         restore = product.restore_command(member.name)
@@ -196,20 +196,45 @@ def _count_as_offline(members: Sequence[Listed], product: Product) -> str:
     return f"{product.title} counts {names} as offline: no heartbeat for {_duration(_latest_heartbeat(members).age)}"
 
 
-def _why_offline(members: Sequence[Listed], view: View) -> str:
+def _why_offline(members: Sequence[Listed], found: ProductFindings, view: View) -> str:
     """The likely cause if members count as offline although their nodes answer."""
     assert view.leader is not None  # the table was read there
+    assert found.product is not None
     they_answer = plural(len(members), "Its node answers", "Their nodes answer")
+    leader = next((member for member in found.members if is_same(member, view.leader)), None)
+    if leader is not None and _sends_no_heartbeats(leader):
+        return f"{they_answer}, but {_about_silent_leader(leader, found.product)}"
     offset = _latest_heartbeat(members).clock_offset
     if abs(offset) < _CLOCKS_DIFFER:
         return (
-            f"{they_answer}, so a wrong clock is a likely cause: compare the clocks of all members. "
-            "A member that has just started is online again with the next heartbeat"
+            f"{they_answer}. A member that has just started is online again with the next heartbeat. If that does not "
+            f"happen, look for failed heartbeats in the log of the leader {view.leader.address}"
         )
     direction = "behind" if offset > 0 else "ahead of"
     return (
         f"{they_answer}, so a wrong clock is a likely cause: the clock of the leader {view.leader.address} is "
         f"{_duration(abs(offset))} {direction} that of this machine"
+    )
+
+
+def _sends_no_heartbeats(leader: Listed) -> bool:
+    """Each round also stamps the leader's own row. If that is old by its own clock, no clock is to blame."""
+    heartbeat = leader.state.heartbeat
+    if heartbeat is None:
+        return False
+    age_there = heartbeat.age - max(heartbeat.clock_offset, 0.0)
+    return age_there >= heartbeat.threshold
+
+
+def _about_silent_leader(leader: Listed, product: Product) -> str:
+    """LXD and Incus act as the leader only if their own copy of their role says voter (cluster/gateway.go, isLeader).
+    They read that copy when they start, and do not notice a vote that they get in dqlite alone."""
+    cure = f"Unless it was elected only seconds ago, restart {product.title} on {leader.name}"
+    if product.home:  # which tells how it is installed
+        cure += f". There, run: {product.service(product.home).restart}"
+    return (
+        f"the leader {leader.name} sends no heartbeats. Most likely, its {product.title} does not know that it is a "
+        f"voter, because it got that role in dqlite alone. {cure}"
     )
 
 

@@ -97,11 +97,20 @@ def test_a_database_that_does_not_exist_is_not_created(cluster, database, monkey
     assert not exists(missing, view.leader.address, view.leader.members, Network())
 
 
-def test_members_without_heartbeats_are_one_problem_that_names_the_clock(lxd):
+def test_members_without_heartbeats_are_one_problem_that_names_the_leader(lxd):
     assert lxd.health()["state"] == "green"
     lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(600)}")
-    assert lxd.health()["problems"] == [Facts("LXD counts m1", "m2", "m3", "offline", "10 minutes", "wrong clock")]
+    [problem] = lxd.health()["problems"]
+    assert problem == Facts("LXD counts m1", "m2", "m3", "offline", "10 minutes", "sends no heartbeats", "restart LXD")
+    assert "clock" not in problem
     assert lxd.metrics()["dqlite_product_members_offline"] == 3
+
+
+def test_a_leader_that_stamps_its_own_row_needs_no_restart(lxd):
+    lxd.run(f"UPDATE nodes SET heartbeat = {AGO.format(600)} WHERE address <> ?", lxd.health()["leader"])
+    [problem] = lxd.health()["problems"]
+    assert problem == Facts("offline", "just started", "failed heartbeats")
+    assert "restart" not in problem
 
 
 def test_a_leader_whose_clock_is_behind_is_found_although_its_heartbeats_look_fresh_there(lxd, monkeypatch):
