@@ -1,7 +1,7 @@
 """The guides tell the truth: their console blocks are typed on a terminal, and must look as they say.
 
 Lines that begin with a prompt (`$ ` of a shell, `demo@127.0.0.1:9001> ` of dqshell, `[y/N] ` of a question) are typed;
-all lines are what then stands on the screen. `...` stands for anything. Ids and times may differ, and with them the
+all lines are what then stands on the screen. `...` stands for anything. Ids, times and releases may differ, and so may
 widths of tables. So may ports, and it is open which of two followers becomes the leader: any assignment of the nodes to
 the ports in the text will do, as long as it is the same everywhere in a block.
 """
@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver.quirks.refusals import SEVERAL_DATABASES
+from dqshell.driver.quirks.releases import KINDS
 from dqshell.errors import EXIT_CODE_MEANINGS
 from dqshell.render.settings import MODE_NAMES
 from tests.on_path import with_dqshell
@@ -84,6 +85,7 @@ def _matches(expected: str, seen: str) -> bool:
 # What is different each time, and how wide it makes a table.
 VARYING = (
     (re.compile(f"notice: {re.escape(SEVERAL_DATABASES)}\n"), ""),  # on servers that do so
+    (re.compile("|".join(re.escape(str(kind)) for kind in KINDS)), "RELEASE"),
     (re.compile(r", \d+(?:\.\d+)? ms of it network"), ""),  # said where it takes long
     (re.compile(r"\b(?:[0-9a-f]{12,16}|\d{17,20})\b"), "ID"),
     (re.compile(r"(?<![\d.])\d+\.\d+(?: m?s\b|(?![\d.]))|\b\d+ ms\b"), "TIME"),

@@ -21,7 +21,7 @@ from string import ascii_lowercase
 from time import time
 
 from ..driver import Connection
-from ..driver.node.restart_marker import DETAILED_DRAIN_MARKERS, DRAINED_WEIGHT, exact_weight
+from ..driver.node.restart_marker import DETAILED_DRAIN_MARKERS, DRAINED_WEIGHT, split_weight
 from ..wording import counted
 
 _MORE = "*"  # stands for the part of a name that does not fit
@@ -82,10 +82,15 @@ class DrainMarker:
 
 def read_marker(connection: Connection) -> DrainMarker | None:
     """The node's drain marker, if it has one. Raises DatabaseError."""
-    weight = exact_weight(connection)
-    if weight == DRAINED_WEIGHT or weight in DETAILED_DRAIN_MARKERS:
-        return DrainMarker(weight)
-    return None
+    return marker_in(connection.describe().weight)
+
+
+def marker_in(weight: int) -> DrainMarker | None:
+    """The drain marker in a weight as the node reports it, if there is one."""
+    shown, _ = split_weight(weight)
+    if shown != DRAINED_WEIGHT:
+        return None
+    return DrainMarker(weight & DRAINED_WEIGHT)  # the higher bits are the restart marker
 
 
 def this_user() -> str:

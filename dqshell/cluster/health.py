@@ -52,6 +52,7 @@ class Health:
         if proof is not None:
             # Its problems begin with one for each node that has failed.
             self._problems += [Remark(*pair) for pair in zip_longest(proof.problems, proof.failed, fillvalue="")]
+        self._drains = list(_about_drained_members(view))
         told = self.problems
         self._warnings = [remark for remark in _warnings(view, listed) if remark.text not in told]
 
@@ -85,11 +86,12 @@ class Health:
         return f"{self.state}: {self._numbers}"
 
     def __str__(self) -> str:
-        """One line with the first problem."""
+        """One line with the first problem. It also names the drained nodes, because the numbers still count them."""
+        line = "; ".join([self.summary, *map(self._with_name, self._drains)])
         if not self._problems:
-            return self.summary
+            return line
         first, *others = self.problems
-        line = f"{self.summary}; {' '.join(first.split())}"
+        line += f"; {' '.join(first.split())}"
         if others:
             line += f" (and {len(others)} more)"
         return line
@@ -254,7 +256,8 @@ def _warnings(view: View, listed: Mapping[int, str]) -> Iterator[Remark]:
     members = view.members()
     yield from _about_the_number_of_voters(members)
     yield from _about_failure_domains(view.voters)
-    yield from _about_drained_members(members)
+    yield from _about_drained_members(view)
+    yield from _about_releases(view)
     roles = {member.role for member in members}
     if VOTER in roles and len(roles) > 1 and STANDBY not in roles:
         yield Remark("there is no stand-by that could replace a voter immediately")
@@ -286,13 +289,21 @@ def _about_failure_domains(voters: Sequence[Node]) -> Iterator[Remark]:
         yield Remark(f"all voters are in the same failure domain, {voters[0].domain_name}")
 
 
-def _about_drained_members(members: Sequence[Member]) -> Iterator[Remark]:
-    for drained in members:
-        if not drained.drained:
+def _about_drained_members(view: View) -> Iterator[Remark]:
+    without_them = Standing(one.changed(online=one.online and not one.drained) for one in view.members())
+    for node in view.nodes:
+        if not node.is_drained or node.role is None:
             continue
-        without_it = Standing(one.changed(online=False) if one is drained else one for one in members)
-        if without_it.works or not drained.online:
-            text = f"{drained.address} is drained, so it may go down"
-        else:
-            text = f"{drained.address} is marked as drained, but must not go down: drain or undrain it"
-        yield Remark(text, drained.address)
+        is_needed = node.role == VOTER and node not in view.cut_off and not without_them.works
+        text = "is drained, so it may go down"
+        if is_needed:
+            text = "is marked as drained, but must not go down: drain or undrain it"
+        if node.drain_marker is not None and node.drain_marker.has_details:
+            text += f" ({node.drain_marker})"
+        yield about(node, text)
+
+
+def _about_releases(view: View) -> Iterator[Remark]:
+    groups = [f"{', '.join(addresses)} ({release})" for release, addresses in view.releases.items()]
+    if len(groups) > 1:
+        yield Remark(f"the nodes run different releases of dqlite: {'; '.join(groups)}. Upgrade the older ones")

@@ -16,12 +16,12 @@ _SHARE_OF_TIMEOUT = 0.4  # how long silent nodes are waited for after the leader
 
 
 def look_at_all(listener: Listener, target: Target) -> View:
-    """The cluster, with the status of each node.
+    """The cluster, with the status and the release of each node.
 
     Once the leader is known, silent nodes do not get all of their time, which is long enough for a busy leader.
     """
     wait_rule = once_led(_SHARE_OF_TIMEOUT * target.network.timeout)
-    return look(target.addresses, target.network, listener=listener, wait_rule=wait_rule)
+    return look(target.addresses, target.network, listener=listener, wait_rule=wait_rule, with_releases=True)
 
 
 def look_briefly(listener: Listener, target: Target) -> View:

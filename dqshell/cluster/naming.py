@@ -11,12 +11,17 @@ accepts only names that are whole, and the beginning of an id where an accident 
     a host, with or without its domain         10.0.0.2, db2    yes         yes
     a long enough beginning of a generated id  2dc1             yes         yes
     any beginning of an address or an id       10.0.0, 2        no          yes
+
+`transfer` is easily taken back, so it also accepts the last line, except for a whole IP address: 10.0.0.2 never stands
+for 10.0.0.21. The word `self` stands for the node on this machine, unless a member has that name or host.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import Protocol, TypeVar
+
+SELF = "self"
 
 _FIRST_IDS = (1, 0x2DC171858C3155BE)  # of the node that has founded a cluster: in libdqlite, and in go-dqlite
 
@@ -62,9 +67,20 @@ def named_by(
     if found:
         return found
 
-    if lenient:
+    if lenient and word != SELF:
         return [node for node in nodes if _begins_any(word.removeprefix("0x"), _exact_names(node))]
     return _by_beginning_of_id(word, nodes, list(names.values()))
+
+
+def is_ip_address(word: str) -> bool:
+    """Whether the word is a whole IP address, without a port."""
+    from ipaddress import ip_address  # slow to import
+
+    try:
+        ip_address(word.strip("[]"))
+    except ValueError:
+        return False
+    return True
 
 
 def _addresses(node: Nameable) -> list[str]:

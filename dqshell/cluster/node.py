@@ -12,16 +12,19 @@ from typing import TYPE_CHECKING
 
 from ..driver import ROLE_NAMES, SPARE, VOTER, ServerInfo, role_name
 from ..driver.node.restart_marker import RestartMark
+from ..driver.quirks.releases import KINDS, Releases
 from ..driver.routing.no_leader import how_to_reach, only_unlisted, out_of_reach
 from ..driver.transport.via import Via
 from ..errors import Error, InterfaceError, NoLeader
-from .naming import named_by
+from .naming import SELF, is_ip_address, named_by
 from .quorum import DRAINED_WEIGHT, Member, majority
+from .this_machine import configured_address, is_on_this_machine
 
 if TYPE_CHECKING:
     from ..products import Product
     from ..products.facts import MemberState
     from ..storage.configuration import StoredMember
+    from .drain_marker import DrainMarker
 
 
 BLANK = "another node runs at its address, without data"
@@ -41,6 +44,8 @@ class Node:
     certificate_days  how long its certificate is valid; None without one
     restart_mark      what a client has noted on it, besides the weight
     product_state     what the product's tables say about it; None if they were not read, or do not list it
+    drain_marker      who has drained it and when; None if nobody has since its last start
+    release           the releases of dqlite that it may run; None if it was not asked, or did not tell
     """
 
     address: str
@@ -59,6 +64,13 @@ class Node:
     certificate_days: float | None = None
     restart_mark: RestartMark | None = None
     product_state: MemberState | None = None
+    drain_marker: DrainMarker | None = None
+    release: Releases | None = None
+
+    @property
+    def is_drained(self) -> bool:
+        """Whether it was drained, and has not restarted since."""
+        return self.weight == DRAINED_WEIGHT and not self.is_replaced
 
     @property
     def is_evacuated(self) -> bool:
@@ -183,6 +195,13 @@ class View:
         named = [node for node in self.voters if node.is_online and node.named_leader is not None]
         return [node for node in named if leader is None or node.named_leader != leader.address]
 
+    @property
+    def releases(self) -> dict[Releases, list[str]]:
+        """The addresses of the members that have told their release, by that; the oldest comes first."""
+        members = [node for node in self._listed if node.is_online]
+        found = {kind: [node.address for node in members if node.release is kind] for kind in KINDS}
+        return {kind: addresses for kind, addresses in found.items() if addresses}
+
     def followers(self, leader: Node) -> int:
         """How many voters name this node as the leader, itself included."""
         return sum(node.named_leader == leader.address for node in self.voters)
@@ -217,7 +236,7 @@ class View:
                 domain=node.domain,
                 weight=node.weight,
                 latency=node.latency,
-                drained=node.weight == DRAINED_WEIGHT and not node.is_replaced,
+                drained=node.is_drained,
                 replaced=node.is_replaced,
                 cut_off=node in cut_off,
                 needs_restart=bool(node.restart_reason),
@@ -238,6 +257,8 @@ class View:
         found = named_by(wanted, self.nodes, self.names, lenient)
         if len(found) == 1:
             return found[0]
+        if not found and wanted.lower() == SELF:
+            return self._own_node()
         word = wanted.lower().removeprefix("0x")
         similar = found or named_by(wanted, self.nodes, self.names, lenient=True)
         if len(similar) > 1:
@@ -245,9 +266,42 @@ class View:
         advice = None
         if similar:
             advice = "This command changes something, so it needs a node's whole address, host, name or id."
-        members = [node for node in self.nodes if node.id is not None]
-        known = self._described(members or self.nodes)
+        known = self._described(self._listed)
         raise InterfaceError(f"{word!r} is not a node of this cluster: {known}", advice=advice)
+
+    def find_abbreviated(self, wanted: str) -> Node:
+        """Find a node by a whole name, or else by a unique beginning that is no IP address. Raises InterfaceError."""
+        is_whole = bool(named_by(wanted, self.nodes, self.names, lenient=False)) or is_ip_address(wanted)
+        return self.find(wanted, lenient=not is_whole)
+
+    def on_this_machine(self) -> list[Node]:
+        """The member that the product's files here name. If they name none, those with an address of this machine."""
+        if address := configured_address(self.product):
+            return [node for node in self._listed if address in (node.address, node.listed_as)]
+        # The address of a member behind a tunnel belongs to another network, even if this machine has it, too.
+        direct = [node for node in self._listed if node.address not in self.via.routes]
+        return [node for node in direct if is_on_this_machine(node.address)]
+
+    def _own_node(self) -> Node:
+        """The node that `self` stands for. Raises InterfaceError."""
+        found = self.on_this_machine()
+        if len(found) == 1:
+            return found[0]
+        if found:
+            problem = "matches more than one node, because all of these are on this machine"
+        elif address := configured_address(self.product):
+            problem = f"is {address} by the application's files, which is not a node of this cluster"
+        else:
+            problem = "is not a node of this cluster, because none of these is on this machine"
+        raise InterfaceError(
+            f"{SELF!r} {problem}: {self._described(found or self._listed)}",
+            advice="Name the node by its address, name or id.",
+        )
+
+    @property
+    def _listed(self) -> list[Node]:
+        """The members. If no node tells who they are, the given addresses stand for them."""
+        return [node for node in self.nodes if node.id is not None] or self.nodes
 
     def _described(self, nodes: Sequence[Node]) -> str:
         """These nodes, each with its address, name and id."""

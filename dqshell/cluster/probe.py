@@ -4,18 +4,23 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from functools import cache, partial
 from time import monotonic
 
 from ..driver import VOTER, Listener, Network
 from ..driver.node.restart_marker import split_weight
+from ..driver.quirks.releases import QUESTIONS, identify
 from ..driver.routing.cluster_identity import is_same
 from ..driver.routing.no_leader import believed
 from ..driver.transport.dial import split_address
 from ..errors import Error, InterfaceError, NodeUnreachable, NoLeader
 from ..system.interrupts import sleep
 from ..system.threads import Inbox, start_thread
+from ..wire.messages import Describe
+from .drain_marker import marker_in
 from .kept_connections import KeptConnections
+from .naming import SELF
 from .node import Node, View, find_member, leads_its_own, mistaken, moved_leader
 from .target import Target
 
@@ -38,7 +43,10 @@ _FIRST_PAUSE, _LONGEST_PAUSE = 0.01, 0.5  # between two polls
 class Question:
     """What one node is asked, in its own thread. `seconds`: how long it took; None until then."""
 
-    def __init__(self, address: str, network: Network, timeout: float | None, done: Inbox) -> None:
+    def __init__(
+        self, address: str, network: Network, timeout: float | None, done: Inbox, with_release: bool = False
+    ) -> None:
+        self._with_release = with_release
         self.node = Node(address)
         self.begun = monotonic()
         self.seconds: float | None = None
@@ -52,12 +60,18 @@ class Question:
                 begun = monotonic()
                 node.members = connection.cluster()
                 node.latency = (monotonic() - begun) * 1000
+                if self._with_release:
+                    connection.foresee((Describe(), 0), *QUESTIONS)  # so that it takes no further round trip
                 metadata = connection.describe()
                 node.named_leader, node.named_id = named.address, named.id
                 node.failure_domain = metadata.failure_domain
                 node.weight, node.restart_mark = split_weight(metadata.weight)
+                node.drain_marker = marker_in(metadata.weight)
                 if connection.certificate is not None:
                     node.certificate_days = connection.certificate.days_left
+                if self._with_release:
+                    with suppress(NodeUnreachable):  # it has answered all that decides whether it is online
+                        node.release = identify(connection)
         except Error as error:
             node.error = error
         finally:
@@ -72,20 +86,22 @@ def look(
     listener: Listener | None = None,
     silence: Silence | None = None,
     wait_rule: WaitRule | None = None,
+    *,
+    with_releases: bool = False,
 ) -> View:
     """Ask `addresses`, and every member that they name, at the same time. Each step may take `timeout` seconds.
 
     Never fails: a node that does not answer is returned with an error. The listener hears the answers.
 
     `silence`: nodes that did not answer earlier; new ones are added. Without `wait_rule`, wait for all nodes. If no
-    node answers, ask the members that `network` remembers.
+    node answers, ask the members that `network` remembers. `with_releases`: also find out each node's release.
     """
     network = network or Network()
     silence = {} if silence is None else silence
     servers = list(dict.fromkeys(addresses))
 
     def ask(addresses: Iterable[str]) -> View:
-        return _merged(_Round(network, timeout, silence, wait_rule).answers(addresses))
+        return _merged(_Round(network, timeout, silence, wait_rule, with_releases).answers(addresses))
 
     view = ask(servers)
     if network.remembered is not None and view.leader is not None:
@@ -114,7 +130,10 @@ def _names(view: View, network: Network) -> dict[str, str]:
 class _Round:
     """One round of questions: to some nodes, and to all others that they name. See `look` for the arguments."""
 
-    def __init__(self, network: Network, timeout: float | None, silence: Silence, wait_rule: WaitRule | None) -> None:
+    def __init__(
+        self, network: Network, timeout: float | None, silence: Silence, wait_rule: WaitRule | None, with_releases: bool
+    ) -> None:
+        self._with_releases = with_releases
         self._network = network
         self._timeout = timeout
         self._silence = silence
@@ -144,7 +163,7 @@ class _Round:
             self._nodes[address] = Node(address, error=error)
         else:
             self._nodes[address] = None
-            self._pending[address] = Question(address, self._network, self._timeout, self._done)
+            self._pending[address] = Question(address, self._network, self._timeout, self._done, self._with_releases)
 
     def _still_silent(self, address: str) -> Error | None:
         """The error of a node that has delayed us before, unless it has answered in the background since."""
@@ -206,7 +225,7 @@ def once_heard(wanted: str, lenient: bool) -> WaitRule:
 
     def wait_rule(heard: Sequence[Node], waiting: Sequence[Node]) -> float | None:
         leader = leader_of(heard)
-        if leader is None:
+        if leader is None or wanted.lower() == SELF:  # only the whole view tells which node that is
             return None
         try:
             address = find_member(leader.members, wanted, lenient=lenient)
@@ -271,7 +290,8 @@ def _endpoints(address: str) -> set[object]:
 class Poller:
     """Polls the cluster for `target.wait` seconds, until a condition holds."""
 
-    def __init__(self, target: Target, listener: Listener) -> None:
+    def __init__(self, target: Target, listener: Listener, *, with_releases: bool = False) -> None:
+        self._with_releases = with_releases
         self._target = target
         self._listener = listener
         self._begun = monotonic()
@@ -299,7 +319,15 @@ class Poller:
         """The cluster as plans need it: with what the product's tables say about each node. Never fails."""
         target = self._target
         timeout = min(target.network.timeout, _STEP)
-        view = look(target.addresses, target.network, timeout, self._listener, target.silence, _once_voters_answered)
+        view = look(
+            target.addresses,
+            target.network,
+            timeout,
+            self._listener,
+            target.silence,
+            _once_voters_answered,
+            with_releases=self._with_releases,
+        )
         if view.product is not None and view.product.has_member_states:
             from .product_members import add_states, recent_members  # only the clusters of products need it
 

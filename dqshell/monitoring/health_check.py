@@ -13,12 +13,14 @@ from ..cluster.node import View
 from ..cluster.probe import Poller
 from ..cluster.product_health import ProductFindings
 from ..cluster.product_members import add_states
+from ..cluster.quorum import DRAINED_WEIGHT
 from ..cluster.quorum_check import check_all, in_turn
 from ..cluster.target import Target
 from ..cluster.transfer import consequence
 from ..cluster.write_probe import prove_write
 from ..errors import ExitCode
 from ..output.console import Console
+from ..system.shell_command import shell_command
 from .context import Context
 from .examination import add_local_causes, examine
 
@@ -99,8 +101,18 @@ def check(context: Context, target: Target, request: Request) -> Checked:
         add_states(view, findings.members)
 
     health = Health(view, target.listed, request.max_latency, leaderless, write_problem, proof)
-    health.add(findings.problems, findings.warnings, findings.names)
+    health.add(findings.problems, [*findings.warnings, *_not_undrained(view)], findings.names)
     return Checked(request, view, findings, health, proof, write_time)
+
+
+def _not_undrained(view: View) -> list[str]:
+    """A warning for each node that is back from its maintenance, and that this machine still has on record."""
+    return [
+        f"{member.address} was drained on this machine, and is back. If its maintenance is over, run: "
+        + shell_command("dqshell", "undrain", member.address)
+        for member in drains.marked(view.members())
+        if member.drained and member.online and member.weight != DRAINED_WEIGHT
+    ]
 
 
 def _look_for_a_leader(console: Console, target: Target) -> tuple[View, float]:
@@ -108,7 +120,7 @@ def _look_for_a_leader(console: Console, target: Target) -> tuple[View, float]:
 
     If a majority answers, wait for an election. Also wait if a leader is out of reach: it may just have failed.
     """
-    poller = Poller(target, console)
+    poller = Poller(target, console, with_releases=True)
     view = poller.settled(look_at_all(console, target))
     while view.leader is None and (view.majority_answers or view.unreached_leader):
         reason = "the leader does not answer" if view.unreached_leader else "there is no leader"
@@ -155,6 +167,7 @@ def show_in_words(console: Console, checked: Checked) -> None:
 def show_as_row(console: Console, checked: Checked) -> None:
     """Show the result in the chosen format. Scripts depend on the keys and their order."""
     health = checked.health
+    answering = [node for node in checked.view.nodes if node.is_online and node.role is not None]
     facts = {
         "state": health.state,
         "leader": health.leader or health.named_leader,
@@ -165,5 +178,7 @@ def show_as_row(console: Console, checked: Checked) -> None:
         "problems": health.problems,
         "warnings": health.warnings,
         "unchecked": checked.unchecked,
+        "drained": [node.address for node in answering if node.is_drained],
+        "needs_restart": [node.address for node in answering if node.restart_reason],
     }
     console.show(list(facts), [list(facts.values())])

@@ -49,6 +49,7 @@ def show_metrics(context: Context, checked: Checked, cluster: str | None) -> Non
         Gauge("database_size_bytes", "Size of the database.", sizes),
         Gauge("last_election_timestamp_seconds", "When the node on this machine voted last.", election),
         *_product_gauges(checked.findings),
+        *_maintenance_gauges(checked.view),
     )
     for gauge in gauges:
         for line in _format_gauge(gauge, common_labels):
@@ -110,6 +111,21 @@ def _node_gauges(view: View) -> Iterator[Gauge]:
     yield Gauge("node_leads", "Whether it leads.", leads)
     yield Gauge("node_latency_seconds", "Time of one round trip.", latencies)
     yield Gauge("node_certificate_expiry_timestamp_seconds", "When the node's certificate expires.", expiries)
+
+
+def _maintenance_gauges(view: View) -> Iterator[Gauge]:
+    drained, restarts, releases = [], [], []
+    for node in view.nodes:
+        if node.role is None or not node.is_online:
+            continue
+        labels = {"node": node.address}
+        drained.append((labels, node.is_drained))
+        restarts.append((labels, bool(node.restart_reason)))
+        if node.release is not None:
+            releases.append(({**labels, "release": str(node.release)}, 1))
+    yield Gauge("node_drained", "Whether the node was drained, and has not restarted since.", drained)
+    yield Gauge("node_needs_restart", "Whether it must be restarted.", restarts)
+    yield Gauge("node_release_info", "The releases of dqlite that it may run.", releases)
 
 
 def _product_gauges(findings: ProductFindings) -> Iterator[Gauge]:

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from ..cluster.agreement import disagreements, outdated
 from ..cluster.health import for_a_majority
 from ..cluster.lookup import look_at_all, look_briefly
 from ..cluster.node import Node, View
-from ..cluster.quorum import DRAINED_WEIGHT
 from ..cluster.target import Target
 from ..driver import role_name
 from ..errors import NoLeader, Unavailable
@@ -35,6 +34,9 @@ def show_nodes(console: Console, target: Target) -> None:
         rows = [_row(node) for node in view.nodes]
         columns = list(rows[0])
     console.show(columns, [[row[column] for column in columns] for row in rows])
+    if console.is_for_a_person:
+        for line in _below_the_table(view, with_releases="release" not in columns):
+            console.paragraph(line)
 
     members = view.authority.members if view.authority else []
     for sentence in disagreements(view) + outdated(members, target.listed):
@@ -51,9 +53,12 @@ def _row(node: Node) -> Row:
     """All that is known of a node. The keys and their order are the same for every node, also for a dead one."""
     node_id = None if node.id is None else str(node.id)  # a text, because many programs would round the number
     latency = None if node.latency is None else round(node.latency, 2)
-    members = error = None
+    release = None if node.release is None else str(node.release)
+    members = error = drained = needs_restart = None
     if node.is_online:
         members = ",".join(f"{member.address}={role_name(member.role)}" for member in node.members)
+        drained = node.is_drained
+        needs_restart = bool(node.restart_reason)
     else:
         error = str(node.error)
     return {
@@ -68,6 +73,9 @@ def _row(node: Node) -> Row:
         "says_leader": node.named_leader,
         "says_members": members,
         "error": error,
+        "release": release,
+        "drained": drained,
+        "needs_restart": needs_restart,
     }
 
 
@@ -80,7 +88,7 @@ def _table_for_a_person(view: View, width: int) -> tuple[Sequence[str], list[Row
         row["name"] = names.get(node.address)
         if node.id is not None:
             row["id"] = f"{node.id:x}"
-        if node.weight == DRAINED_WEIGHT and node.role is not None:
+        if node.is_drained and node.role is not None:
             row["role"] = f"{node.role_name}, drained"
             row["weight"] = None
         rows.append(row)
@@ -90,9 +98,25 @@ def _table_for_a_person(view: View, width: int) -> tuple[Sequence[str], list[Row
     if names:
         wide = ("name", *_WIDE)
         narrow = ("name", *_NARROW[1:])  # in place of the id
-    if _table_width(wide, rows) <= width:
-        return wide, rows
-    return narrow, rows
+    columns = wide if _table_width(wide, rows) <= width else narrow
+    if view.releases and _table_width([*columns, "release"], rows) <= width:
+        columns = [*columns, "release"]
+    return columns, rows
+
+
+def _below_the_table(view: View, with_releases: bool) -> Iterator[str]:
+    """What a person should know about the nodes, and the table has no room for."""
+    answering = [node for node in view.nodes if node.is_online]
+    for node in answering:
+        if node.drain_marker is not None and node.drain_marker.has_details:
+            yield f"{node.address}: {node.drain_marker}"
+        if node.restart_reason:
+            yield f"{node.address}: must be restarted: {node.restart_reason}"
+    if not with_releases:
+        return
+    for release, addresses in view.releases.items():
+        who = "all nodes" if len(addresses) == len(view.nodes) else ", ".join(addresses)
+        yield f"{who}: dqlite {release}"
 
 
 def _table_width(columns: Sequence[str], rows: Sequence[Row]) -> int:

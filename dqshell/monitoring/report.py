@@ -18,7 +18,6 @@ from ..config.schema import COMMANDS, TEXT
 from ..datadir.data_places import DataPlace, find_data
 from ..datadir.inspect import inspect
 from ..driver import role_name
-from ..driver.quirks.releases import identify
 from ..errors import ConfigurationError, Error, Interrupted, reason_of
 from ..output.report import without_keys
 from ..past.history import cluster_history
@@ -110,7 +109,14 @@ class Report:
     def _view(self) -> View:
         target = self._context.target
         timeout = min(STEP, target.network.timeout)
-        return look(target.addresses, target.network, timeout, self._context.console, wait_rule=once_led(STEP / 2))
+        return look(
+            target.addresses,
+            target.network,
+            timeout,
+            self._context.console,
+            wait_rule=once_led(STEP / 2),
+            with_releases=True,
+        )
 
     @cached_property
     def _findings(self) -> ProductFindings:
@@ -151,21 +157,11 @@ class Report:
             latency = f"{node.latency:.1f} ms"
         if node.certificate_days is not None:
             expires_in = f"{node.certificate_days:.0f} days"
-        if node.is_online:
-            release = self._release_of(node.address)
+        if node.release is not None:
+            release = str(node.release)
         state = "leads" if node.is_leader else node.said
         cells = node.address, node.role_name or "", state, latency, release, expires_in
         return f"| {' | '.join(map(_escaped, cells))} |"
-
-    def _release_of(self, address: str) -> str:
-        """Which releases of dqlite this node may be, or why that is unknown."""
-        try:
-            with self._context.target.network.connect(address, STEP) as connection:
-                return str(identify(connection))
-        except Interrupted:
-            raise
-        except Error as error:
-            return error.message
 
     def _members(self) -> Lines:
         """The lists of members. Nodes that agree share a line, so that a disagreement stands out."""

@@ -30,6 +30,9 @@ KEYS = [
     "says_leader",
     "says_members",
     "error",
+    "release",
+    "drained",
+    "needs_restart",
 ]
 
 

@@ -20,7 +20,19 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
 
-KEYS = ["state", "leader", "voters", "online", "quorum", "tolerates", "problems", "warnings", "unchecked"]
+KEYS = [
+    "state",
+    "leader",
+    "voters",
+    "online",
+    "quorum",
+    "tolerates",
+    "problems",
+    "warnings",
+    "unchecked",
+    "drained",
+    "needs_restart",
+]
 WELL = "green: 3 voters, 3 online, quorum 2: works, tolerates 1 more failure"
 UNCHECKED = ["whether the voters reach each other and keep up (--prove)", "whether a database accepts writes (--write)"]
 
@@ -37,7 +49,9 @@ def test_a_cluster_that_is_well_exits_with_0(cluster: Sandbox) -> None:
     assert health(cluster, "-q", "--require-leader", "--max-latency", "5000") == (f"{WELL}\n", 0)
     stdout, code = health(cluster, "-q", "-f", "json")
     assert code == 0
-    assert json.loads(stdout) == [dict(zip(KEYS, ["green", leader, 3, 3, 2, 1, [], [], UNCHECKED], strict=True))]
+    assert json.loads(stdout) == [
+        dict(zip(KEYS, ["green", leader, 3, 3, 2, 1, [], [], UNCHECKED, [], []], strict=True))
+    ]
     assert health(cluster, "-f", "csv", "-H")[0].splitlines() == [
         ",".join(KEYS),
         Facts(f'green,{leader},3,3,2,1,"",""', *UNCHECKED),

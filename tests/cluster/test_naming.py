@@ -101,6 +101,23 @@ def test_the_nodes_of_a_sandbox_keep_their_numbers() -> None:
             view.find(removed)
 
 
+@pytest.mark.parametrize(
+    ("word", "address"), [("127.0", BY_IP), ("127.0.0.21", BY_IP), ("db12.r", BY_NAME), ("[fd", BY_IPV6)]
+)
+def test_the_next_leader_may_be_abbreviated(word: str, address: str) -> None:
+    assert view_of({**MEMBERS}).find_abbreviated(word).address == address
+
+
+@pytest.mark.parametrize("word", ["127.0.0.2", "[fd00::2", "fd00::2", "4", ""])
+def test_an_ip_address_or_an_ambiguous_word_abbreviates_nothing(word: str) -> None:
+    with pytest.raises(InterfaceError, match=r"is not a node|more than one"):
+        view_of({**MEMBERS}).find_abbreviated(word)
+
+
+def test_a_whole_name_goes_before_an_abbreviation() -> None:
+    assert sandbox(1, 3, 4).find_abbreviated("3").id == GENERATED + 3
+
+
 def test_a_second_remove_takes_no_other_node(fresh_cluster: ClusterFactory, free_port: int) -> None:
     servers = ("-s", fresh_cluster(1).addresses[0])
     for host, id in ("127.0.0.2", "4"), ("127.0.0.21", "41"):

@@ -28,7 +28,7 @@ def test_as_much_is_shown_of_the_nodes_as_the_terminal_has_room_for(
         screen = console(on_terminal=True, mode="table")
         with suppress(NoLeader):  # for now
             show_nodes(screen, Target(cluster.addresses, Network()))
-        lines = said(screen.environment.stdout).splitlines()
+        lines = [line for line in said(screen.environment.stdout).splitlines() if line[0] in "+|"]
         assert len({len(line) for line in lines}) == 1
         assert len(lines[0]) <= width
         assert ("failure_domain" in lines[1]) is is_wide

@@ -2,14 +2,19 @@
 
 import json
 import re
+import sqlite3
 import subprocess
 import sys
+from contextlib import closing
 
 import pytest
 
+from dqshell.driver import SPARE, VOTER, Network
+from dqshell.driver.transport import Tls, dialer
 from tests.cli.program import surroundings, within
 from tests.cli.test_metrics import samples
 from tests.driver.nodes import wait_until
+from tests.facts import Facts
 from tests.peers.conftest import demand_lxd
 from tests.peers.test_recovery import LxdMembers, lxc
 
@@ -41,6 +46,17 @@ class Cluster(LxdMembers):
     def kill(self, number):
         self.running[number].process.kill()
         self.running[number].process.wait()
+
+    def restart(self, number):
+        self.running[number].process.terminate()  # as systemd does
+        self.running[number].process.wait(60)
+        self.start(number)
+
+    def bare_client(self):
+        """A connection to the first member."""
+        home, address, _ = self.running[1]
+        tls = Tls(f"{home}/server.crt", f"{home}/server.key", pin=f"{home}/cluster.crt")
+        return Network(20.0, dialer("lxd", tls)).connect(address)
 
     def listed(self):
         """What LXD itself says about its members, by name."""
@@ -122,13 +138,30 @@ def test_health_agrees_with_lxd_about_the_states_of_members(members):
     assert members.with_status("Evacuated") == []
     assert "evacuated" not in members.dqshell("health").stdout
 
-    # A test cannot set the leader's clock, so this has the same effect on the table.
-    late = "UPDATE nodes SET heartbeat = datetime('now', '-10 minutes') WHERE id = new.id"
-    members.sql(f"CREATE TRIGGER late AFTER UPDATE OF heartbeat ON nodes BEGIN {late}; END")
+    for number, member in members.running.items():
+        assert members.dqshell("describe", "self", on=number).stdout.startswith(f"{member.address}|")
+
+
+def test_a_leader_that_does_not_know_of_its_vote_is_cured_by_a_restart(members):
+    first = members.running[1]
+    lxc(first, "config", "set", "cluster.offline_threshold", "11")  # the least that it takes
+    # m2 starts as a member does that has heard of losing its vote, and has got it back by a bare ASSIGN since.
+    members.kill(2)
+    with closing(sqlite3.connect(members.running[2].home / "database/local.db")) as local:
+        with local:
+            local.execute("UPDATE raft_nodes SET role = ? WHERE id = 2", [SPARE])
+        members.start(2)
+        stored = "SELECT role FROM raft_nodes WHERE id = 2"
+        wait_until(lambda: local.execute(stored).fetchall() == [(VOTER,)], "no heartbeat has corrected the file")
+    with members.bare_client() as client:
+        client.transfer(2)
     wait_until(lambda: len(members.with_status("Offline")) == 3, "LXD does not count them as offline")
-    assert "wrong clock" in members.problem("as offline")
+
+    problem = members.problem("as offline")
+    assert problem == Facts("m2 sends no heartbeats", "that it is a voter", "LXD on m2", "systemctl restart lxd")
+    assert "clock" not in problem
     assert samples(members.dqshell("health", "-f", "prometheus").stdout)[OFFLINE] == 3
 
-    lxc(first, "config", "set", "cluster.offline_threshold", "900")
-    assert members.with_status("Offline") == []
+    members.restart(2)
+    wait_until(lambda: len(members.with_status("Online")) == 3, "the restart has not cured it")
     assert members.is_green()

@@ -30,6 +30,9 @@ def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
     """Ask every node of the cluster for its state, and show one row for each. A node that does not answer is shown with
     its error. If nodes disagree about the leader or the members, that is reported below the table.
 
+    It also shows which nodes are drained or must be restarted, and their releases of dqlite. Nodes do not report a
+    version, so a release is a range, such as "1.12.0 to 1.18.1".
+
     With --watch, a terminal shows latencies, leaders and events live. In a pipe, each change is a line of JSON.
 
     With --exec, a shell command runs for each event; several may run at once. The variable EVENT is node_lost,
@@ -133,6 +136,9 @@ def health(
 
     For monitoring, `-q` prints a single line, `-f json` an object, and `-f prometheus` metrics for the textfile
     collector of node_exporter.
+
+    A drained node and a mix of releases are only warnings. So a green cluster does not mean that a machine may reboot:
+    ask `drain --strict` for that.
 
     A voter counts as online if it follows the leader. It may still lag behind, or be unable to connect to the other
     voters. Only the quorum check of `--prove` finds that. The check pauses writes briefly, rolls back open

@@ -1,0 +1,19 @@
+"""Read from a product's files on this machine which node is its own."""
+
+from __future__ import annotations
+
+from ..config import servers
+from ..errors import ConfigurationError
+from ..storage.files import Folder
+from .product import Product
+
+
+def address_here(product: Product) -> str:
+    """The address of the node in the product's `home`; "" if its files do not tell."""
+    directory = product.data_directory(product.home)
+    if address := product.own_address(Folder(directory)):
+        return address
+    try:  # go-dqlite's app describes its own node in this file
+        return servers.read(f"file://{directory}/info.yaml").addresses[0]
+    except ConfigurationError:
+        return ""
