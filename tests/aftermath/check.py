@@ -28,7 +28,7 @@ from dqshell.sandbox.local import LAUNCHER_VARIABLE, Sandbox
 from tests import snapshots
 from tests.conftest import UNHURRIED_MS, reserved_ports
 
-from .client import TRANSFER, VOTER, Client, Failure
+from .client import ADD, ASSIGN, TRANSFER, VOTER, WEIGHT, Client, Failure
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -83,6 +83,11 @@ def check(cluster: Sandbox, database: str) -> None:
     """Raise Damage unless all nodes stay alive, and all voters are writable, equal and sound. Nobody else may write."""
     write_pages(cluster, database)
     _take_snapshots(cluster, database)
+    compare_voters(cluster, database)
+
+
+def compare_voters(cluster: Sandbox, database: str) -> None:
+    """The last step of `check`, which can be repeated after it: let each voter lead, read and write."""
     roles = on_leader(cluster, "", Client.roles, "list the members")
     first = leader(cluster)
     voters = sorted((node for node in cluster.nodes if roles.get(node.id) == VOTER), key=lambda node: node is not first)
@@ -165,6 +170,32 @@ def _quoted(name: str) -> str:
     return '"' + name.replace('"', '""') + '"'
 
 
+def restart(cluster: Sandbox, node: SandboxNode) -> None:
+    """Restart a node that may be stuck, or have ended."""
+    if node.home in processes.find(cluster.directory):
+        if leads(cluster, node):
+            with suppress(Failure, OSError):  # it only saves the time of an election
+                transfer(cluster, next(other for other in cluster.nodes if other is not node))
+        cluster.kill(node.number)  # a node with a reader does not stop in an orderly way
+    cluster.start(node.number)
+
+
+def readmit(cluster: Sandbox) -> None:
+    """Make all nodes voters, which takes back what commands such as `remove` and `drain` have done."""
+
+    def assign(leader: Client) -> None:
+        roles = leader.roles()
+        for node in cluster.nodes:
+            if node.id not in roles:
+                leader.ask(ADD, node.id, node.address)
+            if roles.get(node.id) != VOTER:
+                leader.ask(ASSIGN, node.id, VOTER)
+            with Client(cluster, node.address) as client:
+                client.ask(WEIGHT, 0)
+
+    on_leader(cluster, "", assign, "make all nodes voters again")
+
+
 def transfer(cluster: Sandbox, node: SandboxNode) -> None:
     """Try once to make a node the leader. Raises Failure or OSError."""
     if (present := leader(cluster)) is not node:
@@ -214,8 +245,10 @@ def persist(cluster: Sandbox, step: Callable[[], T], purpose: str) -> T:
 
 
 def demand_alive(cluster: Sandbox) -> None:
+    """Raise Damage if a node has ended, unless it was stopped in an orderly way."""
     running = processes.find(cluster.directory)
     for node in cluster.nodes:
         if node.home not in running:
             said = node.log.read_text(errors="replace").rpartition("ready\n")[2].strip().splitlines()
-            raise Damage(f"{node.address} has ended: {said[-1] if said else 'its log gives no reason'}")
+            if said[-1:] != ["stopped"]:
+                raise Damage(f"{node.address} has ended: {said[-1] if said else 'its log gives no reason'}")

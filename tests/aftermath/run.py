@@ -6,7 +6,7 @@ import re
 import shlex
 import subprocess
 import sys
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 from random import Random
@@ -21,7 +21,7 @@ from tests.conftest import server_version
 from tests.limits import LIMIT
 
 from . import check, shop
-from .client import ADD, ASSIGN, DESCRIBE, VOTER, WEIGHT, Client, Failure
+from .client import DESCRIBE, Client
 from .endings import CLEAN, END_THE_ENDLESS, ENDINGS, LOST_LEADER, SETTINGS, TIMEOUT, Scene
 from .process import Process
 from .uses import USES
@@ -141,11 +141,11 @@ def _run(cluster: Sandbox, home: Path, report: Report) -> None:
     if limited or advised:
         report.verdict = ADVISED if advised else LIMITED
     for node in dict.fromkeys(advised + limited):
-        _restart(cluster, node)
+        check.restart(cluster, node)
     is_marked = check.persist(
         cluster, lambda: any(_is_marked(cluster, node) for node in cluster.nodes), "ask the nodes"
     )
-    check.on_leader(cluster, "", lambda client: _readmit(cluster, client), "make all nodes voters again")
+    check.readmit(cluster)
     check.check(cluster, shop.DATABASE)
 
     if plan.ending in CLEAN and not use.is_endless:
@@ -223,24 +223,3 @@ def _is_marked(cluster: Sandbox, node: SandboxNode) -> bool:
         answer = client.ask(DESCRIBE, 0)
     answer.number()  # the failure domain
     return split_weight(answer.number())[1] is not None
-
-
-def _restart(cluster: Sandbox, node: SandboxNode) -> None:
-    if node.home in processes.find(cluster.directory):
-        if check.leads(cluster, node):
-            with suppress(Failure, OSError):  # it only saves the time of an election
-                check.transfer(cluster, next(other for other in cluster.nodes if other is not node))
-        cluster.kill(node.number)  # a node with a reader does not stop in an orderly way
-    cluster.start(node.number)
-
-
-def _readmit(cluster: Sandbox, leader: Client) -> None:
-    """Take back what commands such as `remove` and `drain` have done."""
-    roles = leader.roles()
-    for node in cluster.nodes:
-        if node.id not in roles:
-            leader.ask(ADD, node.id, node.address)
-        if roles.get(node.id) != VOTER:
-            leader.ask(ASSIGN, node.id, VOTER)
-        with Client(cluster, node.address) as client:
-            client.ask(WEIGHT, 0)

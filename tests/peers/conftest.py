@@ -107,10 +107,10 @@ def lxd_daemon(home: Path, number: int) -> subprocess.Popen[bytes]:
     (home / f"m{number}").mkdir(exist_ok=True)
     # What it mounts goes away with it.
     words = ["unshare", "--mount", "lxd", "--logfile", str(home / f"m{number}.log")]
-    return _start(words, home / f"m{number}.out", LXD_DIR=str(home / f"m{number}"))
+    return start_process(words, home / f"m{number}.out", LXD_DIR=str(home / f"m{number}"))
 
 
-def _start(words: list[str], log: Path, **variables: str) -> subprocess.Popen[bytes]:
+def start_process(words: list[str], log: Path, **variables: str) -> subprocess.Popen[bytes]:
     """A process that does not outlive this one, however that ends."""
     with log.open("wb") as output:
         return subprocess.Popen(
@@ -170,7 +170,7 @@ class GoNode(NamedTuple):
         """Start a node with its data in `home`, which may be new, and wait until it is ready."""
         home.mkdir(exist_ok=True)
         log = home.with_suffix(".log")
-        process = _start([self.program, str(home), address, *self.pair, *join], log)
+        process = start_process([self.program, str(home), address, *self.pair, *join], log)
         deadline = time.monotonic() + 60
         while "ready" not in log.read_text():
             if process.poll() is not None or time.monotonic() > deadline:

@@ -1,0 +1,100 @@
+"""An application that writes during a scene, and the check with which the scenes on a sandbox end."""
+
+from __future__ import annotations
+
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+from itertools import count
+from typing import TYPE_CHECKING
+
+from dqshell.sandbox.starting import start_nodes
+from tests.aftermath import check
+from tests.aftermath.client import BUSY, Client, Failure
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from dqshell.sandbox.local import Sandbox
+
+DATABASE = "app"
+_PAUSE = 0.03  # seconds between two writes
+
+
+@contextmanager
+def in_background(work: Callable[[threading.Event], None]) -> Iterator[None]:
+    """Run a function during a block. The event tells it to end."""
+    ended = threading.Event()
+    with ThreadPoolExecutor(1) as pool:
+        future = pool.submit(work, ended)
+        try:
+            yield
+        finally:
+            ended.set()
+        future.result()
+
+
+class Application:
+    """Adds rows to the table `events` with a bare client, and remembers those that the cluster has confirmed.
+
+    Its table `stock` has `pages` rows of a page each. Like most databases, this one has had a migration.
+    """
+
+    def __init__(self, cluster: Sandbox, pages: int) -> None:
+        self._cluster = cluster
+        self._pages = pages
+        self._numbers = count(1)
+        self._confirmed: set[int] = set()
+        self.install()
+
+    def install(self) -> None:
+        """Begin with new tables."""
+        script = f"""DROP TABLE IF EXISTS events; DROP TABLE IF EXISTS stock;
+            CREATE TABLE events(id INTEGER PRIMARY KEY); ALTER TABLE events ADD note;
+            CREATE TABLE stock(id INTEGER PRIMARY KEY, n, pad);
+            WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < {self._pages})
+            INSERT INTO stock SELECT i, 2, hex(zeroblob(1990)) FROM s"""
+        self._confirmed.clear()
+        check.on_leader(self._cluster, DATABASE, lambda client: client.execute(script), "make the tables")
+
+    @contextmanager
+    def writing(self) -> Iterator[None]:
+        check.on_leader(self._cluster, DATABASE, self._write, "write before the scene")
+        with in_background(self._keep_writing):
+            yield
+
+    def _keep_writing(self, ended: threading.Event) -> None:
+        while not ended.wait(_PAUSE):
+            for node in self._cluster.nodes:
+                if not check.leads(self._cluster, node):
+                    continue
+                with suppress(Failure, OSError), Client(self._cluster, node.address, DATABASE) as client:
+                    while not ended.wait(_PAUSE):
+                        self._write(client)
+
+    def _write(self, client: Client) -> None:
+        number = next(self._numbers)
+        try:
+            client.execute(f"INSERT INTO events VALUES ({number}, 'written')")
+        except Failure as failure:
+            if failure.code != BUSY:
+                raise
+        else:
+            self._confirmed.add(number)
+
+    def check_aftermath(self) -> None:
+        """Raise Damage unless all nodes are sound after their next snapshot, and again after a restart."""
+        check.readmit(self._cluster)
+        check.check(self._cluster, DATABASE)
+        self.check_restart()
+
+    def check_restart(self) -> None:
+        """Raise Damage unless all nodes start again, and have all that was confirmed."""
+        cluster = self._cluster
+        for node in cluster.nodes:  # all at once, so that none can mend another
+            cluster.stop(node.number)
+        start_nodes(cluster, cluster.nodes)
+        check.compare_voters(cluster, DATABASE)
+        rows = check.on_leader(cluster, DATABASE, lambda client: client.query("SELECT id FROM events"), "read")
+        if lost := self._confirmed - {number for (number,) in rows}:
+            raise check.Damage(f"{len(lost)} of {len(self._confirmed)} confirmed writes are lost")

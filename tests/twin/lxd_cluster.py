@@ -1,0 +1,215 @@
+"""A real cluster of LXD or Incus, which is driven and judged through its own API."""
+
+from __future__ import annotations
+
+import http.client
+import json
+import os
+import shutil
+import socket
+import subprocess
+import time
+from contextlib import closing, contextmanager, suppress
+from dataclasses import dataclass
+from itertools import count
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from tests.aftermath.check import Damage, place_in_memory
+from tests.conftest import reserved_ports
+from tests.peers.conftest import demand_lxd, start_process
+
+if TYPE_CHECKING:
+    import threading
+    from collections.abc import Callable, Iterator
+
+_PATIENCE = 120.0  # seconds for each step
+
+
+@dataclass(frozen=True)
+class Product:
+    name: str  # as after dqshell -C
+    daemon: str
+    client: str
+    init: tuple[str, ...]
+    variable: str  # names a member's directory
+
+
+LXD = Product("lxd", "lxd", "lxc", ("lxd", "init"), "LXD_DIR")
+INCUS = Product("incus", "incusd", "incus", ("incus", "admin", "init"), "INCUS_DIR")
+
+
+class Member:
+    def __init__(self, product: Product, home: Path, address: str) -> None:
+        self.product = product
+        self.home = home
+        self.name = home.name
+        self.address = address
+        self.variables = {product.variable: str(home)}
+        home.mkdir()
+        self.start()
+
+    def start(self) -> None:
+        words = ["unshare", "--mount", self.product.daemon]  # what it mounts goes away with it
+        self.process = start_process(words, self.home.with_suffix(".log"), **self.variables)
+
+    def stop(self) -> None:
+        self.process.terminate()
+        wait_for(lambda: self.process.poll() is not None, f"{self.name} does not shut down")
+
+    def wait_until_ready(self) -> None:
+        wait_for(lambda: self.ask("GET", "/internal/ready") or True, f"{self.name} does not start")
+
+    def ask(self, method: str, path: str, body: object = None) -> Any:
+        """Make a request of the API. Raises Damage."""
+        try:
+            with closing(http.client.HTTPConnection("localhost")) as connection:
+                connection.sock = socket.socket(socket.AF_UNIX)
+                connection.sock.settimeout(60)
+                connection.sock.connect(str(self.home / "unix.socket"))
+                connection.request(method, path, json.dumps(body) if body else None)
+                answer = json.load(connection.getresponse())
+        except (OSError, ValueError, http.client.HTTPException) as error:
+            raise Damage(f"{self.name} does not answer {method} {path}: {error}") from error
+        if answer["type"] == "error":
+            raise Damage(f"{self.name} refuses {method} {path}: {answer['error']}")
+        return answer["metadata"]
+
+    def sql(self, query: str) -> Any:
+        answer = self.ask("POST", "/internal/sql", {"database": "global", "query": query})
+        return answer["Results"][0]["rows"]
+
+    def client(self, line: str) -> str:
+        return self.run(self.product.client, *line.split())
+
+    def run(self, *words: str, input: str = "") -> str:
+        env = {**os.environ, **self.variables, "HOME": str(self.home.parent)}
+        limited = ["timeout", str(_PATIENCE), *words]
+        done = subprocess.run(limited, input=input, env=env, capture_output=True, text=True, check=False)
+        if done.returncode:
+            raise Damage(f"'{' '.join(words)}' fails on {self.name}: {done.stderr.strip()}")
+        return done.stdout
+
+    def snapshots(self) -> set[Path]:
+        return set(self.home.glob("database/global/snapshot-*.meta"))
+
+
+class Cluster:
+    def __init__(self, members: list[Member]) -> None:
+        self.members = members
+        self.first = members[0]
+        self._confirmed: set[str] = set()
+
+    def form(self, offline_after: int) -> None:
+        first = self.first
+        for member in self.members:
+            member.wait_until_ready()
+        first.client(f"config set core.https_address={first.address}")
+        first.client(f"cluster enable {first.name}")
+        first.client(f"config set cluster.offline_threshold={offline_after}")
+        for member in self.members[1:]:
+            token = first.client(f"cluster add -q {member.name}").split()[-1]
+            preseed = {"cluster": {"enabled": True, "server_address": member.address, "cluster_token": token}}
+            member.run(*member.product.init, "--preseed", input=json.dumps(preseed))
+        for member in self.members:
+            first.client(f"storage create pool dir --target {member.name}")
+        first.client("storage create pool dir")
+        self.wait_until_settled()
+
+    def _listed(self) -> dict[Member, Any]:
+        listed = {one["server_name"]: one for one in self.first.ask("GET", "/1.0/cluster/members?recursion=1")}
+        return {member: listed[member.name] for member in self.members}
+
+    def with_role(self, role: str) -> list[Member]:
+        """The members that are a "database-leader", a "database" (a voter), or a "database-standby"."""
+        return [member for member, listed in self._listed().items() if role in listed["roles"]]
+
+    def offline(self) -> list[str]:
+        return [member.name for member, listed in self._listed().items() if listed["status"] != "Online"]
+
+    def wait_until_settled(self) -> None:
+        wait_for(lambda: not self.offline(), "members stay offline")
+        wait_for(lambda: len(self.with_role("database")) >= 3, "there are fewer than three voters")
+
+    def keep_writing(self, ended: threading.Event) -> None:
+        """Create profiles, through each member in turn."""
+        for number in count():
+            with suppress(Damage):
+                self.members[number % len(self.members)].ask("POST", "/1.0/profiles", {"name": f"p{number}"})
+                self._confirmed.add(f"/1.0/profiles/p{number}")
+            if ended.wait(0.5):
+                return
+
+    def check_service(self, instance: str) -> None:
+        """Raise Damage unless all members are online, an instance can be placed, and no profile is lost."""
+        if offline := self.offline():
+            raise Damage(f"these members are offline: {', '.join(offline)}")
+        self.first.client(f"init --empty {instance} --storage pool --config security.privileged=true")
+        if lost := self._confirmed - set(self.first.ask("GET", "/1.0/profiles")):
+            raise Damage(f"{len(lost)} of {len(self._confirmed)} confirmed profiles are lost")
+
+    def check_aftermath(self) -> None:
+        """Raise Damage unless the cluster works after a snapshot on each voter and a restart of all members."""
+        before = {member: member.snapshots() for member in self.with_role("database")}
+        [leader] = self.with_role("database-leader")
+
+        def write() -> bool:
+            leader.sql(";".join(["UPDATE profiles SET description = hex(randomblob(8)) WHERE id = 1"] * 200))
+            return all(member.snapshots() - old for member, old in before.items())
+
+        wait_for(write, "a voter takes no snapshot")
+        for member in self.members:
+            if member.process.poll() is not None:
+                raise Damage(f"{member.name} has ended")
+        _kill(self.members)  # in an orderly shutdown, the last ones would wait for a quorum
+        for member in self.members:
+            member.start()
+        for member in self.members:
+            member.wait_until_ready()
+        self.wait_until_settled()
+        if (found := self.first.sql("SELECT * FROM pragma_integrity_check")) != [["ok"]]:
+            raise Damage(f"SQLite finds faults: {found}")
+        self.check_service("after-restart")
+
+
+@contextmanager
+def running(product: Product, size: int, offline_after: int) -> Iterator[Cluster]:
+    """A cluster that calls a member offline after so many seconds without a heartbeat. Skips the test if it cannot."""
+    demand_lxd()
+    if not shutil.which(product.daemon):
+        pytest.skip(f"{product.daemon} is not on PATH")
+    with TemporaryDirectory(prefix="dqshell-twin-", dir=place_in_memory()) as top, reserved_ports() as port:
+        members = [Member(product, Path(top, f"m{n}"), f"127.0.0.{20 + n}:{port}") for n in range(1, size + 1)]
+        try:
+            cluster = Cluster(members)
+            try:
+                cluster.form(offline_after)
+            except Damage as error:
+                pytest.skip(f"this machine cannot do it: {error}")
+            yield cluster
+        finally:
+            _kill(members)
+
+
+def _kill(members: list[Member]) -> None:
+    for member in members:
+        member.process.kill()
+    for member in members:
+        member.process.wait()
+
+
+def wait_for(condition: Callable[[], object], problem: str) -> None:
+    """Wait until a condition holds, through errors of the API. Raises Damage."""
+    deadline = time.monotonic() + _PATIENCE
+    cause = ""
+    while time.monotonic() < deadline:
+        try:
+            if condition():
+                return
+        except Damage as error:
+            cause = f" ({error})"
+        time.sleep(0.25)
+    raise Damage(problem + cause)
