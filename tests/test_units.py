@@ -26,6 +26,24 @@ def test_systemd_accepts_them(tmp_path: Path) -> None:
     assert (done.returncode, done.stderr) == (0, "")
 
 
+@pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="there is no systemd-analyze")
+@pytest.mark.parametrize("is_contradicted", [False, True])
+def test_the_handover_is_ordered_after_any_enabled_service(tmp_path: Path, is_contradicted: bool) -> None:
+    """So it stops before them. systemd shows that by finding a cycle only if a service asks for the opposite."""
+    handover = "dqshell-handover@shop.service"
+    opposite = f"After={handover}" if is_contradicted else ""
+    units = {
+        handover: (UNITS / "dqshell-handover@.service").read_text().replace("=dqshell ", "=true "),
+        "shop.service": f"[Unit]\n{opposite}\n[Service]\nExecStart=true\n",
+        "multi-user.target": f"[Unit]\nWants=shop.service {handover}\n",
+    }
+    for name, text in units.items():
+        (tmp_path / name).write_text(text)
+    words = ["systemd-analyze", "verify", "--man=no", str(tmp_path / "multi-user.target")]
+    done = subprocess.run(words, capture_output=True, text=True, check=False)
+    assert ("ordering cycle" in done.stderr) is is_contradicted, done.stderr
+
+
 def succeeds(lines: list[list[str]], variables: dict[str, str]) -> bool:
     return all(subprocess.run(words, env=variables, check=False).returncode == 0 for words in lines)
 

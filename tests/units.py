@@ -19,5 +19,5 @@ def commands(service: Path, instance: str, **changed: str) -> list[list[str]]:
             return variables[word[1:]].split()
         return [re.sub(r"\$\$|\$\{(\w+)\}", lambda found: variables[found[1]] if found[1] else "$", word)]
 
-    lines = re.findall(r"^Exec(?:Start|StopPost)=-?(.*)$", text, re.MULTILINE)
+    lines = re.findall(r"^Exec(?:Start|Stop|StopPost)=-?(.*)$", text, re.MULTILINE)
     return [[part for word in shlex.split(line) for part in expanded(word)] for line in lines]

@@ -25,7 +25,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 
 MAN = Path(__file__).parents[2] / "man"
 INSTALLED_UNITS = "/usr/lib/systemd/system"
-WANTED = "/etc/systemd/system/timers.target.wants"
+ENABLED = "/etc/systemd/system"
 FIRST_NODE = "/".join((VARIABLES["HOME"], ".local/state/dqshell/sandbox/node1"))
 
 
@@ -115,12 +115,13 @@ def test_three_shells_find_the_completion(root: Root) -> None:
     assert root.run("fish", "-c", "complete -C 'dqshell heal'").startswith("health\t")
 
 
-def test_timers_are_off_until_they_are_switched_on(root: Root) -> None:
-    assert not list((root / WANTED).glob("dqshell*"))
+def test_units_are_off_until_they_are_switched_on(root: Root) -> None:
+    assert not list((root / ENABLED).glob("*/dqshell*"))
     names = [unit.name.replace("@", "@sandbox") for unit in UNITS.iterdir()]
     assert root.run("sh", "-c", 'systemd-analyze verify "$@" 2>&1', "sh", *names) == ""
     root.run("systemctl", "enable", "dqshell-archive@sandbox.timer", "dqshell-metrics@sandbox.timer")
-    assert len(list((root / WANTED).glob("dqshell*"))) == 2
+    root.run("systemctl", "enable", "dqshell-handover@sandbox.service")
+    assert len(list((root / ENABLED).glob("*/dqshell*"))) == 3
 
 
 def test_a_cluster_is_queried_and_backed_up(root: Root, sandbox: str) -> None:
