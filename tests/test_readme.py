@@ -97,6 +97,7 @@ VARYING = (
 def _levelled(text: str) -> str:
     for pattern, same in VARYING:
         text = pattern.sub(same, text)
+    text = re.sub(r"(?m)^127\..*(?=: dqlite )", lambda nodes: ", ".join(sorted(nodes[0].split(", "))), text)
     # Either follower may win an election, so their rows in a table of nodes may come in any order.
     return re.sub(r"(?m)(?:^\| ID \| 127\..*\n)+", lambda rows: "".join(sorted(rows[0].splitlines(True))), text)
 

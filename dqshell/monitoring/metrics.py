@@ -46,10 +46,10 @@ def show_metrics(context: Context, checked: Checked, cluster: str | None) -> Non
     gauges = (
         *_cluster_gauges(checked.health),
         *_node_gauges(checked.view),
+        *_maintenance_gauges(checked.view),
         Gauge("database_size_bytes", "Size of the database.", sizes),
         Gauge("last_election_timestamp_seconds", "When the node on this machine voted last.", election),
         *_product_gauges(checked.findings),
-        *_maintenance_gauges(checked.view),
     )
     for gauge in gauges:
         for line in _format_gauge(gauge, common_labels):

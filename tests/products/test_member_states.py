@@ -5,7 +5,8 @@ import time
 import pytest
 
 from dqshell import products
-from dqshell.cluster import product_members
+from dqshell.cluster import product_members, reboot_gate
+from dqshell.cluster.administrator import Administrator
 from dqshell.cluster.choice import best_leader
 from dqshell.cluster.kept_connections import reusing_connections
 from dqshell.cluster.policy import Policy
@@ -14,6 +15,7 @@ from dqshell.cluster.quorum_check import in_turn
 from dqshell.cluster.target import Target
 from dqshell.driver import Listener, Network
 from dqshell.driver.routing.databases import exists
+from dqshell.errors import Refused
 from tests.facts import Facts
 from tests.products.test_health import Tables
 
@@ -60,6 +62,29 @@ def test_an_evacuated_member_is_not_chosen_to_lead(lxd):
         evacuated = members[int(name[1]) - 1]
         assert evacuated.avoided == "is evacuated"
         assert evacuated.address not in [best_leader(members).address, *in_turn(members)]
+
+
+@pytest.mark.parametrize(
+    ("sql", "objection"),
+    [
+        ("UPDATE nodes SET state = 2 WHERE name = 'm2'", "is evacuated"),
+        (f"UPDATE nodes SET heartbeat = {AGO.format(60)} WHERE name = 'm2'", "as offline"),
+        ("DROP TABLE nodes", "cannot be read"),
+    ],
+)
+def test_a_machine_may_not_reboot_while_lxd_misses_another_member(lxd, sql, objection):
+    def ask_for_the_first():
+        network = Network()
+        network.product = products.by_name("lxd")
+        admin = Administrator(Target(lxd.addresses, network), Listener(), Policy())
+        _, members = admin.members()
+        reboot_gate.check_the_others(admin, members[0])
+
+    lxd.run("UPDATE nodes SET state = 2 WHERE name = 'm1'")
+    ask_for_the_first()
+    lxd.run(sql)
+    with pytest.raises(Refused, match=objection):
+        ask_for_the_first()
 
 
 def test_the_configured_threshold_decides_who_is_offline(lxd):

@@ -1,0 +1,68 @@
+"""Decide whether a machine may reboot with nobody watching: the conditions of `drain --strict`.
+
+A plain drain refuses only what loses the quorum, and puts its doubts into words. A script reads only the exit code, so
+here each doubt is a refusal, and only one member may be away at a time.
+
+No look at the cluster is enough for that, because two machines may look at the same moment. So the others are checked
+again once the node has its drain marker. Of two machines, the later one then finds the other drained or down.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ..errors import Refused
+from ..system.shell_command import shell_command
+from .administrator import Administrator, still_present
+from .drain import perhaps_shutting_down
+from .quorum import Member
+
+
+def check_the_others(admin: Administrator, node: Member) -> None:
+    """Raise Refused unless all other members are in service, by the latest look."""
+    if objections := list(_objections(admin, node)):
+        advice = f"Try again later. If this lasts, run `{shell_command('dqshell', 'health')}`."
+        raise _refusal(node, "; ".join(objections), advice)
+
+
+def check_that_it_is_proven(admin: Administrator, node: Member) -> None:
+    """Raise Refused if the plan lacks a quorum check that it needs."""
+    if not admin.is_proven:
+        advice = "A notice says why there is no quorum check. --no-proof goes on without one."
+        raise _refusal(node, "it is not proven that the others can commit without it", advice)
+
+
+def check_once_marked(admin: Administrator, node: Member) -> None:
+    """Raise Refused unless the latest look shows that this node is taken, and no other."""
+    check_the_others(admin, node)
+    # Even a node that is down needs the marker: it may be back before its machine goes down, and be counted on.
+    if still_present(admin.known_members(), node.id, node.address).marker is None:
+        advice = "Start it, and try again. If it does not start, drain it without --strict."
+        raise _refusal(node, "it has not taken the drain marker, so other machines would not wait for it", advice)
+
+
+def _objections(admin: Administrator, node: Member) -> Iterator[str]:
+    members = admin.known_members()
+    doubts = perhaps_shutting_down(members)
+    states = {one.address: one.product_state for one in admin.view.nodes}
+    product = admin.view.product
+    if product is not None and product.has_member_states and not any(states.values()):
+        yield f"the members' states in {product.title} cannot be read"
+    for other in members:
+        if other.id == node.id:
+            continue
+        state = states[other.address]
+        if not other.online:
+            yield other.absence
+        elif other.drained:
+            yield f"{other.address} was {other.marker or 'drained on this machine, and not undrained'}"
+        elif other.address in doubts:
+            yield doubts[other.address]
+        elif state is not None and state.is_offline:
+            yield f"the application counts {other.address} as offline"
+        elif state is not None and state.is_evacuated:
+            yield f"{other.address} is evacuated"
+
+
+def _refusal(node: Member, why: str, advice: str) -> Refused:
+    return Refused(f"not done: {node.address} must not go down now: {why}", advice=advice)
