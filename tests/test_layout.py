@@ -67,7 +67,7 @@ MAY_IMPORT = {
 OPEN_TO_ALL = ("sqltext", "errors", "wording", "version", "__init__")
 
 # The folders of the driver, from the top down. Each may import those after it.
-DRIVER = ("pep249", "bulk", "sessions", "routing", "quirks", "node", "transport")
+DRIVER = ("pep249", "bulk", "sessions", "routing", "quirks", "node", "transport", "old_paths")
 
 # Third-party and standard modules that some rooms must do without.
 EVERY_ROOM = MAY_IMPORT.keys()

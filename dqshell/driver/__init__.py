@@ -35,6 +35,7 @@ from ..wire.messages import ROLE_NAMES, SPARE, STANDBY, VOTER, Metadata, Server,
 from ..wire.rows import Rows
 from ..wire.values import Value
 from .node.connection import Connection
+from .old_paths import MOVED as _MOVED
 from .routing.leader import Search
 from .routing.network import Limits, Listener, Network
 from .routing.no_leader import Verdict
@@ -70,6 +71,8 @@ else:
 
     def __getattr__(name: str) -> object:
         """Import sessions, and the interface of PEP 249, when they are used. Many commands do without them."""
+        if name in _MOVED:
+            return import_module(f".{name}", __name__)
         if name not in __all__:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         return getattr(import_module(_IMPORTED_WHEN_USED.get(name, ".pep249"), __name__), name)

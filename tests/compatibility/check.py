@@ -2,6 +2,8 @@
 
 For each release, this runs its own tests (see rewriting.py, selection.py and wording.py), and side_by_side.py with the
 installed release. What fails twice is a difference, and only those in differences.py are allowed.
+
+`newest` is for CI, which also runs today's suite. So it leaves out the files of tests that have not changed since.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ from tests.summary import note
 
 from .differences import DIFFERENCES, RELEASES, UNRELIABLE
 from .rewriting import rewrite
-from .selection import select
+from .selection import select, unchanged_files
 from .wording import Wording
 
 HERE = Path(__file__).parent
@@ -39,7 +41,8 @@ def main(arguments: list[str]) -> int:
     problems = []
     for release in releases:
         with tempfile.TemporaryDirectory(prefix="dqshell-") as directory:
-            problems += judge(release, find_differences(release, Path(directory), options), is_complete=not options)
+            failed = find_differences(release, Path(directory), options, only_changed=named == ["newest"])
+        problems += judge(release, failed, is_complete=not options)
     print("\n".join(problems) or f"Today's program keeps the promises of {', '.join(releases)}.")
     return 1 if problems else 0
 
@@ -58,7 +61,7 @@ def find_release(name: str) -> str:
     return release
 
 
-def find_differences(release: str, directory: Path, options: list[str]) -> set[str]:
+def find_differences(release: str, directory: Path, options: list[str], *, only_changed: bool) -> set[str]:
     """The names of the tests that fail."""
     tree, installed, home = directory / "tree", directory / "installed", directory / "home"
     directory.chmod(0o755)  # some tests run the program as another user
@@ -76,8 +79,11 @@ def find_differences(release: str, directory: Path, options: list[str]) -> set[s
         "--root-user-action=ignore",
     ]
     subprocess.run([*pip, "--no-index", "--no-deps", "--no-build-isolation", "--target", installed, tree], check=True)
+    left_out = unchanged_files(tree, ROOT) if only_changed else set()
     rewrite(tree, Wording.of_package(tree / "dqshell"))
-    tests = select(tree)
+    tests = [test for test in select(tree) if test.partition("::")[0] not in left_out]
+    if left_out:
+        print(f"Files of tests that have not changed are left to ./dev test. For all, run: ./dev released {release}")
     for test in sorted(UNRELIABLE.keys() & tests):
         tests.remove(test)
         report(f"skipped (1): {test} of {release}: {UNRELIABLE[test]}")

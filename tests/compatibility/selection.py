@@ -32,6 +32,16 @@ def select(tree: Path) -> list[str]:
     return [test for test, name in tests.items() if _is_promised(test, _reached(name, uses))]
 
 
+def unchanged_files(tree: Path, today: Path) -> set[str]:
+    """The files of tests that today's suite has exactly as a release, which is not rewritten yet, has them.
+
+    The examples of the manual are not in their test's file, so that never counts.
+    """
+    names = {file.relative_to(tree).as_posix() for file in tree.glob("tests/**/test_*.py")} - {"tests/test_readme.py"}
+    kept = (name for name in names if (today / name).exists())
+    return {name for name in kept if (today / name).read_bytes() == (tree / name).read_bytes()}
+
+
 def _is_promised(test: str, reached: set[str]) -> bool:
     if _UNFIT in reached or ("tests.screen.Screen" in reached and "test_readme.py" not in test):
         return False

@@ -7,16 +7,19 @@ from __future__ import annotations
 
 import json
 import os
+import pickle
 import re
 import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from dqshell.errors import Error
 from tests.cli.program import Finished, command, surroundings, within
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of, wait_until
@@ -255,6 +258,31 @@ def test_all_commands_and_options_are_still_there(old: Program) -> None:
             ]
     assert len(waiting) > 25
     assert missing == []
+
+
+@pytest.fixture
+def library(old: Program) -> Any:
+    """What library.py finds in the release."""
+    words = [sys.executable, str(Path(__file__).with_name("library.py"))]
+    return pickle.loads(subprocess.check_output(words, env=old.variables))
+
+
+def test_classes_and_functions_can_be_imported_from_where_they_were_defined(library: Any) -> None:
+    """If this fails, add the module to dqshell/driver/old_paths.py."""
+    definitions, _ = library
+    assert len(definitions) > 40
+    for module, name, public_module, public_name in definitions:
+        assert getattr(import_module(module), name) is getattr(import_module(public_module), public_name)
+
+
+def test_pickles(library: Any) -> None:
+    _, values = library
+    for data, kind, attributes in values:
+        value = pickle.loads(data)
+        assert (type(value).__name__, {name: repr(getattr(value, name)) for name in attributes}) == (kind, attributes)
+        assert repr(value)  # it shows the fields that were added since, too
+        if isinstance(value, Error):
+            assert value.amended(context="line 1").message == "line 1: it failed"
 
 
 def assert_same_fields(before: Any, today: Any) -> None:

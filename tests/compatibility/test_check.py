@@ -11,7 +11,7 @@ import pytest
 from tests.compatibility import check
 from tests.compatibility.differences import RELEASES, Difference
 from tests.compatibility.rewriting import rewrite
-from tests.compatibility.selection import select
+from tests.compatibility.selection import select, unchanged_files
 from tests.compatibility.wording import Wording
 
 SOURCE = ["error: ", "there is no table ", " leads already", "line "]
@@ -87,3 +87,13 @@ def test_without_the_history_nothing_is_checked(tmp_path: Path, monkeypatch: pyt
     monkeypatch.setattr(check, "ROOT", tmp_path)
     with pytest.raises(SystemExit, match="git fetch --unshallow"):
         check.main(["newest"])
+
+
+def test_only_files_that_are_still_the_same_are_left_to_todays_suite(tmp_path: Path) -> None:
+    release = {"same": "a", "changed": "a", "deleted": "a", "readme": "a"}
+    today = {"same": "a", "changed": "b", "readme": "a"}
+    for tree, files in ("release", release), ("today", today):
+        (tmp_path / tree / "tests").mkdir(parents=True)
+        for name, text in files.items():
+            (tmp_path / tree / "tests" / f"test_{name}.py").write_text(text)
+    assert unchanged_files(tmp_path / "release", tmp_path / "today") == {"tests/test_same.py"}

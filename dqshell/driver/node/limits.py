@@ -7,7 +7,7 @@ from dataclasses import dataclass
 SILENCE = 600.0  # seconds; no honest statement on a database in memory is known to take this long
 
 
-@dataclass(eq=False, slots=True)
+@dataclass(eq=False)  # without slots, so that an older pickle gets the defaults of newer fields
 class Limits:
     """Time limits in seconds.
 

@@ -1,0 +1,50 @@
+"""Let programs and pickles find the public classes and functions in the modules in which earlier releases had them."""
+
+from __future__ import annotations
+
+import sys
+from importlib import import_module
+from importlib.machinery import ModuleSpec
+from types import ModuleType
+
+_PACKAGE = "dqshell.driver"
+
+# Each former module, and those that have its contents today. If several have a name, the last one counts.
+MOVED = {
+    "connection": (".node.connection",),
+    "dbapi": (".pep249", ".pep249.connection"),
+    "leader": (".routing.cluster_identity", ".routing.no_leader", ".routing.leader"),
+    "link": (".routing.link",),
+    "network": (".routing.network",),
+    "reply": (".routing.reply",),
+    "result": (".routing.reply",),
+    "rows": ("..wire.rows",),
+    "session": (".sessions.session",),
+    "signals": (".node.signals",),  # the pickle of an interrupted statement's error names it
+    "transactions": (".pep249.transactions",),
+    "transport.credentials": (".transport.dial",),
+}
+
+
+class _Importer:
+    """Makes the former modules. Python asks it last, so it never sees the import of a module that exists."""
+
+    def find_spec(self, name: str, _path: object = None, _target: object = None) -> ModuleSpec | None:
+        if name.startswith(f"{_PACKAGE}.") and _short(name) in MOVED:
+            return ModuleSpec(name, self)  # type: ignore[arg-type]  # importlib.abc.Loader is slow to import
+        return None
+
+    def create_module(self, _spec: ModuleSpec) -> None:
+        """An ordinary module will do."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        for path in MOVED[_short(module.__name__)]:
+            contents = vars(import_module(path, _PACKAGE))
+            vars(module).update({name: value for name, value in contents.items() if not name.startswith("_")})
+
+
+def _short(name: str) -> str:
+    return name.removeprefix(f"{_PACKAGE}.")
+
+
+sys.meta_path.append(_Importer())
