@@ -252,6 +252,15 @@ class Console(Listener):
 
         Unlike `say`, it never waits for the reader of the results, which could endanger a node.
         """
+        self._tell_at_once(level, line)
+
+    def urgent_notice(self, message: str) -> None:
+        if self._verbosity.quiet or self.shows_progress:  # the status line says the same
+            self.tell("notice", message, shown=False)
+        else:
+            self._tell_at_once("notice", message)
+
+    def _tell_at_once(self, level: str, line: str) -> None:
         self.tell(level, line, shown=False)
         if self._status:
             self._show_status("", self._status)
@@ -333,8 +342,14 @@ class Console(Listener):
         return can_rewrite and not self._verbosity.quiet and not self._verbosity.as_json
 
     def waiting(self, message: str) -> None:
+        self._show_wait(message, " (Ctrl-C cancels)")
+
+    def discarding(self, message: str) -> None:
+        self._show_wait(message, "")
+
+    def _show_wait(self, message: str, way_out: str) -> None:
         if message:
-            self._show_status(f"{message} (Ctrl-C cancels)", "waiting")
+            self._show_status(message + way_out, "waiting")
         elif self._status == "waiting":  # a line of progress stays
             self._show_status("", "waiting")
 

@@ -20,6 +20,7 @@ from ..sql.script import DotCommand, Item, Script
 from ..sqltext.splitter import UnreadableScript
 from ..sqltext.tokens import tokens
 from ..system.interrupts import note
+from ..system.shell_command import GIVEN
 from .appearance import prompt
 from .catalog import matching
 from .editor import Editor, PlainEditor
@@ -64,6 +65,8 @@ class Prompt:
 
     def run(self) -> None:
         """Read and run input until the user leaves."""
+        self._console.works_on = True
+        GIVEN.at_prompt = self._can_transfer
         try:
             if self._is_plain:
                 self._run_until_left()
@@ -71,12 +74,18 @@ class Prompt:
                 with orderly_ends(self._stop_work):
                     self._run_until_left()
         finally:
+            self._console.works_on = False
+            GIVEN.at_prompt = bool
             self._background.stop()
+
+    def _can_transfer(self) -> bool:
+        return not (self._interpreter.session.readonly or self._console.environment.is_ending)
 
     def _stop_work(self) -> bool:
         """Interrupt the input that is being run, and end the prompt afterwards. Returns False if there is none."""
+        self._console.environment.is_ending = True
+        self._console.works_on = False
         if self._is_working:
-            self._console.environment.is_ending = True
             self._console.end_pager()
             note()
         return self._is_working

@@ -118,12 +118,12 @@ class PromptConsole(Console):
         self._finish_page()
         super().say(text, end)
 
-    def waiting(self, message: str) -> None:
+    def _show_wait(self, message: str, way_out: str) -> None:
         if _in_background():
             self.waits = message
             self.refresh()
         elif self._pager is None or not self._pager.is_open:  # otherwise the pager has the terminal
-            super().waiting(message)
+            super()._show_wait(message, way_out)
 
     def idle(self, message: str) -> None:
         self.warning(message)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import partial
+from time import monotonic
 from typing import TYPE_CHECKING, Protocol
 
 from ..driver import Result, Session, Value
@@ -285,12 +286,19 @@ class Executor:
 
     def _skip_rest(self, result: Result) -> None:
         """Stopping a result ends its connection. Read on instead, if something would be lost with that."""
-        if self.session.transaction.is_open or self.session.temporary.are_there:
-            self._console.waiting(
-                "reading the rest of the result, because stopping it would end the connection and the transaction"
-            )
-            for _ in result.pages:
-                pass
+        session = self.session
+        if not (session.transaction.is_open or session.temporary.are_there):
+            return
+        price = "the transaction" if session.transaction.is_open else "temporary objects"
+        begun, shown = monotonic(), 0
+        for _ in result.pages:
+            seconds = monotonic() - begun
+            if self._in_script and seconds > session.limits.discard:
+                self._console.notice(f"the result did not end within {session.limits.discard:g} s; giving up {price}")
+                return
+            if seconds >= shown:
+                self._console.discarding(f"discarding the rest of the result: {shown} s; Ctrl-C loses {price}")
+                shown = int(seconds) + 1
 
 
 def _finish_after_error(renderer: Renderer) -> None:

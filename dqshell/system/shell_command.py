@@ -15,11 +15,14 @@ class GivenOptions:
 
     `values` are those of the command line's options, by name. `missing` tells which of them a command needs. It comes
     from above, where the commands are known. Both are unset in a program that uses the library.
+
+    `at_prompt` tells whether the user can type `.transfer`, which needs none of them.
     """
 
     def __init__(self) -> None:
         self.values: dict[str, Any] = {}
         self.missing: Callable[[Mapping[str, Any], Sequence[str]], list[str]] | None = None
+        self.at_prompt: Callable[[], bool] = bool
         self._depth = 0
 
     def __enter__(self) -> None:
@@ -44,6 +47,8 @@ def shell_command(*words: str) -> str:
     A command of dqshell also gets the options that lead it to the user's cluster or files. So call this when the
     message is made, and not for a constant.
     """
+    if words[:2] == ("dqshell", "transfer") and GIVEN.at_prompt():
+        return exact_command(".transfer", *words[2:])
     if words[0] == "dqshell" and (missing := GIVEN.missing):
         words = _without_needless_dashes(words)
         end = words.index("--") if "--" in words else len(words)

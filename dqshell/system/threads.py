@@ -14,10 +14,10 @@ from ..errors import OperationalError
 from .interrupts import wait
 
 
-def start_thread(function: Callable[..., object], arguments: tuple[Any, ...]) -> None:
+def start_thread(function: Callable[..., object], arguments: tuple[Any, ...], daemon: bool = True) -> None:
     """Run the function in a new thread. Raises OperationalError if the system has no threads left."""
     try:
-        Thread(target=function, args=arguments, daemon=True).start()
+        Thread(target=function, args=arguments, daemon=daemon).start()
     except RuntimeError:
         raise OperationalError(
             "the system allows no more threads", advice="Raise the limit of processes (ulimit -u), or end some."

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+import re
+import shlex
 import signal
 import subprocess
 import sys
@@ -13,12 +15,12 @@ import pytest
 
 from dqshell.driver import Session
 from dqshell.system import backlog
-from tests.aftermath.check import write_pages
+from tests.aftermath.check import check, leader, running_cluster, write_pages
 from tests.cli.program import Running, dqshell, surroundings, within
 from tests.driver.nodes import Notices, wait_until
 from tests.facts import Facts
 from tests.limits import LIMIT
-from tests.repl.terminal import ENTER, Terminal
+from tests.repl.terminal import CTRL_C, CTRL_D, ENTER, Terminal
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -35,12 +37,23 @@ ENDLESS = f"{COUNT.format(-1)} SELECT n, b FROM s, t"
 LINES = [f"{n}|{'00' * 2000}" for n in range(1, ROWS + 1)]
 
 
-@pytest.fixture
-def node(fresh_cluster: ClusterFactory) -> Sandbox:
-    cluster = fresh_cluster(1)
+def fill(cluster: Sandbox) -> Sandbox:
     sql = f"CREATE TABLE t (n, b); {COUNT.format(ROWS)} INSERT INTO t SELECT i, hex(zeroblob(2000)) FROM s"
     assert within("-s", cluster.addresses[0], "d", sql).code == 0
     return cluster
+
+
+@pytest.fixture
+def node(fresh_cluster: ClusterFactory) -> Sandbox:
+    return fill(fresh_cluster(1))
+
+
+def lasting(seconds: float) -> str:
+    """A query whose rows flow for this long, however fast the machine is. The first one is 4711."""
+    return (
+        "WITH s(i, t) AS (SELECT 4710 + min(n), julianday() FROM t UNION ALL SELECT i + 1, t FROM s "
+        f"WHERE julianday('now', (i * 0) || ' days') < t + {seconds} / 86400.0) SELECT i FROM s;"
+    )
 
 
 def stalled(running: Running) -> bytes:
@@ -132,6 +145,7 @@ def test_a_result_without_an_end_names_the_node_and_its_restart_helps(node: Sand
             running.interrupt()
         done = running.finish()
     assert (done.code, done.stderr) == (130, Facts("cut off", f"restart {address}"))
+    assert "transfer" not in done.stderr  # there is no other voter
     health = within("-s", address, "health")
     assert (health.code, health.stdout + health.stderr) == (6, Facts(address, "must be restarted"))
     node.kill(1)
@@ -158,7 +172,7 @@ def test_queries_behind_a_failed_one_leave_nothing(node: Sandbox, begin: str) ->
     write_pages(node, "d")
 
 
-@pytest.mark.parametrize("end", ["", "raise KeyError", "cursor.close(); os._exit(0)"])
+@pytest.mark.parametrize("end", ["", "raise KeyError", "cursor.close(); os._exit(0)", "del cursor; os._exit(0)"])
 def test_a_program_ends_with_unread_rows(node: Sandbox, end: str) -> None:
     program = f"""
 import os
@@ -205,3 +219,127 @@ def test_the_prompt_warns_of_an_idle_transaction_and_ends_it(node: Sandbox, tmp_
         assert " ".join(terminal.run("SELECT count(*) FROM t;")) == Facts("idle", "1.5 s", "ROLLBACK")
         terminal.run("ROLLBACK;")
         assert str(ROWS) in " ".join(terminal.run("SELECT count(*) FROM t;"))
+
+
+WORKER = """
+import multiprocessing, sys, threading, time
+from dqshell.driver import Session, connect
+ADDRESS, SQL, METHOD, WORK = sys.argv[1:]
+kept = []
+
+def drops_a_cursor():
+    kept.append(connect(ADDRESS, "d", autocommit=True))
+    kept[0].execute(SQL).fetchone()
+
+def drops_a_result():
+    Session([ADDRESS], "d").run(SQL)
+
+def keeps_a_cursor():
+    kept.append(connect(ADDRESS, "d").execute(SQL))
+
+def leaves_it_to_a_thread():
+    keeps_a_cursor()
+    threading.Timer(0.1, kept[0].fetchall).start()
+
+if __name__ == "__main__":
+    context = multiprocessing.get_context(METHOD)
+    if WORK.startswith("drops"):
+        with context.Pool(1) as pool:  # its end kills the worker
+            pool.apply(globals()[WORK])
+    else:
+        context.Process(target=globals()[WORK]).start()
+"""
+
+
+def test_workers_of_multiprocessing_leave_nothing(node: Sandbox, tmp_path: Path) -> None:
+    (tmp_path / "worker.py").write_text(WORKER)
+    for how in "fork drops_a_cursor", "spawn drops_a_result", "forkserver keeps_a_cursor", "fork leaves_it_to_a_thread":
+        words = [sys.executable, str(tmp_path / "worker.py"), node.addresses[0], lasting(0.4), *how.split()]
+        done = subprocess.run(words, env=surroundings(), capture_output=True, check=True, timeout=LIMIT)
+        assert done.stderr == b"", how
+    write_pages(node, "d")
+
+
+def test_a_signal_is_not_lost_while_a_dropped_cursor_is_read(node: Sandbox) -> None:
+    program = f"""
+import signal, sys
+from dqshell.driver import connect
+signal.signal(signal.SIGALRM, lambda *_: sys.exit(42))
+connection = connect({node.addresses[0]!r}, "d", autocommit=True)
+cursor = connection.execute({lasting(1)!r})
+signal.setitimer(signal.ITIMER_REAL, 0.05)
+del cursor
+connection.execute("DELETE FROM t")"""
+    done = subprocess.run([sys.executable, "-c", program], env=surroundings(), capture_output=True, check=False)
+    assert done.returncode == 42
+    write_pages(node, "d")
+    assert within("-s", node.addresses[0], "d", "SELECT count(*) FROM t").stdout == f"{ROWS}\n"
+
+
+def test_a_result_that_flows_for_longer_than_wait_is_not_given_up(node: Sandbox) -> None:
+    with Running("-s", node.addresses[0], "--wait", "0.7", "d", lasting(2.5)) as running:
+        running.stdout.readline()
+        running.stdout.close()
+        assert running.process.wait(LIMIT) == -signal.SIGPIPE
+        assert running.process.stderr.read().decode() == Facts("7 s", "second Ctrl-C", "restart")
+        running.process.stdout = None
+    write_pages(node, "d")
+
+
+def leave_the_pager(terminal: Terminal, sql: str) -> None:
+    terminal.run(".set pager 'head -n 1'")
+    terminal.type(sql + ENTER)
+    terminal.expect("background")
+
+
+def test_the_user_works_on_and_leaving_waits_for_the_result(node: Sandbox, tmp_path: Path) -> None:
+    with Terminal("-s", node.addresses[0], "d", "-f", "list", home=tmp_path, columns=80) as terminal:
+        leave_the_pager(terminal, f"{ENDLESS};")
+        assert "42" in terminal.run("INSERT INTO t VALUES (0, ''); SELECT 6 * 7;")
+        terminal.wait_for(lambda: "discarding" in terminal.toolbar, "the progress")
+        terminal.type(CTRL_D)
+        terminal.expect("of 150 s; a second Ctrl-C costs a node restart")
+        terminal.type(CTRL_C)
+        time.sleep(0.7)
+        terminal.type(CTRL_C)
+        terminal.wait_for_end()
+        assert " ".join(terminal.text.split()) == Facts("cut off", f"restart {node.addresses[0]}")
+        assert "transfer" not in terminal.text
+
+
+def test_a_closed_terminal_does_not_cut_off_the_background(node: Sandbox, tmp_path: Path) -> None:
+    with Terminal("-s", node.addresses[0], "d", "-f", "list", home=tmp_path, columns=400) as terminal:
+        leave_the_pager(terminal, lasting(3))
+        os.kill(terminal.pid, signal.SIGHUP)
+        assert terminal.wait_for_end() == -signal.SIGHUP
+    write_pages(node, "d")
+
+
+@pytest.mark.slow
+@pytest.mark.servers(since="1.18.3")
+def test_the_advised_transfer_ends_an_endless_query_without_a_restart(tmp_path: Path) -> None:
+    with running_cluster() as cluster:
+        servers = ",".join(fill(cluster).addresses)
+        with Terminal("-s", servers, "--yes", "d", "-f", "list", home=tmp_path, columns=400) as terminal:
+            leave_the_pager(terminal, f"{ENDLESS};")
+            [advised] = re.findall("`(.*)`", terminal.text)
+            terminal.run(advised)
+            terminal.expect("has ended")
+            assert "restart" not in terminal.text
+        check(cluster, "d")
+
+
+@pytest.mark.slow
+def test_the_advice_after_a_cut_off_result_mends_a_cluster() -> None:
+    with running_cluster() as cluster:
+        first = leader(fill(cluster))
+        with Running("-s", ",".join(cluster.addresses), "d", ENDLESS) as running:
+            running.stdout.readline()
+            running.interrupt()
+            time.sleep(1.0)
+            running.interrupt()
+            [(advised, address)] = re.findall(r"`dqshell (.*)`, and then restart (\S+)\.", running.finish().stderr)
+        assert (dqshell(*shlex.split(advised), "--yes").code, address) == (0, first.address)
+        cluster.kill(cluster.addresses.index(address) + 1)
+        cluster.start(cluster.addresses.index(address) + 1)
+        check(cluster, "d")

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import socket
 import subprocess
 import sys
@@ -79,6 +80,7 @@ def find_differences(release: str, directory: Path, options: list[str], *, only_
         "--root-user-action=ignore",
     ]
     subprocess.run([*pip, "--no-index", "--no-deps", "--no-build-isolation", "--target", installed, tree], check=True)
+    shutil.rmtree(tree / "tests" / HERE.name, ignore_errors=True)  # today's takes its place
     left_out = unchanged_files(tree, ROOT) if only_changed else set()
     rewrite(tree, Wording.of_package(tree / "dqshell"))
     tests = [test for test in select(tree) if test.partition("::")[0] not in left_out]

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from time import monotonic
 from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell import driver
 from dqshell.driver import Limits, Session
-from dqshell.driver.node.cut_results import Cleanup
+from dqshell.driver.node.cut_results import _Rest
 from dqshell.errors import Cancelled, Interrupted, TransactionLost
 from tests.facts import Facts
 
@@ -41,7 +42,8 @@ def writer(cluster: Sandbox, database: str) -> Iterator[Connection]:
 
 @pytest.mark.parametrize("end", ["rollback", "close"])
 def test_a_transaction_ends_with_unread_rows(writer: Connection, end: str) -> None:
-    writer.execute(MANY).fetchone()
+    cursor = writer.execute(MANY)
+    cursor.fetchone()
     getattr(writer, end)()
 
 
@@ -63,7 +65,7 @@ def test_a_query_is_interrupted(writer: Connection, has_rows: bool, monkeypatch:
 
 @pytest.mark.servers(since="1.18.2")
 @pytest.mark.parametrize("kind", [KeyboardInterrupt, SystemExit])
-@pytest.mark.parametrize("step", ["_limit", "_discard_some"])
+@pytest.mark.parametrize("step", ["_clean_up", "_discard_some"])
 def test_a_programs_first_signal_waits_until_the_rest_is_discarded(
     writer: Connection, kind: type[BaseException], step: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -71,23 +73,25 @@ def test_a_programs_first_signal_waits_until_the_rest_is_discarded(
         monkeypatch.undo()
         raise kind
 
-    writer.execute(MANY).fetchone()
-    monkeypatch.setattr(Cleanup, step, interrupt)
+    cursor = writer.execute(MANY)
+    cursor.fetchone()
+    monkeypatch.setattr(_Rest, step, interrupt)
     with pytest.raises(kind):
         writer.close()
 
 
 @pytest.mark.servers(since="1.18.2")
 def test_a_result_without_an_end_is_cut_off_with_a_notice(fresh_cluster: ClusterFactory) -> None:
-    notices, waits = Notices(), []
-    notices.waiting = waits.append
+    notices = Notices()
     with Session(fresh_cluster(1).addresses, "d", create=True, listener=notices) as session:
         session.run("CREATE TABLE t (n)")
         session.run("BEGIN IMMEDIATE")
-        session.limits.wait, node = 1.0, session.node
+        session.limits.wait, node = 0.2, session.node
+        begun = monotonic()
         session.run(ROWS.format(-1))
+        dropped = monotonic()
     assert notices.heard[-1] == Facts(f"{node}", "locked", "restart")
-    assert waits[-2:] == [Facts("discarding", "1 s"), ""]
+    assert dropped - begun >= 5 > monotonic() - dropped  # the close does not wait for the limit again
 
 
 @pytest.mark.servers(since="1.18.2")

@@ -79,7 +79,7 @@ def test_rows_that_nobody_reads_are_given_up_silently(session: Session, notices:
 def test_rows_that_nobody_reads_take_the_transaction_along_and_that_is_said(session: Session) -> None:
     session.run("BEGIN")
     session.run("INSERT INTO t VALUES (1)")
-    session.run(MANY_ROWS)
+    _kept = session.run(MANY_ROWS)  # a dropped result may be read to its end
     with pytest.raises(TransactionLost, match="result was given up"):
         session.run("INSERT INTO t VALUES (2)")
     session.run("ROLLBACK")

@@ -3,21 +3,30 @@
 No request stops a query. If the connection closes while a result of more than one frame is being sent, the query stays
 open until the node is restarted, and so does its transaction. So the rest is discarded first. If that fails, the user
 is told which node to restart.
+
+    rows have begun to arrive      for `limits.discard` seconds
+    none has arrived yet           for `limits.wait` seconds; less if the result is certainly too small to be cut
+    the user works at the prompt   in a thread, without a limit. When the prompt is left, the limits above begin
 """
 
 from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
+from dataclasses import dataclass, field
 from itertools import takewhile
+from threading import Event, Lock
 from time import monotonic
 
 from ...errors import Cancelled, ConnectionLost, Error, Interrupted, NoAnswer
 from ...sqltext.result_size import has_small_result, is_constant, may_be_recursive
 from ...system.interrupts import note
 from ...system.log import Logger
-from ...system.shell_command import shell_command
+from ...system.threads import start_thread
+from ...wire.messages import ServerInfo
+from ...wording import readable_size
+from .advice import how_to_restart, how_to_transfer, is_only_voter
 from .connection import Connection
 from .limits import SILENCE, Limits
 from .listener import Listener
@@ -29,7 +38,7 @@ _QUIET = 0.5  # seconds for which discarding needs no message
 _STEP = 1.0  # seconds for each step of marking the node
 _SMALL = 2.0  # seconds to wait for a query whose result is small: only its end matters
 _SIGNALS = (KeyboardInterrupt, SystemExit)  # what handlers of signals raise
-_HARM = "On dqlite 1.18.2 and later, such a query stays open: it may keep the database locked, or crash the node later"
+_HARM = "The query stays open: it may keep the database locked, or crash the node later"
 
 
 def safe_to_send_ahead(queries: Sequence[str], in_transaction: bool) -> Sequence[str]:
@@ -43,124 +52,245 @@ def safe_to_send_ahead(queries: Sequence[str], in_transaction: bool) -> Sequence
     return list(takewhile(lambda sql: not may_be_recursive(sql), queries))
 
 
+@dataclass(eq=False)
 class Cleanup:
-    """Deals with the unread results of a connection that is about to close; see exchange.Cleaner.
+    """Deals with the unread results of one connection that is about to close; see exchange.Cleaner.
 
-    `limits.wait` limits the discarding. `is_deposed` tells whether another node leads, and `has_lock` whether the
-    connection may hold the write lock. `goes_on_when_deposed`: the node does not stop queries when another takes over.
+    `is_deposed` tells whether another node leads, and `has_lock` whether the connection may hold the write lock.
+    `goes_on_when_deposed`: the node does not stop queries when another takes over. `members` are for the advice.
     """
 
-    def __init__(
-        self,
-        limits: Limits | None = None,
-        listener: Listener | None = None,
-        is_deposed: Callable[[], object] = bool,
-        has_lock: Callable[[], bool] = bool,
-        goes_on_when_deposed: bool = False,
-    ) -> None:
-        self._limits = limits or Limits()
-        self._listener = listener or Listener()
-        self._is_deposed = is_deposed
-        self._has_lock = has_lock
-        self._goes_on_when_deposed = goes_on_when_deposed
+    limits: Limits = field(default_factory=Limits)
+    listener: Listener = field(default_factory=Listener)
+    is_deposed: Callable[[], object] = bool
+    has_lock: Callable[[], bool] = bool
+    goes_on_when_deposed: bool = False
+    members: Sequence[ServerInfo] = ()
+    overdue: int = -1  # the number of a request whose result has already been skipped for the whole limit
 
     def patience(self, silent: float) -> float:
-        if silent > SILENCE or (silent > self._limits.step and self._is_deposed()):
+        if silent > SILENCE or (silent > self.limits.step and self.is_deposed()):
             raise NoAnswer(f"no answer for {silent:.0f} s")
         return _STEP
 
-    def before_close(self, connection: Connection, failure: Error | None) -> None:
-        """The program's first signal waits until this is done. The second one gives the rest of the result up."""
-        begun = monotonic()
+    def close(self, connection: Connection, failure: Error | None) -> None:
+        _Rest(self, connection, failure).finish()
+
+
+class _Rest:
+    """The unread results of a closed connection, whose socket is still open. `failure`: why they cannot be read."""
+
+    def __init__(self, cleanup: Cleanup, connection: Connection, failure: Error | None) -> None:
+        self._cleanup = cleanup
+        self._listener = cleanup.listener
+        self._connection = connection
+        self._failure = failure
+        self._has_lock = cleanup.has_lock()  # now, because the session goes on to other transactions
+        self._begun = monotonic()
+        self._is_explained = False
+        self._is_recalled = Event()  # tells the thread to stop
+        self._reading = Lock()  # held by the thread
+
+    def finish(self) -> None:
+        """Discard the results, or leave that to a thread, and close the socket.
+
+        The program's first signal waits until this is done. The second one gives the rest up.
+        """
         was_interrupted = isinstance(sys.exc_info()[1], (KeyboardInterrupt, Interrupted))
         postponed: BaseException | None = None
+        has_thread = False
         try:
             try:
-                self._clean_up(connection, failure, begun)
+                has_thread = self._clean_up(was_interrupted)
             except _SIGNALS as interrupt:
                 if was_interrupted:
                     raise
                 postponed = interrupt
-                self._clean_up(connection, failure, begun)
+                has_thread = self._clean_up(is_interrupted=True)
         except _SIGNALS as interrupt:
-            self._give_up(connection, "reading the rest was interrupted")
+            has_thread = self._start_thread()
+            if not has_thread:
+                self._give_up("reading the rest was interrupted")
             if not was_interrupted or isinstance(interrupt, SystemExit):
                 raise
         finally:
-            self._show("")
+            if not has_thread:
+                self._close()
         if isinstance(postponed, Cancelled):
             note()
         elif postponed is not None:
             raise postponed
 
-    def _clean_up(self, connection: Connection, failure: Error | None, begun: float) -> None:
+    def _clean_up(self, is_interrupted: bool) -> bool:
+        """Returns whether a thread goes on with it."""
+        connection = self._connection
         if is_constant(connection.query_sql) and not connection.has_sent_ahead:
-            return
-        if failure is None:
-            self._discard(connection, begun)
-        else:
-            self._after_failure(connection, failure)
+            return False
+        _log.debug("reading a result of %s to its end, because this server must not be cut off", connection.address)
+        while not self._discard_some():
+            if self._start_thread():
+                return True
+            limit = self._limit()
+            if self._spent >= limit or self._cleanup.overdue == connection.requests:
+                self._give_up(f"it did not end within {limit:g} s (see --wait)")
+                break
+            self._show_progress(limit, is_interrupted)
+        return False
 
-    def _after_failure(self, connection: Connection, failure: Error) -> None:
+    @property
+    def _spent(self) -> float:
+        return monotonic() - self._begun
+
+    @property
+    def _is_small(self) -> bool:
+        return has_small_result(self._connection.query_sql) and not self._connection.has_sent_ahead
+
+    def _limit(self) -> float:
+        limits = self._cleanup.limits
+        if not self._connection.is_awaiting:  # nobody has given up these queries, so they may take as long as any other
+            return max(limits.discard, SILENCE)
+        if self._connection.is_streaming:
+            return limits.discard
+        return min(limits.wait, _SMALL) if self._is_small else limits.wait
+
+    def _discard_some(self) -> bool:
+        """Discard for a moment. Returns whether nothing more will arrive."""
+        is_silent = min(self._spent, monotonic() - self._connection.last_used) >= _QUIET
+        if self._failure is None and is_silent and self._cleanup.is_deposed():
+            self._failure = NoAnswer("another node has taken over")
+        if self._failure is None:
+            try:
+                return self._connection.discard(_QUIET)
+            except (ConnectionLost, NoAnswer) as failure:
+                self._failure = failure
+        self._after_failure(self._failure)
+        return True
+
+    def _close(self) -> None:
+        self._connection.close_socket()
+        _tell(self._listener.discarding, "")
+
+    # In the background.
+
+    def _start_thread(self) -> bool:
+        if not self._listener.works_on or self._is_recalled.is_set():
+            return False
+        _in_background.add(self)
+        try:
+            start_thread(self._work, ())
+        except Error:  # no thread is left
+            _in_background.remove(self)
+            return False
+        return True
+
+    def _work(self) -> None:
+        node = self._connection.address
+        with self._reading:
+            _tell(self._listener.notice, self._about_the_background())
+            while not self._is_recalled.is_set():
+                if self._discard_some():
+                    self._close()
+                    _in_background.remove(self)
+                    if self._failure is None:
+                        _tell(self._listener.notice, f"the query on {node} has ended")
+                    return
+                size = readable_size(self._connection.discarded)
+                _tell(self._listener.discarding, f"discarding a result of {node}: {size}, {self._spent:.0f} s")
+
+    def _about_the_background(self) -> str:
+        node, members = self._connection.address, self._cleanup.members
+        danger = "the database stays locked" if self._has_lock else "more than 30 MB of writes can crash the node"
+        cure = how_to_restart(node, members)
+        # A deposed node ends a query when it next sends rows, as long as the connection is open.
+        if self._connection.is_streaming and not (self._cleanup.goes_on_when_deposed or is_only_voter(members)):
+            cure = how_to_transfer(node)
+        return (
+            f"dqlite cannot cancel a query, so its result is discarded in the background. You can work on, but until "
+            f"it ends, {danger}. If it never ends, {cure}"
+        )
+
+    def recall(self) -> None:
+        """Take the work back from the thread, and `finish` it."""
+        self._is_recalled.set()
+        with self._reading:
+            if self not in _in_background:
+                return
+            _in_background.remove(self)
+        self._begun = monotonic()
+        self.finish()
+
+    # Messages.
+
+    def _show_progress(self, limit: float, is_interrupted: bool) -> None:
+        spent, connection = self._spent, self._connection
+        if not connection.is_streaming:
+            line = f"waiting for the query: {spent:.0f} of {limit:g} s; a second Ctrl-C may cost a node restart"
+            _tell(self._listener.discarding, line)
+            return
+        if not self._is_explained and spent >= (_SMALL if is_interrupted else self._cleanup.limits.wait):
+            self._is_explained = True
+            _tell(
+                self._listener.urgent_notice,
+                f"dqlite cannot cancel a query, so the rest of its result is being discarded, for at most {limit:g} s. "
+                "A second Ctrl-C or SIGTERM stops that, but then the leader needs a restart",
+            )
+        progress = f"{readable_size(connection.discarded)}, {spent:.0f} of {limit:g} s"
+        _tell(self._listener.discarding, f"discarding rows: {progress}; a second Ctrl-C costs a node restart")
+
+    def _after_failure(self, failure: Error) -> None:
+        connection = self._connection
         if failure.may_have_crashed and not connection.is_relayed:
             return  # the node has ended, and its queries with it
         # A silent node that has sent no rows yet learns that it was deposed before it sends any.
-        goes_on = self._goes_on_when_deposed and connection.query_sql and not has_small_result(connection.query_sql)
-        if connection.is_streaming or self._has_lock() or goes_on:
-            self._warn(
-                f"the connection to {connection.address} failed before the end of a result. If that node is still "
-                f"running, restart it; if it leads, run `{shell_command('dqshell', 'transfer')}` first. {_HARM}"
+        sql = connection.query_sql
+        goes_on = self._cleanup.goes_on_when_deposed and sql and not has_small_result(sql)
+        if connection.is_streaming or self._has_lock or goes_on:
+            _tell(
+                self._listener.warning,
+                f"the connection to {connection.address} failed before the end of a result. {_HARM}. If that node is "
+                f"still running, {self._cure}",
             )
 
-    def _discard(self, connection: Connection, begun: float) -> None:
-        limit = self._limit(connection)
-        _log.debug("reading a result of %s to its end, because this server must not be cut off", connection.address)
-        try:
-            while monotonic() - begun < limit:
-                if self._discard_some(connection, monotonic() - begun, limit):
-                    return
-        except (ConnectionLost, NoAnswer) as failure:
-            self._after_failure(connection, failure)
-        else:
-            self._give_up(connection, f"it did not end within {limit:g} s (see --wait)")
-
-    def _limit(self, connection: Connection) -> float:
-        if not connection.is_awaiting:  # nobody has given up these queries, so they may take as long as any other
-            return max(self._limits.wait, SILENCE)
-        if has_small_result(connection.query_sql) and not connection.has_sent_ahead:
-            return min(self._limits.wait, _SMALL)
-        return self._limits.wait
-
-    def _discard_some(self, connection: Connection, spent: float, limit: float) -> bool:
-        """Discard for a moment. Returns whether that was all. Raises ConnectionLost, NoAnswer."""
-        if spent >= _QUIET and monotonic() - connection.last_used >= _QUIET and self._is_deposed():
-            raise NoAnswer("another node has taken over")
-        if spent >= _QUIET:
-            self._show(f"discarding the rest of the result: at most {limit:g} s")
-        return connection.discard(min(_QUIET, limit - spent))
-
-    def _give_up(self, connection: Connection, why: str) -> None:
+    def _give_up(self, why: str) -> None:
+        connection = self._connection
         node = connection.address
-        restart = f"`{shell_command('dqshell', 'transfer')}`, and then restart {node}"
         if connection.is_streaming:
             with suppress(Error, KeyboardInterrupt), Connection.connect(node, _STEP, connection.dial) as another:
                 set_mark(another, RestartMark.CUT_RESULT)
-            self._warn(f"a result was cut off, because {why}. Run {restart}. {_HARM}")
-        elif has_small_result(connection.query_sql) and not connection.has_sent_ahead:
-            self._warn(
+            problem = f"a result was cut off, because {why}. {_HARM}. To end it"
+        elif self._is_small:
+            problem = (
                 f"{node} goes on with the query, and may crash if others write more than 30 MB before it ends. If "
-                f"the query never ends, run {restart}"
+                "the query never ends"
             )
         else:
-            self._warn(
-                f"a query was left before its first row, because {why}. If it never ends, or its result has more "
-                f"than 4 KB, run {restart}. {_HARM}"
+            problem = (
+                f"a query was left before its first row, because {why}. {_HARM}. If it never ends, or its result has "
+                "more than 4 KB"
             )
+        _tell(self._listener.warning, f"{problem}, {self._cure}")
 
-    def _show(self, message: str) -> None:
-        with suppress(OSError):  # the terminal may be gone
-            self._listener.waiting(message)
+    @property
+    def _cure(self) -> str:
+        restart = how_to_restart(self._connection.address, self._cleanup.members)
+        return f"{restart}. If it does not stop, use kill -9; no committed data is lost"
 
-    def _warn(self, message: str) -> None:
-        with suppress(OSError):  # often, the output has been closed
-            self._listener.warning(message)
+
+_in_background: set[_Rest] = set()
+
+
+def is_discarding() -> bool:
+    """Whether a thread is discarding a result."""
+    return bool(_in_background)
+
+
+def finish_discarding() -> None:
+    """The program ends: wait for the results that threads are discarding, within the usual limits."""
+    with ExitStack() as stack:  # so that an interrupt does not skip the others
+        for rest in list(_in_background):
+            stack.callback(rest.recall)
+
+
+def _tell(show: Callable[[str], None], message: str) -> None:
+    with suppress(OSError):  # often, the output has been closed
+        show(message)

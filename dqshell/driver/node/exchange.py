@@ -81,8 +81,13 @@ def _traced(stream: Stream, address: str) -> Stream:
 class Cleaner(Protocol):
     """Sees to results that nobody reads, on servers that must send each to its end (see cut_results.py)."""
 
-    def before_close(self, connection: Any, failure: Error | None) -> None:
-        """The connection closes with unread results. `failure`: why nothing more can be read."""
+    overdue: int
+
+    def close(self, connection: Any, failure: Error | None) -> None:
+        """The connection was closed with unread results. Call its `close_socket` when they are dealt with.
+
+        `failure`: why nothing more can be read.
+        """
 
     def patience(self, silent: float) -> float:
         """The Patience for a query that was sent in advance, and is skipped."""
@@ -98,6 +103,7 @@ class Exchange:
         last_used  when the last answer came
         requests   how many were sent, at least in part; `bytes_sent` is their size
         cleanup    sees to results that nobody reads, if the server needs that
+        discarded  how many bytes of those have arrived
 
     `is_streaming`: the first rows of a result have arrived, and more are to come.
     """
@@ -108,7 +114,7 @@ class Exchange:
         self.address = address
         self.timeout = timeout
         self.last_used = monotonic()
-        self.requests = self.bytes_sent = 0
+        self.requests = self.bytes_sent = self.discarded = 0
         self.cleanup: Cleaner | None = None
         self.is_streaming = False
         self._stream = _traced(stream, address)
@@ -141,20 +147,25 @@ class Exchange:
 
     def _close(self, failure: Error | None) -> None:
         """`failure`: why nothing more can be read."""
-        cleanup, self.cleanup = self.cleanup, None
-        try:
-            if cleanup is not None and self.has_unread_results:
-                cleanup.before_close(self, failure)
-        finally:
-            self._closed = True
-            self._stream.close()
-            self._reader = FrameReader()  # frees the buffer, which may be very large
-            self._spool = None
+        if self._closed:
+            return
+        cleanup = self.cleanup if self.has_unread_results else None
+        if cleanup is None:
+            self.close_socket()
+        self._closed = True
+        self.cleanup = self._spool = None
+        self._reader = FrameReader()  # frees the buffer, which may be very large
+        if cleanup is not None:
+            cleanup.close(self, failure)
+
+    def close_socket(self) -> None:
+        self._stream.close()
 
     def leave_to_parent(self) -> None:
         """Close the connection in a forked child, without reading or sending anything."""
         self.cleanup = None
         self.close()
+        self.close_socket()  # a thread of the parent may have been discarding
 
     @property
     def closed(self) -> bool:
@@ -374,8 +385,8 @@ class Exchange:
 
     # Answers that nobody reads.
 
-    def read_on(self) -> None:
-        """Store the frames of results that have arrived in a temporary file, without waiting for more.
+    def read_on(self, seconds: float = 0.0) -> None:
+        """Store the frames of results that have arrived in a temporary file. Wait `seconds` for the first ones.
 
         Raises OSError if there is no room, and Error if the connection has failed. Neither closes it, or loses a frame.
         """
@@ -384,8 +395,9 @@ class Exchange:
         while self.has_unread_results and left > 0:
             frame = self._reader.next_frame()
             if frame is None:
-                if not (data := self._arrived(0.0)):
+                if not (data := self._arrived(seconds)):
                     return
+                seconds = 0.0
                 self._reader.feed(data)
                 continue
             try:
@@ -414,7 +426,8 @@ class Exchange:
             if left <= 0 or not (data := self._arrived(left)):
                 return False
             self._tail = (self._tail + data[-_DESCRIBED_LENGTH:])[-_DESCRIBED_LENGTH:]
-            self.is_streaming = self.is_streaming or len(data) >= _PAGE
+            self.discarded += len(data)
+            self.is_streaming = self.is_streaming or self.discarded >= _PAGE
             self.last_used = monotonic()
         return True
 

@@ -25,3 +25,8 @@ class Limits:
     statement: float | None = None
     silence: float | None = SILENCE
     idle: float | None = None
+
+    @property
+    def discard(self) -> float:
+        """For the rest of a result that nobody wants. It is generous, because to give up costs a node's restart."""
+        return 10 * max(self.wait, 0.5)

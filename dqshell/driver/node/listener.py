@@ -11,6 +11,9 @@ from ...wire.messages import ServerInfo
 class Listener:
     """Receives messages other than results. This base class logs warnings, and ignores the rest."""
 
+    works_on = False
+    """Whether a person is waiting to type more, so that unwanted results are discarded in the background."""
+
     def warning(self, message: str) -> None:
         """A node is in danger, and somebody must act. It may be called from another thread."""
         import logging  # seldom needed
@@ -23,6 +26,10 @@ class Listener:
     def notice(self, message: str) -> None:
         """Something that the user should know, in one line."""
 
+    def urgent_notice(self, message: str) -> None:
+        """A notice that must not wait for the reader of the results, because a node waits for us."""
+        self.notice(message)
+
     def detail(self, message: str) -> None:
         """A detail for `--verbose`: which nodes were asked, or what was retried."""
 
@@ -31,6 +38,10 @@ class Listener:
 
     def waiting(self, message: str) -> None:
         """What we are waiting for, repeated while the wait lasts; "" at its end."""
+
+    def discarding(self, message: str) -> None:
+        """Like `waiting`, for an unwanted result. An interrupt has a price then, which the message names."""
+        self.waiting(message)
 
     def stuck(self, message: str) -> None:
         """A node has not answered for a long time, but still leads. Called once for each statement."""

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from itertools import chain, islice
+from itertools import islice
 from operator import length_hint
 from os import getpid
 from threading import RLock
@@ -25,7 +25,7 @@ from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement, statements
 from ...system.log import Logger
 from ...wording import counted
 from ..node.connection import Connection as NodeConnection
-from ..quirks.releases import DIES_OF_READERS, LOSES_RETURNING
+from ..quirks.releases import LOSES_RETURNING
 from ..routing.reply import Result
 from ..sessions.foreign_keys import ignored_pragma, turns_on
 from ..sessions.ignored_pragmas import without_effect
@@ -189,15 +189,6 @@ class Connection:
         if arriving is not None:
             arriving.receive()
 
-    def discard(self, rows: Unfetched) -> None:
-        """Read and discard the rows of a cursor that is closed, if the node must not wait for that."""
-        is_needed = rows is self._arriving and self.session.kind.may(DIES_OF_READERS)
-        if is_needed and self._process == getpid() and self._lock.acquire(blocking=False):
-            try:
-                rows.discard(self.session.limits.wait)
-            finally:
-                self._lock.release()
-
     def _prepare(self, statement: Statement, may_begin: bool) -> None:
         """Get ready for a statement: receive what is left of the last result, and begin a transaction if necessary."""
         ends = statement.control in (BEGIN, COMMIT, ROLLBACK)
@@ -256,7 +247,7 @@ class Connection:
             result = self._pragma(statement) if is_pragma else self.session.run(statement, values)
         if result.columns is None:
             return result, None
-        self._arriving = rows = Unfetched(chain.from_iterable(result.pages))
+        self._arriving = rows = Unfetched(result.pages)
         return result, rows
 
     def _pragma(self, statement: Statement) -> Result:
@@ -334,11 +325,13 @@ class Cursor:
         self.rowcount = -1
 
     def _drop_rows(self) -> None:
-        if self._rows is not None:
-            self._rows.is_wanted = False
-        self._rows = None
+        rows, self._rows = self._rows, None
+        if rows is not None:
+            rows.discard()
 
-    __del__ = _drop_rows
+    def __del__(self) -> None:
+        if self._rows is not None:
+            self._rows.discard(in_finalizer=True)
 
     def execute(self, sql: str, parameters: Parameters = ()) -> Cursor:
         """Run a statement. Raises an Error whose `outcome` says what became of it."""
@@ -428,8 +421,6 @@ class Cursor:
         return list(self._remaining_rows())
 
     def close(self) -> None:
-        if self._rows is not None:
-            self.connection.discard(self._rows)
         self._drop_rows()
         self._is_closed = True
 

@@ -6,37 +6,33 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from functools import lru_cache, partial
-from itertools import chain, islice
-from time import monotonic
+from itertools import chain
 from typing import Any, NoReturn
 
 from ...errors import Abandoned, Error, Interrupted, ReadCutOff
 from ...sqltext.quoting import quoted
+from ...wire.rows import Page
 from ...wire.values import Value
+from ..sessions.background import Pages
 
 Values = tuple[Value, ...]
-
-_AT_ONCE = 100  # rows between two looks at the clock
 
 
 class Unfetched:
     """The rows of a result that are `left`. If nobody wants them any more, they are not kept."""
 
-    __slots__ = ("is_wanted", "left")
+    __slots__ = ("_pages", "is_wanted", "left")
 
-    def __init__(self, left: Iterator[Values]) -> None:
-        self.left = left
+    def __init__(self, pages: Iterator[Page]) -> None:
+        self._pages = pages
+        self.left: Iterator[Values] = chain.from_iterable(pages)
         self.is_wanted = True
 
-    def discard(self, seconds: float) -> None:
-        """Read and discard them, for at most this long. Nobody is left to be told of an error."""
-        end = monotonic() + seconds
-        try:
-            while list(islice(self.left, _AT_ONCE)) and monotonic() < end:
-                pass
-        except Error as error:
-            if isinstance(error, (Interrupted, Abandoned)):
-                raise
+    def discard(self, in_finalizer: bool = False) -> None:
+        """Nobody wants them any more. If the node must not wait for that, read them now."""
+        self.is_wanted = False
+        if isinstance(self._pages, Pages):
+            self._pages.close(in_finalizer)
 
     def receive(self) -> None:
         """Receive all of them, so that the node can answer something else. An error is raised when it is fetched."""

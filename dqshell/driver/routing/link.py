@@ -28,6 +28,7 @@ from ...system.shell_command import shell_command
 from ...system.threads import ask_all
 from ...wire.messages import ExecSql, Open, QuerySql, ServerInfo
 from ...wording import joined
+from ..node.advice import how_to_restart
 from ..node.connection import Connection
 from ..node.crashes import may_ask_another, suspected
 from ..node.cut_results import Cleanup
@@ -44,7 +45,6 @@ MayOpen = Callable[[str, Sequence[ServerInfo]], bool]
 
 _FARTHEST = 0.5  # seconds; what takes longer is not caused by the distance
 _LOOK = 1.0  # seconds to find out whom other nodes follow, before a statement or while it is running
-_STUCK = "If the node is only slow, raise --timeout. If it is stuck, transfer the leadership, and then restart it."
 _KEEP_IN_CACHE = "PRAGMA cache_spill=OFF"
 
 
@@ -230,7 +230,7 @@ class Link:
         """Connect to the leader and prepare the connection for statements, within `wait` seconds from `begun` on."""
         while True:
             connection = self._search(monotonic() - begun)
-            is_identified = False
+            members, is_identified = self.members, False
             try:
                 members = connection.cluster()
                 notice = self._compare(members)
@@ -244,7 +244,7 @@ class Link:
                     raise
                 # The node has just failed, or lost the leadership.
                 _log.info("%s leads, but preparing the connection failed: %s", connection.address, error.for_log)
-                self._check_may_search_again(error, connection.address, is_identified, begun)
+                self._check_may_search_again(error, connection.address, members, is_identified, begun)
             else:
                 self._joined(connection.address, members, notice)
                 return connection
@@ -259,7 +259,7 @@ class Link:
         if self.kind.may(HANGS_ON_CUT_RESULTS):
             is_deposed = partial(self._leader_besides, connection.address)
             goes_on = self.kind.may(KEEPS_TRANSACTIONS)
-            connection.cleanup = Cleanup(self.limits, self.listener, is_deposed, self.has_lock, goes_on)
+            connection.cleanup = Cleanup(self.limits, self.listener, is_deposed, self.has_lock, goes_on, members)
 
     def _open_if_allowed(self, connection: Connection, members: list[ServerInfo]) -> None:
         self.is_bare = not self.may_open(connection.address, members)
@@ -271,7 +271,9 @@ class Link:
             self.delay = min(monotonic() - begun, _FARTHEST)
             self._restore_settings(connection)
 
-    def _check_may_search_again(self, error: OperationalError, node: str, is_identified: bool, begun: float) -> None:
+    def _check_may_search_again(
+        self, error: OperationalError, node: str, members: list[ServerInfo], is_identified: bool, begun: float
+    ) -> None:
         """Raise an error if our requests may have crashed the leader, and would crash the next; or if time is up."""
         if isinstance(error, ConnectionLost) and not may_ask_another(error):
             raise suspected("a PRAGMA that each connection gets", error) from None
@@ -281,7 +283,9 @@ class Link:
             raise error
         if monotonic() - begun >= self.limits.wait:
             is_stuck = is_silent and not isinstance(error.__cause__, ConnectionDropped)
-            advice = _STUCK if is_stuck else None
+            advice = None
+            if is_stuck:
+                advice = f"If the node is only slow, raise --timeout. If it is stuck, {how_to_restart(node, members)}."
             raise NoLeader(f"{node} leads, but cannot be used: {error.message}", advice=advice) from None
 
     def _joined(self, address: str, members: list[ServerInfo], notice: str) -> None:

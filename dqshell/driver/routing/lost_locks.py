@@ -7,22 +7,23 @@ long as the node leads. The next writer should then not be told to wait for some
 from __future__ import annotations
 
 import os
+from collections.abc import Sequence
 from contextlib import suppress
 from time import localtime, strftime, time
 
 from ...errors import Busy
-from ...system.shell_command import shell_command
+from ...wire.messages import ServerInfo
+from ..node.advice import how_to_transfer, is_only_voter
 
 _LONGEST = 24 * 3600.0  # seconds after which a loss is no likely cause any more
 
 _of_this_process: dict[tuple[str, str], float] = {}  # the time of each loss, by node and database
 
 
-def how_to_release() -> str:
-    return (
-        f"run `{shell_command('dqshell', 'transfer')}`. "
-        "If the cluster has a single voter, or runs dqlite 1.18.2, restart the node"
-    )
+def how_to_release(node: str, members: Sequence[ServerInfo]) -> str:
+    if is_only_voter(members):
+        return f"restart {node}"
+    return f"{how_to_transfer(node)}. On dqlite 1.18.2, restart the node afterwards"
 
 
 class LostLocks:
@@ -53,7 +54,7 @@ class LostLocks:
             with suppress(OSError):
                 os.unlink(self._path(node, database))
 
-    def explained(self, error: Busy, node: str | None, database: str) -> Busy | None:
+    def explained(self, error: Busy, node: str | None, database: str, members: Sequence[ServerInfo]) -> Busy | None:
         """The error with a lost connection as its likely cause; None if none was lost."""
         if node is None:
             return None
@@ -66,5 +67,5 @@ class LostLocks:
         clock = strftime("%X", localtime(lost_at))
         return error.amended(
             reason=f"{error.reason}, probably by our own connection that was lost at {clock}",
-            advice=f"{node} keeps its transaction open. To end it, {how_to_release()}.",
+            advice=f"{node} keeps its transaction open. To end it, {how_to_release(node, members)}.",
         )

@@ -1,10 +1,12 @@
 """Keep a session from holding the server while its program does something else.
 
 From dqlite 1.18.2 on, an open read makes the node crash once others have written enough (releases.DIES_OF_READERS). A
-program may cause one in two ways, and a thread deals with both:
+program may cause one in these ways:
 
-    it reads a result slowly      the rest is read on into a temporary file, and so the query ends
-    its transaction is idle       see idle_timeout.py
+    it reads a result slowly      a thread reads the rest into a temporary file, and so the query ends
+    its transaction is idle       a thread sees to that, too; see idle_timeout.py
+    it drops a result             the rest is read at once, because the process may end at any moment afterwards
+    it ends, and still has one    `finish_all`
 
 One thread of the process watches all sessions that hold something, and ends when there are none. The program and the
 threads never use a connection at the same time: each holds the keeper's lock.
@@ -14,17 +16,21 @@ from __future__ import annotations
 
 import atexit
 import os
-from collections.abc import Iterator
+import sys
+import threading
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress
 from threading import Lock, RLock
 from time import monotonic, sleep
 from typing import TYPE_CHECKING
 from weakref import WeakSet
 
-from ...errors import Error, reason_of
+from ...errors import Cancelled, Error, Interrupted, reason_of
+from ...system.interrupts import note
 from ...system.log import Logger
 from ...system.threads import start_thread
 from ...wire.rows import Page
+from ..node.cut_results import finish_discarding
 
 if TYPE_CHECKING:  # every run of the program ends with `finish_all`, but many need no session
     from .idle_timeout import IdleTransaction
@@ -34,35 +40,104 @@ _log = Logger(__name__)
 
 _TICK = 0.05  # seconds between two looks at the sessions
 _HEAD_START = 0.1  # seconds for which a program may be slower than the node
+_TURN = 2.0  # seconds within which a round of reading on is over, also on a busy machine
 _PAUSE = 0.005  # seconds for which the program has the connection between two rounds of reading on
 
 
 class Keeper:
-    """Looks after the session with this `state`. Whoever uses the session's connection does so inside `with keeper`."""
+    """Looks after the session with this `state`. Whoever uses the session's connection does so inside `with keeper`.
+
+    `when_free` is called once, when the outermost `with` ends.
+    """
 
     def __init__(self, state: State, idle: IdleTransaction) -> None:
         self.idle = idle
         self._state = state
+        self.when_free: Callable[[], None] | None = None
         self._lock = RLock()
+        self._depth = 0  # how many `with` the owner of the lock is in
+        self._interrupt: BaseException | None = None  # see `drop`
         self._is_working = False  # whether a thread was started for it
         self._ran = 0.0  # when the last statement was answered
         self._is_stuck = False  # whether no more of that statement's result can be read on
         _all.add(self)
 
     def __enter__(self) -> None:
+        if self._interrupt is not None and threading.current_thread() is threading.main_thread():
+            interrupt, self._interrupt = self._interrupt, None
+            raise interrupt
         self._lock.acquire()
+        self._depth += 1
 
     def __exit__(self, *_: object) -> None:
+        self._depth -= 1
+        postponed = None
+        if not self._depth:
+            postponed, self.when_free = self.when_free, None
         self._lock.release()
+        if postponed is not None:
+            postponed()
 
-    def between(self, pages: Iterator[Page]) -> Iterator[Page]:
+    @property
+    def is_reentered(self) -> bool:
+        """Inside `with`: whether a signal handler or a finalizer has come in the middle of a use of the connection."""
+        return self._depth > 1
+
+    def between(self, pages: Iterator[Page]) -> Pages:
         """The same pages. Between them, the keeper may use the connection."""
-        while True:
+        return Pages(self, pages)
+
+    def skip(self, pages: Iterator[Page]) -> None:
+        """Read pages that nobody wants, if the node needs that. The connection and its transaction stay."""
+        # A finalizer may run in a thread that has a lock for which the session waits. So it must not wait for ever.
+        if not (self._has_unread_results and self._lock.acquire(timeout=_TURN)):
+            return
+        try:
             with self:
-                page = next(pages, None)
-            if page is None:
+                if not self.is_reentered:
+                    self._read_to_end(pages)
+        except Error as error:  # the session has taken note of it, and nobody else is left to be told
+            if isinstance(error, Interrupted):
+                raise
+        finally:
+            self._lock.release()
+
+    def _read_to_end(self, pages: Iterator[Page]) -> None:
+        link = self._state.link
+        end = monotonic() + link.limits.discard
+        for _ in pages:
+            if monotonic() > end and link.connection is not None and link.connection.cleanup is not None:
+                link.connection.cleanup.overdue = link.connection.requests
                 return
-            yield page
+
+    def drop(self, pages: Iterator[Page]) -> None:
+        """`skip` for a finalizer. Python would ignore what a signal handler raises there, so that is kept for later."""
+        try:
+            self.skip(pages)
+        except BaseException as interrupt:
+            if type(interrupt) in (Cancelled, Interrupted):  # from our own handler
+                note()
+                return
+            self._interrupt = interrupt
+            self._state.link.listener.warning(
+                f"{type(interrupt).__name__} came while a dropped result was read to its end. It will be raised at "
+                "the next use of the connection. To get it at once, close the cursor"
+            )
+
+    @property
+    def is_reading(self) -> bool:
+        """Whether the session endangers its node for as long as nothing happens."""
+        return self._has_unread_results
+
+    def store_result(self) -> bool:
+        """Read on for a moment, inside `with`. Returns whether nothing more will arrive. Raises OSError, Cancelled."""
+        connection = self._state.link.connection
+        if connection is not None and self._has_unread_results:
+            try:
+                connection.read_on(_TICK)
+            except Error:  # the program meets the same error when it gets there
+                return True
+        return not self._has_unread_results
 
     def restart_clock(self) -> None:
         """Watch what is open now. Call it after each statement, and after a change of the limits."""
@@ -136,7 +211,7 @@ class Keeper:
 
     def finish(self) -> None:
         """The program ends: read the rest of a result. If another thread is reading it, wait for that."""
-        if self._has_unread_results and self._lock.acquire(timeout=self._state.link.limits.wait):
+        if self._has_unread_results and self._lock.acquire(timeout=self._state.link.limits.discard):
             try:
                 if self._has_unread_results:
                     self._state.drop("the program has ended", quietly=True)
@@ -146,6 +221,37 @@ class Keeper:
     def leave_to_parent(self) -> None:
         """Forget the threads of the parent of a fork."""
         self._lock, self._is_working = RLock(), False
+        self._depth, self._interrupt = 0, None
+
+
+class Pages:
+    """The pages of a result that is still arriving."""
+
+    def __init__(self, keeper: Keeper, pages: Iterator[Page]) -> None:
+        self._keeper = keeper
+        self._pages = pages
+        self._is_over = False
+
+    def __iter__(self) -> Pages:
+        return self
+
+    def __next__(self) -> Page:
+        with self._keeper:
+            page = next(self._pages, None)
+        if page is None:
+            self._is_over = True
+            raise StopIteration
+        return page
+
+    def close(self, in_finalizer: bool = False) -> None:
+        """Nobody wants the rest."""
+        if not self._is_over:
+            self._is_over = True
+            skip = self._keeper.drop if in_finalizer else self._keeper.skip
+            skip(self._pages)
+
+    def __del__(self) -> None:
+        self.close(in_finalizer=True)
 
 
 class _Watcher:
@@ -153,6 +259,9 @@ class _Watcher:
 
     A session that its program has dropped may be collected as garbage, which closes its connection. But not before its
     result is read: that long, its keeper is also in `_reading`.
+
+    A worker of multiprocessing runs no `atexit` functions, but waits for its threads. So there, this thread is no
+    daemon, and finishes the results when it is the last one.
     """
 
     def __init__(self) -> None:
@@ -171,7 +280,7 @@ class _Watcher:
                 self._reading.add(keeper)
             if not self._is_running:
                 with suppress(Error):  # no thread is left; the statement has succeeded all the same
-                    start_thread(self._run, ())
+                    start_thread(self._run, (), daemon=not _is_worker())
                     self._is_running = True
 
     def remove(self, keeper: Keeper) -> None:
@@ -182,6 +291,9 @@ class _Watcher:
     def _run(self) -> None:
         while self._look():
             sleep(_TICK)
+            if _is_last_thread():
+                finish_all()
+                self.reset()
 
     def _look(self) -> bool:
         """Returns whether there was a keeper to look at."""
@@ -194,13 +306,32 @@ class _Watcher:
         return bool(keepers)
 
 
+def _is_worker() -> bool:
+    if "multiprocessing" not in sys.modules:  # it is slow to import
+        return False
+    from multiprocessing import parent_process
+
+    return parent_process() is not None
+
+
+def _is_last_thread() -> bool:
+    """Whether the process waits only for this thread before it ends."""
+    waited_for = [thread for thread in threading.enumerate() if thread.is_alive() and not thread.daemon]
+    return waited_for == [threading.current_thread()]
+
+
 _all: WeakSet[Keeper] = WeakSet()
 _watcher = _Watcher()
+
+
+def readers() -> list[Keeper]:
+    return [keeper for keeper in list(_all) if keeper.is_reading]
 
 
 def finish_all() -> None:
     """Read the rest of all results. Python calls this at exit; a program that ends in another way must do it."""
     with ExitStack() as stack:  # so that an interrupt does not skip the others
+        stack.callback(finish_discarding)  # the last
         for keeper in list(_all):
             stack.callback(keeper.finish)
 

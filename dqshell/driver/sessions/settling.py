@@ -104,7 +104,7 @@ class Settlement:
             self._state.transaction.only_reads = self._had_only_read  # the statement did not get the lock
         if type(verdict) is not Busy:
             return verdict
-        return link.network.lost_locks.explained(verdict, link.address, link.database) or verdict
+        return link.network.lost_locks.explained(verdict, link.address, link.database, link.members) or verdict
 
     def _follow_transaction(self, verdict: DatabaseError, would_commit: bool, is_taken_back: bool) -> None:
         """Find out whether the error has ended the open transaction."""

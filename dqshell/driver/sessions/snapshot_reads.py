@@ -137,7 +137,7 @@ class FrozenReader:
         def connect() -> Connection:
             connection = link.network.connect(link.address or link.before)
             connection.reply_timeout = ReplyTimeout(link)
-            connection.cleanup = Cleanup(link.limits, link.listener)
+            connection.cleanup = Cleanup(link.limits, link.listener, members=link.members)
             return connection
 
         with _as_a_read():

@@ -186,7 +186,7 @@ class State:
             self.link.network.lost_locks.note(connection.address, self.link.database)
             self.link.listener.notice(
                 f"{connection.address} may keep the database locked, because it may not notice that this connection "
-                f"has ended. If writes fail for that reason, {how_to_release()}"
+                f"has ended. If writes fail for that reason, {how_to_release(connection.address, self.link.members)}"
             )
         if self.reads.unconfirmed and not quietly:
             self.reads.lost = f"they came from {self.link.before}, and it is too late to check that it was the leader"

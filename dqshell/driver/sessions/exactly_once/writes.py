@@ -246,7 +246,7 @@ class ExactlyOnce:
         link = self._link
         advice = self.postpone() or verdict.advice
         if isinstance(obstacle, Busy):
-            by_our_lock = link.network.lost_locks.explained(obstacle, link.address, link.database)
+            by_our_lock = link.network.lost_locks.explained(obstacle, link.address, link.database, link.members)
             if by_our_lock is not None:
                 obstacle = by_our_lock
                 advice = f"{advice} {obstacle.advice}"

@@ -1,0 +1,90 @@
+"""Handle Ctrl-Z: end our reads first, because a reader that stays crashes its node (releases.DIES_OF_READERS).
+
+    what is open                        before the program stops
+    nothing, or an older server         nothing
+    a result                            its rest goes into the temporary file, and is shown after `fg`
+    a transaction that has only read    it gives up its snapshot, as when it is idle
+    a result that is being discarded    a script finishes that; the prompt, which has no limit for it, does not stop
+
+The handler may run in the middle of anything. So it leaves a session alone while that is in use, and writes its
+messages without the console's buffers.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+from collections.abc import Callable
+from contextlib import ExitStack
+from time import monotonic
+
+from ..driver.node.cut_results import is_discarding
+from ..driver.sessions.background import Keeper, readers
+from ..errors import Cancelled, reason_of
+from ..system import interrupts
+
+_QUIET = 0.5  # seconds of delay that need no message
+_HARM = "a query that stays open can crash the node"
+
+
+class Suspending:
+    """The handler of SIGTSTP. `notice` shows a message."""
+
+    def __init__(self, notice: Callable[[str], object]) -> None:
+        self._notice = notice
+        self._asked = 0.0  # the time of the Ctrl-Z that is still to be obeyed; 0.0 for none
+        self._is_explained = False
+
+    def install(self) -> None:
+        if signal.getsignal(signal.SIGTSTP) == signal.SIG_DFL:  # one that is ignored stays so
+            signal.signal(signal.SIGTSTP, self._on_stop)
+            signal.signal(signal.SIGCONT, self._on_continue)
+
+    def _on_stop(self, *_: object) -> None:
+        if not self._asked:
+            self._asked, self._is_explained = monotonic(), False
+            self._suspend()
+
+    def _on_continue(self, *_: object) -> None:
+        """If a script has started us, that has stopped at once. After an early `fg`, nobody would resume us."""
+        self._asked = 0.0
+
+    def _suspend(self) -> None:
+        with ExitStack() as locks:  # so that no other thread begins a read on these sessions
+            keepers = readers()
+            for keeper in keepers:
+                locks.enter_context(keeper)
+                if keeper.is_reentered:
+                    keeper.when_free = self._suspend
+                    self._explain_delay()
+                    return
+            obstacle = self._end_reads(keepers)
+            if self._asked and obstacle:
+                self._notice(f"not suspended, because {obstacle}, and {_HARM}")
+                os.killpg(0, signal.SIGCONT)  # a pager, or the rest of a pipeline, has stopped already
+            elif self._asked:
+                signal.signal(signal.SIGTSTP, signal.SIG_DFL)
+                signal.raise_signal(signal.SIGTSTP)  # returns when we are resumed
+                signal.signal(signal.SIGTSTP, self._on_stop)
+            self._asked = 0.0
+
+    def _end_reads(self, keepers: list[Keeper]) -> str:
+        """Returns why that is not possible, or ""."""
+        if is_discarding():
+            return "the rest of a result is still being discarded"
+        try:
+            for keeper in keepers:
+                while self._asked and not keeper.store_result():
+                    if monotonic() - self._asked > _QUIET:
+                        self._explain_delay()
+        except Cancelled:
+            interrupts.note()  # for the statement
+            return "the wait for the result was interrupted"
+        except OSError as error:
+            return f"the result does not fit into a temporary file ({reason_of(error)})"
+        return ""
+
+    def _explain_delay(self) -> None:
+        if not self._is_explained:
+            self._is_explained = True
+            self._notice(f"dqshell will be suspended when the whole result has arrived, because {_HARM}")

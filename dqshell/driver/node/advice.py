@@ -1,0 +1,26 @@
+"""Say how to relieve a leader of what it is stuck with. A transfer needs another voter."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ...system.shell_command import shell_command
+from ...wire.messages import VOTER, ServerInfo
+
+
+def is_only_voter(members: Sequence[ServerInfo]) -> bool:
+    return sum(member.role == VOTER for member in members) == 1
+
+
+def how_to_transfer(node: str) -> str:
+    """This command is also right if the node has lost the leadership in the meantime."""
+    return f"run `{shell_command('dqshell', 'transfer', '--away-from', node)}`"
+
+
+def how_to_restart(node: str, members: Sequence[ServerInfo]) -> str:
+    """For a node that may lead. `members` is empty if they are not known."""
+    if is_only_voter(members):
+        return f"restart {node}"
+    if not members:
+        return f"{how_to_transfer(node)} if there is another voter, and then restart {node}"
+    return f"{how_to_transfer(node)}, and then restart {node}"
