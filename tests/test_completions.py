@@ -218,6 +218,11 @@ def test_options_that_name_a_node_know_the_nodes(cluster: Sandbox) -> None:
         assert complete(f"dqshell {line}", **variables) == cluster.addresses
 
 
+@pytest.mark.parametrize("line", ["drain s", "transfer se", "transfer --away-from s"])
+def test_self_is_offered_for_a_node(line: str) -> None:
+    assert complete(f"dqshell {line}") == ["self"]
+
+
 def test_tabulates_formats_are_for_those_who_begin_to_type_one() -> None:
     assert complete("dqshell -f git") == ["github"]
 

@@ -18,6 +18,7 @@ from prompt_toolkit.layout.processors import TabsProcessor
 from prompt_toolkit.output import ColorDepth
 from prompt_toolkit.output.defaults import create_output
 
+from ..cluster.naming import SELF
 from ..commands.prompt import queries
 from ..errors import Cancelled, ConfigurationError
 from ..system.interrupts import forget, listen
@@ -235,8 +236,8 @@ class Editor:
     def _sources(self) -> Mapping[str, Callable[[], list[str]]]:
         """What can be completed, by the kind of argument."""
         return {
-            "NODE": self._addresses,
-            "VOTER": self._addresses,
+            "NODE": lambda: [*self._addresses(), SELF],
+            "VOTER": lambda: [*self._addresses(), SELF],
             "QUERY": lambda: queries.names(self._preferences),
             "DATABASE": self._databases,
             "CLUSTER": lambda: list(self._preferences.clusters),
